@@ -90,6 +90,7 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
   }
   await manifest.close()
   await fileGc.collect()
+  await components.attempts.close(isOwner)
   return failure
 }
 

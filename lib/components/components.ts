@@ -12,6 +12,7 @@ import type { History } from '../changes/history.ts'
 import { KeyCounts } from '../changes/key-counts.ts'
 import type { CollectionCalls } from '../collections/calls/calls.ts'
 import { OrphanGc } from '../collections/calls/orphan-gc.ts'
+import { Attempts } from '../disk/attempts.ts'
 import { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
 import { Layout } from '../engine/compaction/layout.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
@@ -68,6 +69,7 @@ export class Components {
   readonly scheduler: Scheduler
   readonly idleMaintenance: IdleMaintenance
   readonly fileGc: FileGc
+  readonly attempts: Attempts
   readonly writer: Writer
   /** Only in a cluster member: applies entries that the group has committed. Direct writes are refused there. */
   readonly applier: Applier | undefined
@@ -154,6 +156,7 @@ export class Components {
       onRefreshed: () => void this.fileGc.collect()
     })
     this.fileGc = new FileGc(recovered.disk, directory, this.tree)
+    this.attempts = new Attempts({ disk: recovered.disk, directory, emit: this.emit, names: recovered.attemptNames })
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
     this.scheduler = this.#makeScheduler()

@@ -10,6 +10,7 @@ import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts
 import {
   currentName,
   identityName,
+  isAttemptName,
   isSocketName,
   join,
   manifestName,
@@ -53,6 +54,8 @@ export interface Recovered {
   readonly retention: Retention
   /** The torn end that was cut off the log, if there was one. */
   readonly cut: native.ReplayResult['cut']
+  /** @see AttemptsContext.names */
+  readonly attemptNames?: readonly string[] | undefined
 }
 
 /**
@@ -180,7 +183,8 @@ async function recoverLocked(
     nextNumber,
     segmentBytes,
     retention,
-    cut: replayed.cut
+    cut: replayed.cut,
+    attemptNames: manifest !== undefined && environment.outlastsProcess ? names.filter(isAttemptName) : undefined
   }
 }
 

@@ -130,6 +130,8 @@ export interface Stats {
   readonly spaces: number
   /** Only after a space was opened with `maxBytes`. */
   readonly caches?: readonly CacheStats[]
+  /** Only if background work is stopped because it has ended the process: for each the reason, and how to go on. */
+  readonly stoppedWork?: readonly string[]
   readonly snapshots: OpenReads
   readonly iterators: OpenReads
   /** Only with the option `shared`. */

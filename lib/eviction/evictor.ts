@@ -12,6 +12,7 @@ import { noop } from '../base/empty.ts'
 import { toVarveError } from '../base/errors.ts'
 import { mixed } from '../base/hash.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
+import type { Work } from '../disk/attempts.ts'
 import type { SizedEntry, TextRange } from './entries.ts'
 import { FileBound } from './file-bound.ts'
 import { Usage } from './recency.ts'
@@ -59,6 +60,7 @@ export class Evictor {
   readonly #context: EvictionContext
   readonly #registry: Registry
   readonly #files: FileBound
+  readonly #removals: Work
   readonly #writes = new RecentWrites()
   readonly #closing = new WakeSignal()
   readonly #caughtUp = new WakeSignal()
@@ -88,6 +90,7 @@ export class Evictor {
     this.#context = context
     this.#registry = registry
     this.#bound = this.options = options
+    this.#removals = context.attempts.of('Eviction', options.spaces.join('\0'))
     let draws = 0
     const { clock = timers, random = () => (mixed(++draws) >>> 0) / 2 ** 32 } = options
     this.usage = new Usage(clock, random, () => native.visibleSequence(context.engine))
@@ -111,9 +114,20 @@ export class Evictor {
     return Math.max(this.sample.bytes, this.#start?.bytes ?? 0)
   }
 
-  /** Whether the bound is exceeded, and the policy finds nothing to evict. */
+  /** Whether the bound is exceeded, and the policy finds nothing to evict or eviction is stopped. */
   get isExhausted(): boolean {
-    return this.#hasGivenUp && this.liveBytes > this.maxBytes
+    return (this.#hasGivenUp || this.isStopped) && this.liveBytes > this.maxBytes
+  }
+
+  /** Whether removals have ended the process, so that nothing is evicted (disk/attempts.ts). */
+  get isStopped(): boolean {
+    return this.#removals.stopReason() !== undefined
+  }
+
+  /** Has to precede the deletion of victims that have index entries, in the same synchronous code. */
+  noteRemoval(victims: readonly Victim[]): void {
+    const { sequence, bytes } = victims.reduce((largest, one) => (one.bytes > largest.bytes ? one : largest))
+    this.#removals.visit(String(sequence), bytes)
   }
 
   /** Whether writers should wait for `whenCaughtUp`, because eviction or compaction does not keep up with them. */
@@ -273,7 +287,7 @@ export class Evictor {
   }
 
   get #mayEvict(): boolean {
-    return !this.#isClosed && this.options.mayEvict?.() !== false
+    return !this.#isClosed && !this.isStopped && this.options.mayEvict?.() !== false
   }
 
   get #highestCeiling(): number {

@@ -121,6 +121,7 @@ export class SpaceCaches implements CacheBounds {
     const unchanged = this.#unchanged(space, victims, tier)
     if (unchanged instanceof CacheMiss) return unchanged
     if (unchanged.length === 0) return undefined
+    if (space.derived !== undefined) this.#evictors.get(space)?.noteRemoval(unchanged)
     const heads = unchanged.filter(({ hasSubEntries }) => hasSubEntries)
     const subEntries = heads.length === 0 ? undefined : this.#withoutSubEntries(space, heads, tier)
     if (subEntries instanceof CacheMiss) return subEntries

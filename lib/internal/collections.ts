@@ -5,7 +5,8 @@ export {
   type RemovalStep,
   removalPauseMs,
   removalStep,
-  removalUnits
+  removalUnits,
+  removalWorkOf
 } from '../collections/calls/field-removal.ts'
 export { RemovalStore } from '../collections/calls/removal-store.ts'
 export { WorkspaceStore } from '../collections/calls/workspace-store.ts'

@@ -46,3 +46,4 @@ export { rangeOf, retried, stepCounter, stepUnits } from '../indexes/write/slice
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'
 export { sweepStep } from '../indexes/write/sweep.ts'
 export { verifyIndex } from '../indexes/write/verify.ts'
+export { allowWorkOn, workOn } from '../indexes/write/work.ts'

@@ -243,6 +243,8 @@ export interface Environment {
   readonly executor: native.Executor
   /** Returns an array of random bytes, for the identities of files and segments. */
   readonly random: (bytes: number) => Uint8Array
+  /** Whether the files outlast this process. Those of a simulation do not, so they need not record where it ends. */
+  readonly outlastsProcess?: boolean
 }
 
 /** `Date.now` is looked up at each call, because a test may replace it after a database was opened. @internal */
@@ -258,7 +260,8 @@ export function realEnvironment({ readThreads }: Pick<Settings, 'readThreads'> =
   return {
     fs: native.posixFileSystem(),
     executor: native.threadExecutor(readThreads, compactThreads),
-    random: randomBytes
+    random: randomBytes,
+    outlastsProcess: true
   }
 }
 

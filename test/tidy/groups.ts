@@ -65,7 +65,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/changes': lib('base bytes disk collections/structures engine/log engine/tree engine/read engine/write indexes'),
   'lib/collections/waits': lib('base engine/write'),
   'lib/collections/calls':
-    lib(`base bytes options collections/structures collections/api engine/tree engine/read engine/write
+    lib(`base bytes disk options collections/structures collections/api engine/tree engine/read engine/write
     collections/waits`),
   'lib/eviction':
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read
@@ -110,7 +110,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/workspace.ts': lib('engine/write'),
   'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
   'lib/internal/client.ts': lib('collections/api indexes'),
-  'lib/internal/store.ts': lib('base bytes engine/write changes database'),
+  'lib/internal/store.ts': lib('base bytes disk engine/write changes database'),
   'lib/internal/eviction.ts': lib('eviction database'),
   'lib/internal/json.ts': lib('json'),
   'lib/internal/indexes.ts': lib('indexes'),

@@ -2,7 +2,7 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
-import { clusterFileName, isSocketName, join, parseName, positionName } from '../../disk/files.ts'
+import { clusterFileName, isAttemptName, isSocketName, join, parseName, positionName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
 import { withDisk } from './environment.ts'
@@ -35,7 +35,11 @@ function filesOf(names: readonly string[]): string[] {
   const rankOf = (name: string): number => order.indexOf(parseName(name).kind) + 1 || order.length + 1
   return names
     .filter(
-      (name) => isSocketName(name) || name === positionName || !['foreign', 'lock'].includes(parseName(name).kind)
+      (name) =>
+        isSocketName(name) ||
+        isAttemptName(name) ||
+        name === positionName ||
+        !['foreign', 'lock'].includes(parseName(name).kind)
     )
     .sort((a, b) => rankOf(a) - rankOf(b))
 }

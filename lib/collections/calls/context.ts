@@ -2,6 +2,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import type { Emit } from '../../base/events.ts'
+import type { Attempts } from '../../disk/attempts.ts'
 import type { Pins, Point } from '../../engine/read/pins.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import type { Health } from '../../engine/tree/health.ts'
@@ -18,6 +19,7 @@ export interface CollectionsContext extends SourceContext {
   readonly health: Health
   readonly pins: Pins
   readonly turn: Turn
+  readonly attempts: Attempts
   readonly orphanGcPasses: Set<Promise<void>>
   readonly emit: Emit
   readonly isClosed: boolean

@@ -3,6 +3,7 @@
 // server runs the steps as decisions.
 import { isCorruption } from '../../base/errors.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
+import type { Attempts, Work } from '../../disk/attempts.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { endsWithFields, trailerOf } from '../structures/field-expiry/trailer.ts'
 import { StoredHash } from '../structures/hash.ts'
@@ -13,6 +14,8 @@ import { RemovalStore } from './removal-store.ts'
 export interface RemovalHost {
   readonly workspace: Workspace
   readonly systemSpace: number
+  /** It is needed only if indexes may cover the hashes. */
+  readonly work?: Work | undefined
   /** @see CollectionStore.leadMs */
   readonly leadMs: number
   /** The number of a space in the workspace; 'unknown' if the key must not be changed at present. */
@@ -36,9 +39,12 @@ const timerUnits = 12
 const timersMax = 128
 const fieldsMax = 512
 
+export const removalWorkOf = (attempts: Attempts): Work => attempts.of('The removal of expired fields')
+
 /** It throws a CacheMiss only before it has written. */
 export function removalStep(host: RemovalHost, from: Uint8Array): RemovalStep {
   const { workspace, systemSpace, leadMs } = host
+  if (host.work?.stopReason() !== undefined) return { next: undefined, dueMs: Number.POSITIVE_INFINITY }
   const nowMs = workspace.nowMs + leadMs
   const limits = { entriesMax: timersMax, bytesMax: 2 ** 18 }
   const { entries, rest } = workspace.page(systemSpace, { gte: from, lt: allTimers.lt }, limits)
@@ -75,6 +81,7 @@ function serveTimer(host: RemovalHost, store: RemovalStore, timer: Buffer, value
     const entry = store.get(key, false)
     const head = entry === undefined ? host.expiredHead?.(space, key) : entry.isTyped && store.get(key)
     if (head !== undefined && trailerOf(head)?.timer.equals(timer) === true) {
+      host.work?.visit(`${timer.toString('hex')} ${sizeOf(head.value)}`)
       if (entry !== undefined) return removeFrom(host, space, key, new StoredHash(store, key, head))
       if (endsWithFields(head) && (head.expiresAt as number) <= store.nowMs + store.leadMs)
         host.onRemoved?.(space, key, sizeOf(head.value), true)

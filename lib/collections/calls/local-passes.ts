@@ -10,7 +10,7 @@ import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
 import type { CollectionsContext } from './context.ts'
-import { RemovalPass, type RemovalStep, removalPauseMs, removalStep } from './field-removal.ts'
+import { RemovalPass, type RemovalStep, removalPauseMs, removalStep, removalWorkOf } from './field-removal.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
 /** The result of a step. `written` resolves when its writes are stored, and `spentMs` is its time on the event loop. */
@@ -136,14 +136,15 @@ export class LocalRemovalPass {
   }
 
   async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {
-    const { spaces, transactions } = this.#context
+    const { spaces, transactions, attempts } = this.#context
     const spaceOf = (name: string, key: Buffer): number | undefined | 'unknown' => {
       // A long write or a slow transaction would have to begin again after each removal.
       const isInUse = spaces.isBlocked(name, key) || transactions.isContested(name, key)
       return this.#owner.isServed(name) || isInUse ? 'unknown' : spaces.idOf(name)
     }
+    const work = spaces.hasAnyDerived ? removalWorkOf(attempts) : undefined
     const step = await decide(this.#context, this.#owner.mayRun, (workspace) =>
-      removalStep({ workspace, systemSpace, leadMs: 0, spaceOf }, from)
+      removalStep({ workspace, systemSpace, leadMs: 0, spaceOf, work }, from)
     )
     if (step?.written !== undefined) {
       step.written.catch(noop)

@@ -11,6 +11,7 @@ import type { BuildState } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
 import { rangeOf } from '../write/slices.ts'
+import { workOn } from '../write/work.ts'
 import type { StepRunner } from './steps.ts'
 
 /** The approximate size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
@@ -55,7 +56,8 @@ export class Build {
       if (!isUnique && declaration === undefined) throw error
       this.refusal ??= error
     }
-    return { counter, total: this.#total, onRefusal }
+    const work = workOn(this.#runner.store.context.attempts, 'build', this.#index.record)
+    return { counter, work, total: this.#total, onRefusal }
   }
 
   async #report({ done, total }: BuildState): Promise<void> {

@@ -18,6 +18,7 @@ import type { IndexSource } from '../model/document.ts'
 import { eraseIndex, type IndexRecord, isBuiltFor, newRecord, noteOutdated, putNewIndex } from '../model/records.ts'
 import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
+import { allowWorkOn } from '../write/work.ts'
 import { changesOf, changesOfCollection, deriveChanges, fetching } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
@@ -299,6 +300,7 @@ export class IndexedSpace implements Derived {
     const { isWritten, done } = this.store.writeNow((batch) => eraseIndex(sinkOf(batch), byIds, record.id))
     if (isWritten) this.#remove(name)
     await done
+    allowWorkOn(this.store.context.attempts, record)
   }
 
   get hasFunctions(): boolean {

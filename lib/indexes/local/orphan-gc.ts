@@ -3,6 +3,7 @@
 // the whole index.
 
 import native from '#native'
+import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
@@ -11,6 +12,7 @@ import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
+import { workOn } from '../write/work.ts'
 import { report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
@@ -94,14 +96,17 @@ export class IndexOrphanGc {
   }
 
   async #sweep({ span, snapshot }: Task): Promise<void> {
-    const { store } = this.#index
+    const { store, record } = this.#index
+    const work = workOn(store.context.attempts, 'sweep', record)
+    const stopReason = work.stopReason()
+    if (stopReason !== undefined) throw new VarveError('VARVE_TOO_LARGE', stopReason)
     const onDocument = (): void => {
       if (store.context.isClosed) this.#closingEntries++
     }
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
       next = await this.#runner.write((at, sink, counter, mayBlock) => {
-        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, counter)
+        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, { start, work }, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
         return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, counter)
       })

@@ -5,11 +5,12 @@
 import type { StoredEntry } from '../../engine/read/entry.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { Definition } from '../model/definition.ts'
-import { type Document, documentAt, ValueDocument } from '../model/document.ts'
+import { type Document, ValueDocument } from '../model/document.ts'
 import { DocumentTooLarge } from '../model/heap-bound.ts'
 import { beyond, everything, type Span } from '../model/spans.ts'
 import { indexedTermsOf, isBacked } from '../model/stored-index.ts'
 import { entriesOfDocument, isStored } from '../write/entries.ts'
+import { visitedDocument, workOn } from '../write/work.ts'
 import type { LiveIndex } from './live-index.ts'
 import type { IndexStore } from './store.ts'
 
@@ -27,17 +28,21 @@ export function agreesWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean
   const { store, record } = live
   const at = store.sourceOf(record.spaceId, true)
   const { nowMs } = at.source
+  const work = workOn(store.context.attempts, 'build', record)
+  if (work.stopReason() !== undefined) return false
   for (const [primary] of entriesOf(store, record.spaceId, nowMs)) {
     // The build that follows reports a refusal.
     const refusals: Error[] = []
-    const entries = entriesOfDocument(live, documentAt(at, primary), (error) => refusals.push(error))
+    const entries = entriesOfDocument(live, visitedDocument(work, at, primary), (error) => refusals.push(error))
     // A process with a larger heap has indexed it.
     if (refusals[0] instanceof DocumentTooLarge) continue
     if (refusals.length > 0 || !entries.every((entry) => isStored(live, at, entry))) return false
   }
-  return (
-    !isOrphanFree || [...entriesOf(store, record.id, nowMs)].every(([key, { value }]) => isBacked(live, at, key, value))
-  )
+  if (!isOrphanFree) return true
+  return [...entriesOf(store, record.id, nowMs)].every(([key, { value }]) => {
+    work.visit(key, 0)
+    return isBacked(live, at, key, value)
+  })
 }
 
 const termsOf = ({ attributes }: Definition, document: Document): ReadonlySet<string> =>

@@ -10,6 +10,7 @@ import type { Range } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { Encoding } from '../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
+import type { Attempts } from '../../disk/attempts.ts'
 import { attempt } from '../../disk/fs.ts'
 import type { LoadContext } from '../../engine/load/table-load.ts'
 import { type CountedRange, countEntries, countIn, countInFromDisk } from '../../engine/read/counting.ts'
@@ -28,6 +29,7 @@ import { beyond, type Span } from '../model/spans.ts'
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
   readonly turn: Turn
   readonly pins: Pins
+  readonly attempts: Attempts
   /** The running background work, for which closing waits. */
   readonly orphanGcPasses: Set<Promise<void>>
   readonly skipsUnbuiltIndexes: boolean

@@ -1,10 +1,12 @@
 // The steps of a build, which adds the documents that existed before an index was declared. A step reads the latest
 // state, and its writes have to be the next ones, as one atomic write. If it throws a CacheMiss, it has written nothing.
 
+import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
+import type { Work } from '../../disk/attempts.ts'
 import { buildStateIn } from '../model/catalog.ts'
-import { documentAt, type IndexSource } from '../model/document.ts'
+import type { IndexSource } from '../model/document.ts'
 import {
   type BuildState,
   type IndexRecord,
@@ -18,9 +20,12 @@ import { intersection, isEmpty } from '../model/spans.ts'
 import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
 import { entriesOfDocument, holderOf } from './entries.ts'
 import { costOf, entryCost, passStep, rangeOf, stepCounter } from './slices.ts'
+import { visitedDocument } from './work.ts'
 
 export interface BuildOptions {
   readonly counter?: WorkCounter
+  /** If it is stopped, the build ends with that failure. */
+  readonly work?: Work | undefined
   /** The number of keys that the build will visit, to be stored with the progress. A step cannot count them itself. */
   readonly total?: number | undefined
   /** The state after a bulk load, which is ahead of the stored one. */
@@ -69,9 +74,14 @@ export function addDocuments(
   from: BuildState,
   options: BuildOptions
 ): BuildStep | undefined {
-  const { counter = stepCounter(), total = from.total } = options
+  const { counter = stepCounter(), total = from.total, work } = options
   const { definition, record } = index
   const state = { ...from, total, end: from.end ?? endOf(at) }
+  const stopReason = work?.stopReason()
+  if (stopReason !== undefined) {
+    options.onRefusal?.(new VarveError('VARVE_TOO_LARGE', stopReason))
+    return { state: { ...state, refusal: stopReason }, isDone: true }
+  }
   const spans = definition.keys.map((one) => intersection(one, { start: state.next, end: state.end }))
   const [span, following] = spans.filter((one) => !isEmpty(one))
   if (span === undefined) return { state, isDone: true }
@@ -83,7 +93,7 @@ export function addDocuments(
     options.onRefusal?.(error)
   }
   const visit = (key: string, keyBytes: Buffer): boolean => {
-    const document = documentAt(at, key, keyBytes)
+    const document = visitedDocument(work, at, key, keyBytes)
     const entries = entriesOfDocument(index, document, onRefusal)
     hasDuplicate =
       claimed !== undefined && entries.some(({ term }) => claimed.has(term) || isTaken(index, at, term, key))

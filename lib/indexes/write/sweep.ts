@@ -4,6 +4,7 @@
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import { putFlags } from '../../base/source.ts'
+import type { Work } from '../../disk/attempts.ts'
 import { markIn } from '../model/catalog.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
 import { markKey, noteSwept } from '../model/records.ts'
@@ -18,11 +19,12 @@ export function sweepStep(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  counter: WorkCounter = stepCounter()
+  counter: WorkCounter = stepCounter(),
+  work?: Work
 ): boolean {
   const { id } = index.record
   const position = markIn(at.source, at.system, id, 'sweep')
-  const next = sweepEntries(index, at, sink, position === undefined ? '' : textOf(position), counter)
+  const next = sweepEntries(index, at, sink, { start: position === undefined ? '' : textOf(position), work }, counter)
   if (next === undefined) noteSwept(sink, at.system, id)
   else sink.put(at.system, bytesOf(markKey(id, 'sweep')), bytesOf(next), undefined, putFlags.shrinking)
   return next === undefined
@@ -33,13 +35,15 @@ export function sweepEntries(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  start: string,
+  { start, work }: { readonly start: string; readonly work: Work | undefined },
   counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
   const visit = (key: string, keyBytes: Buffer, value: Buffer): void => {
     const primary = primaryOf(index, key, value)
     const document = documentAt(at, primary)
+    // A document has many index entries, and healthy work must not return to a place.
+    work?.visit(key, document?.size ?? 0)
     const term = termIn(index, key, primary)
     const terms = termsBeside(index, document, term)
     if (!mayInclude(terms, term)) sink.del(space, keyBytes)

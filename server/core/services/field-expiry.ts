@@ -6,7 +6,8 @@ import {
   type RemovalStep,
   removalPauseMs,
   removalStep,
-  removalUnits
+  removalUnits,
+  removalWorkOf
 } from '../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { isInTransit, ownsKey } from '../../base/topology/shards/move-steps.ts'
@@ -101,7 +102,7 @@ export class FieldExpiry {
   }
 
   #remove(workspace: Workspace, from: Uint8Array): RemovalStep {
-    const { databases, library, shard, cluster } = this.#store
+    const { databases, library, shard, cluster, indexes } = this.#store
     const stored = (database: number): number => workspace.beneath(database).space
     const names = databaseIndexes.map((index) => library?.spaceOf(stored(index)) ?? databases.nameOf(stored(index)))
     const record = shard?.recordIn(workspace)
@@ -109,6 +110,7 @@ export class FieldExpiry {
       {
         workspace,
         systemSpace: systemDatabase,
+        work: indexes.mayExist ? removalWorkOf(databases.attempts) : undefined,
         leadMs: cluster?.time?.leadMs ?? 0,
         spaceOf: (name, key) =>
           names.includes(name) &&

@@ -8,7 +8,8 @@ import {
   type StoredIndex,
   stepCounter,
   stepUnits,
-  sweepStep
+  sweepStep,
+  workOn
 } from '../../../lib/internal/indexes.ts'
 import { leads } from '../../base/topology/view.ts'
 import { indexSourceOf } from '../store/indexes/catalog.ts'
@@ -98,8 +99,10 @@ export class IndexBuilds {
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
     const [at, counter] = [indexSourceOf(workspace, database), stepCounter()]
-    if (needsBuild(index)) buildStep(index, at, workspace, { counter, total })
-    else sweepStep(index, at, workspace, counter)
+    const work = workOn(this.#store.databases.attempts, needsBuild(index) ? 'build' : 'sweep', index.record)
+    if (needsBuild(index)) buildStep(index, at, workspace, { counter, work, total })
+    else if (work.stopReason() === undefined) sweepStep(index, at, workspace, counter, work)
+    else return false
     return true
   }
 }

@@ -10,7 +10,14 @@
 import { type Database, type Space, VarveError } from '../../../lib/index.ts'
 import type { DataFormat, Spans } from '../../../lib/internal/base.ts'
 import { type Evictor, type EvictorOptions, evictorOf } from '../../../lib/internal/eviction.ts'
-import { Batch, idReserverOf, type SourceOptions, type StoredSource } from '../../../lib/internal/store.ts'
+import {
+  type Attempts,
+  attemptsOf,
+  Batch,
+  idReserverOf,
+  type SourceOptions,
+  type StoredSource
+} from '../../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { countExpiringHashes } from './expiring-hashes.ts'
 import { type ImportRecord, importRecordKey } from './import-record.ts'
@@ -128,6 +135,10 @@ export class Databases {
 
   flush(): Promise<void> {
     return this.#engine.flush()
+  }
+
+  get attempts(): Attempts {
+    return attemptsOf(this.#engine)
   }
 
   newEvictor(options: Omit<EvictorOptions, 'spaces'>): Evictor {

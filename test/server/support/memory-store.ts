@@ -52,6 +52,9 @@ export class MemoryStore implements Store {
     flush: async () => {},
     holds: () => true,
     importRecord: () => undefined,
+    get attempts(): never {
+      throw new Error('A store in memory has no background work.')
+    },
     newEvictor: (): never => {
       throw new Error('Eviction needs an engine.')
     }

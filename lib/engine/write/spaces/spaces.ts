@@ -196,6 +196,10 @@ export class Spaces {
     return this.#derivedCount > 0 && names.some((name) => this.#peek(name)?.derived !== undefined)
   }
 
+  get hasAnyDerived(): boolean {
+    return this.#derivedCount > 0
+  }
+
   /** `hasDerived` for indexes by function. */
   hasFunctions(names: readonly string[]): boolean {
     return this.#derivedCount > 0 && names.some((name) => this.#peek(name)?.derived?.hasFunctions === true)

@@ -4,7 +4,7 @@
 // Keys are not ordered by slot, so it reads all keys, a page at a time and at the rate of the move. It then deletes the
 // sub-entries of the deleted collections, and removes the move from the record. Its position is not stored, so a new
 // leader starts from the beginning.
-import { noBytes, type Page } from '../../../../lib/internal/base.ts'
+import { noBytes, type Page, textOf } from '../../../../lib/internal/base.ts'
 import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../../lib/internal/collections.ts'
 import { maskOf } from '../../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
@@ -104,6 +104,9 @@ export class Cleanup {
   /** Returns the number of deleted keys. That of a shard with indexes depends on the size of the documents. */
   async #deleteFirst(keys: readonly Buffer[]): Promise<number> {
     const { indexes, databases } = this.#task.context.store
+    const work = databases.attempts.of('The cleanup after a move of slots', this.#task.move.id)
+    const stopReason = work.stopReason()
+    if (stopReason !== undefined) throw new Error(stopReason)
     if (indexes.mayExist) {
       // All writes would wait while the decision reads from the disk.
       const snapshot = databases.source(true)
@@ -114,7 +117,9 @@ export class Cleanup {
       const [database, unitsEnd] = [this.#database, indexes.units + indexUnitsMax]
       writeMoved(workspace, () => {
         for (count = 0; count < keys.length && indexes.units < unitsEnd; count++) {
-          workspace.del(database, keys[count] as Buffer)
+          const key = keys[count] as Buffer
+          if (indexes.mayExist) work.visit(textOf(key))
+          workspace.del(database, key)
           indexes.updateNow(workspace)
         }
       })

@@ -111,6 +111,9 @@ export class MoveTarget {
     const { piece: header, fence } = message.fields as { readonly piece?: BatchHeader; readonly fence?: Fence }
     const bytes = header && this.collect(name, header.fragment, message.bytes)
     if (isOverQuota?.() === true) return this.abort(name, overQuota)
+    const work = store.databases.attempts.of('A move of slots', JSON.stringify(name), 'repeat the move')
+    const stopReason = work.stopReason()
+    if (stopReason !== undefined) return this.abort(name, stopReason)
     try {
       if (header?.hasCollections === true) await store.databases.prepareFormat(dataFormatOf(header.format ?? 3))
       return await decideOnRecord(store, (record, view): Decided<Answer> => {
@@ -120,6 +123,7 @@ export class MoveTarget {
         if (isWanted && header !== undefined && bytes !== undefined) {
           const { workspace } = view
           const destination = { workspace, record, databases: store.databases, leadMs: store.time.leadMs }
+          if (store.indexes.mayExist) work.visit(String(header.number))
           indexingLargeHashes(store, workspace, bytes, () => writeBatch(bytes, destination))
           received = receivedWith(received, header, store.time.leadMs)
           workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(received)))

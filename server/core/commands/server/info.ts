@@ -107,6 +107,7 @@ function engine(view: ServerView): Fields {
   return [
     ...node,
     ['health', health],
+    ...(stats.stoppedWork ?? []).map((reason, i) => [`stopped_work${i}`, reason.replace(/\p{Cc}/gu, ' ')] as const),
     ['disk_free_bytes', disk.freeBytes ?? ''],
     ['log_last_sequence', log.lastSequence],
     ['log_synced_index', log.syncedIndex],

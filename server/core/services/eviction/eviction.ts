@@ -78,9 +78,10 @@ export class Eviction {
     return this.#bound.policy.endsWith('lfu')
   }
 
-  /** The data exceeds the bound, and only keys without an expiry time are left for a volatile policy. */
+  /** The data exceeds the bound, and only keys without an expiry time are left for a volatile policy, or eviction is stopped. */
   get isExhausted(): boolean {
-    return this.evictor.isExhausted && this.#mayEvict && this.#bound.policy.startsWith('volatile')
+    const { evictor } = this
+    return evictor.isExhausted && this.#mayEvict && (this.#bound.policy.startsWith('volatile') || evictor.isStopped)
   }
 
   configure(bound: EvictionBound): void {

@@ -88,6 +88,7 @@ function remove(
   const collections = new RemovalStore({ workspace, systemSpace: systemDatabase, leadMs }, units.decision)
   collections.space = database
   collections.spaceName = space
+  if (store.indexes.mayExistIn(database)) evictor.noteRemoval(victims)
   let count = 0
   // The evictor knows only applied writes, and a leader decides on top of those that it has proposed.
   const isUnchanged = store.cluster === undefined ? evictor.unchangedTest() : () => false

@@ -6,6 +6,7 @@
 // 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
 import { assert, CacheMiss, type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
 import {
+  allowWorkOn,
   buildStep,
   catalogKey,
   Definition,
@@ -21,7 +22,8 @@ import {
   retried,
   type StoredIndex,
   stepCounter,
-  touchCatalog
+  touchCatalog,
+  workOn
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
@@ -185,10 +187,12 @@ export class StoreIndexes implements Indexes {
     this.#declaredIn.add(spaceName)
     putNewIndex(workspace, systemDatabase, record)
     const [at, step] = [indexSourceOf(workspace, database), partOf(budget)]
+    // A shard also declares without a request, when it copies the declarations of the others.
+    const work = workOn(databases.attempts, 'build', record)
     for (;;) {
       const index = yield* retried(current)
       if (isLarge || !needsBuild(index) || step.isSliceOver) return index
-      yield* retried(() => buildStep(index, at, workspace, { counter: step }))
+      yield* retried(() => buildStep(index, at, workspace, { counter: step, work }))
       // The next update has to find these index entries in the state before its writes.
       workspace.markIndexed()
       step.spend(catalogUnits * (catalog.records.length + 1))
@@ -197,6 +201,7 @@ export class StoreIndexes implements Indexes {
 
   drop(workspace: Workspace, { record }: Pick<StoredIndex, 'record'>): void {
     eraseIndex(workspace, indexSourceOf(workspace, 0), record.id)
+    allowWorkOn(this.#context.databases.attempts, record)
   }
 
   /** Most requests write one document, and need no generator. Returns false, without an effect, for the others. */

@@ -1,0 +1,31 @@
+// The background work on an index, which is stopped if it keeps ending the process (disk/attempts.ts).
+
+import type { Attempts, Work } from '../../disk/attempts.ts'
+import { type Document, documentAt, type IndexSource } from '../model/document.ts'
+import type { IndexRecord } from '../model/records.ts'
+
+/** It does not depend on the id of the index, because a build that begins again gets a new one. */
+export const workOn = (attempts: Attempts, kind: 'build' | 'sweep', { space, name, fingerprint }: IndexRecord): Work =>
+  attempts.of(
+    `The ${kind} of the index '${name}'`,
+    `${space}\0${fingerprint.replace(/\+$/, '')}`,
+    'drop the index and declare it again'
+  )
+
+/** Reads a document, and makes it the place of the work. */
+export function visitedDocument(
+  work: Work | undefined,
+  at: IndexSource,
+  key: string,
+  keyBytes?: Buffer
+): Document | undefined {
+  work?.visit(key, 0)
+  const document = documentAt(at, key, keyBytes)
+  work?.visit(key, document?.size ?? 0)
+  return document
+}
+
+export function allowWorkOn(attempts: Attempts, record: IndexRecord): void {
+  workOn(attempts, 'build', record).allow()
+  workOn(attempts, 'sweep', record).allow()
+}
