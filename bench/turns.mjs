@@ -6,9 +6,12 @@ import { hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 import * as library from './turns/library.mjs'
 import * as server from './turns/server.mjs'
+import * as shapes from './turns/shapes.mjs'
 
-const groups = { ...library, ...server }
+const groups = { ...library, ...server, ...shapes }
 const limitMs = 10
+const shapeLimitMs = 100
+const shapesShown = 10
 const functionsShown = 6
 
 /** Returns a sample for each of the watched processes, which are given by the names of their rows. */
@@ -42,21 +45,30 @@ function rowOf(name, samples) {
 export async function run({ directory, only = Object.keys(groups), rounds = sized(3, 1), profile, UsageError }) {
   const unknown = only.find((name) => !Object.hasOwn(groups, name))
   if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(groups).join(', ')}, not ${unknown}.`)
-  const samples = []
-  const measure = async (processes, work) => samples.push(...(await watch(processes, work, profile)))
+  const [samples, shapeSamples] = [[], []]
+  const measureInto = (all) => async (processes, work) => all.push(...(await watch(processes, work, profile)))
   for (let round = 0; round < rounds; round++) {
     for (const name of only) {
+      if (name in shapes && round > 0) continue
       const own = mkdtempSync(join(directory, `${name}-`))
-      await groups[name](join(own, 'db'), measure)
+      await groups[name](join(own, 'db'), measureInto(name in shapes ? shapeSamples : samples))
       rmSync(own, { recursive: true })
     }
   }
-  if (profile) samples.forEach(printProfile)
+  const longest = shapeSamples
+    .map((sample) => ({ sample, row: rowOf(sample.name, [sample]) }))
+    .sort((a, b) => b.row.processorMs - a.row.processorMs)
+    .slice(0, shapesShown)
+  if (profile) for (const sample of [...samples, ...longest.map((one) => one.sample)]) printProfile(sample)
   const results = [...new Set(samples.map(({ name }) => name))].map((name) => rowOf(name, samples))
-  printRows(results)
+  const shapeRows = longest.map(({ row }) => row)
+  printRows([...results, ...shapeRows])
   const judged = results.filter(({ name }) => !name.startsWith('without varve'))
   return {
-    results,
-    limits: judged.map((row) => limit(row.name, Math.max(row.processorMs, row.blockedMs), limitMs, 'ms'))
+    results: [...results, ...shapeRows],
+    limits: [
+      ...judged.map((row) => limit(row.name, Math.max(row.processorMs, row.blockedMs), limitMs, 'ms')),
+      ...shapeRows.map((row) => limit(row.name, row.processorMs, shapeLimitMs, 'ms'))
+    ]
   }
 }

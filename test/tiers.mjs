@@ -100,6 +100,7 @@ export const longParts = {
   cluster: { tests: 'system/cluster/' },
   shards: { tests: 'system/shards/' },
   differential: { tests: 'system/server/differential' },
+  'large-requests': { tests: 'system/server/large-requests' },
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
   project: { tests: 'system/', programs: ['scripts/lint.mjs --only=units'] },

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { open } from '../../dist/lib/index.js'
+import { libraryShapes, outcomeOf } from '../../scripts/support/shapes/library.mjs'
 import { keyOf, makeRandom } from '../support/data.mjs'
 import { answerParent } from '../support/watched.mjs'
 
@@ -33,6 +34,8 @@ answerParent({
   },
   batch: () => db.batch(operations),
   put: () => db.put(operations[0].key, operations[0].value),
+  prepareShape: async (name) => void (await libraryShapes[name][0](db)),
+  shape: (name) => outcomeOf(() => libraryShapes[name][1](db)),
   has: () => db.has(keyOf(0)),
   backup: ({ url, ...bucket }) => db.backup(url, bucket)
 })

@@ -227,7 +227,7 @@ const keys = {
   'limits.bulk': optional(size, 'longest argument in the Redis protocol; default: 1/16 of the memory, at most 512 MiB'),
   'limits.arguments': optional(
     integer(1, 2 ** 26),
-    'arguments of one request; default: 1/1024 of the memory, at most 8 388 608'
+    'arguments of one request; default: 1/1024 of the memory, at most 8 388 608; fewer with a small heap'
   ),
   'limits.request': optional(
     size,

@@ -7,7 +7,20 @@
 // as signed bytes, and only the empty pattern matches an empty text. The run time is at most pattern length × text
 // length, because after a mismatch only the last star is extended.
 
-type Token = 'star' | 'any' | number | Uint8Array
+/** Its arrays lie outside of the heap, which the tokens of a long pattern would fill. */
+interface Compiled {
+  /** A token is a byte, `anyToken`, `starToken`, or `firstClassToken` plus the number of a class. */
+  readonly tokens: Int32Array
+  readonly count: number
+  /** A bit for each byte of each class. */
+  readonly classes: Uint8Array
+}
+
+const anyToken = 256
+const starToken = 257
+const firstClassToken = 258
+const classBytes = 32
+const noClasses: Uint8Array = new Uint8Array(0)
 
 export interface Glob {
   /** The bytes with which every matching text begins. */
@@ -23,88 +36,103 @@ const caret = 0x5e
 const dash = 0x2d
 const backslash = 0x5c
 
-export const globMatches = (pattern: Uint8Array, text: Uint8Array): boolean => globOf(pattern).matches(text)
+/** Each PUBLISH compiles all subscribed patterns, and an allocation would take longer than that. */
+const reusedTokens = new Int32Array(256)
+
+export const globMatches = (pattern: Uint8Array, text: Uint8Array): boolean =>
+  matchTokens(compile(pattern, pattern.length <= reusedTokens.length ? reusedTokens : undefined), text)
 
 export function globOf(pattern: Uint8Array): Glob {
-  const tokens = tokensOf(pattern)
-  const rest = tokens.findIndex((token) => typeof token !== 'number')
-  const prefix = Buffer.from((rest === -1 ? tokens : tokens.slice(0, rest)) as number[])
-  return { prefix, matches: (text) => matchTokens(tokens, text) }
+  const compiled = compile(pattern)
+  const { tokens, count } = compiled
+  let length = 0
+  while (length < count && (tokens[length] as number) < anyToken) length++
+  const prefix = Buffer.allocUnsafe(length)
+  prefix.set(tokens.subarray(0, length))
+  return { prefix, matches: (text) => matchTokens(compiled, text) }
 }
 
-function tokensOf(pattern: Uint8Array): Token[] {
-  const tokens: Token[] = []
+function compile(pattern: Uint8Array, tokens: Int32Array = new Int32Array(pattern.length)): Compiled {
+  let classes = noClasses
+  let count = 0
+  let classesEnd = 0
   for (let at = 0; at < pattern.length; at++) {
     const byte = pattern[at] as number
     if (byte === star) {
-      if (tokens.at(-1) !== 'star') tokens.push('star')
-    } else if (byte === question) tokens.push('any')
+      if (count === 0 || tokens[count - 1] !== starToken) tokens[count++] = starToken
+    } else if (byte === question) tokens[count++] = anyToken
     else if (byte === open) {
-      const { members, end } = classAt(pattern, at + 1)
-      tokens.push(members)
-      at = end
-    } else if (byte === backslash && at + 1 < pattern.length) tokens.push(pattern[++at] as number)
-    else tokens.push(byte)
+      if (classesEnd === classes.length) {
+        const larger = new Uint8Array(Math.max(classBytes, 2 * classesEnd))
+        larger.set(classes)
+        classes = larger
+      }
+      at = readClass(pattern, at + 1, classes.subarray(classesEnd, classesEnd + classBytes))
+      tokens[count++] = firstClassToken + classesEnd / classBytes
+      classesEnd += classBytes
+    } else if (byte === backslash && at + 1 < pattern.length) tokens[count++] = pattern[++at] as number
+    else tokens[count++] = byte
   }
-  return tokens
+  return { tokens, count, classes }
 }
 
-/**
- * Parses the class whose first byte after "[" is at `start`. `members` has a 1 for each byte in the class, and `end` is
- * the index of "]".
- */
-function classAt(pattern: Uint8Array, start: number): { readonly members: Uint8Array; readonly end: number } {
+/** Sets the bits of the class whose first byte after "[" is at `start`, and returns the index of "]". */
+function readClass(pattern: Uint8Array, start: number, members: Uint8Array): number {
   const isNegated = pattern[start] === caret
-  const members = new Uint8Array(256)
   let at = isNegated ? start + 1 : start
   for (; at < pattern.length && pattern[at] !== close; at++) {
     const left = pattern.length - at
-    if (pattern[at] === backslash && left >= 2) members[pattern[++at] as number] = 1
+    if (pattern[at] === backslash && left >= 2) addMember(members, pattern[++at] as number)
     else if (left >= 3 && pattern[at + 1] === dash) {
       addRange(members, pattern[at] as number, pattern[at + 2] as number)
       at += 2
-    } else members[pattern[at] as number] = 1
+    } else addMember(members, pattern[at] as number)
   }
-  if (isNegated) for (let byte = 0; byte < 256; byte++) members[byte] = 1 - (members[byte] as number)
-  return { members, end: at }
+  if (isNegated) for (let i = 0; i < classBytes; i++) members[i] = ~(members[i] as number)
+  return at
+}
+
+function addMember(members: Uint8Array, byte: number): void {
+  members[byte >>> 3] = (members[byte >>> 3] as number) | (1 << (byte & 7))
 }
 
 function addRange(members: Uint8Array, a: number, b: number): void {
   const [first, last] = signed(a) <= signed(b) ? [signed(a), signed(b)] : [signed(b), signed(a)]
-  for (let byte = first; byte <= last; byte++) members[byte & 0xff] = 1
+  for (let byte = first; byte <= last; byte++) addMember(members, byte & 0xff)
 }
 
 const signed = (byte: number): number => (byte < 128 ? byte : byte - 256)
 
-function matchTokens(tokens: readonly Token[], text: Uint8Array): boolean {
-  if (text.length === 0) return tokens.length === 0
+function matchTokens({ tokens, count, classes }: Compiled, text: Uint8Array): boolean {
+  if (text.length === 0) return count === 0
   let token = 0
   let at = 0
   /**
    * The last star and the text position up to which it matches. After a mismatch, matching resumes there with one more
    * byte for the star.
    */
-  let starToken = -1
+  let lastStar = -1
   let starAt = 0
   while (at < text.length) {
-    const expected = tokens[token]
-    if (expected === 'star') {
-      starToken = token++
+    const expected = token < count ? tokens[token] : undefined
+    if (expected === starToken) {
+      lastStar = token++
       starAt = at
-    } else if (expected !== undefined && matchesByte(expected, text[at] as number)) {
+    } else if (expected !== undefined && matchesByte(expected, text[at] as number, classes)) {
       token++
       at++
-    } else if (starToken === -1) return false
+    } else if (lastStar === -1) return false
     else {
-      token = starToken + 1
+      token = lastStar + 1
       at = ++starAt
     }
   }
-  if (tokens[token] === 'star') token++
-  return token === tokens.length
+  if (token < count && tokens[token] === starToken) token++
+  return token === count
 }
 
-function matchesByte(token: Exclude<Token, 'star'>, byte: number): boolean {
-  if (token === 'any') return true
-  return typeof token === 'number' ? token === byte : token[byte] === 1
+function matchesByte(token: number, byte: number, classes: Uint8Array): boolean {
+  if (token <= anyToken) return token === byte || token === anyToken
+  const bits = classes[(token - firstClassToken) * classBytes + (byte >>> 3)] as number
+  return (bits & (1 << (byte & 7))) !== 0
 }

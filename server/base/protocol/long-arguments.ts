@@ -1,5 +1,5 @@
 // Long arguments of requests. Each has a buffer of its own, which a store may free once it has copied the bytes.
-import { availableMemoryBytes, freedBytesMin } from '../../../lib/internal/base.ts'
+import { availableMemoryBytes, freedBytesMin, heapBytesMax } from '../../../lib/internal/base.ts'
 
 /**
  * The default limit of a value. A compaction holds a value of each table that it merges, while the next value is in
@@ -10,6 +10,12 @@ export const valueBytesForMemory = (memoryBytes: number = availableMemoryBytes()
 
 /** The default of `limits.script_memory`. A script may receive a quarter of it, which is the longest value. */
 export const scriptBytesForMemory = (memoryBytes?: number): number => 4 * valueBytesForMemory(memoryBytes)
+
+/**
+ * The heap for the arguments of a request, and again for the state that clients keep. With the default heap of Node.js,
+ * the default limits are lower.
+ */
+export const clientHeapBytesMax: number = Math.max(2 ** 23, (heapBytesMax() - 64 * 2 ** 20) / 1.5)
 
 /** The first bytes of an argument, and its whole length. */
 export interface Excerpt {

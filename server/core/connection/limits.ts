@@ -1,5 +1,6 @@
 // All limits that protect the server from its clients, with their defaults: sizes, numbers and times.
-import { scriptBytesForMemory, valueBytesForMemory } from '../../base/protocol/long-arguments.ts'
+import { heapCosts } from '../../../lib/internal/base.ts'
+import { clientHeapBytesMax, scriptBytesForMemory, valueBytesForMemory } from '../../base/protocol/long-arguments.ts'
 import type { RequestLimits } from '../../base/protocol/request.ts'
 
 export interface Limits extends RequestLimits {
@@ -73,6 +74,7 @@ export function limitsForMemory(
 
 export const defaultLimits: Limits = {
   ...limitsForMemory(),
+  argumentsMax: Math.min(limitsForMemory().argumentsMax, Math.floor(clientHeapBytesMax / heapCosts.buffer)),
   lineBytesMax: 2 ** 20,
   hasSettings: true,
   connectionsMax: 1_000,

@@ -1,6 +1,7 @@
 // WatchedKeys: the keys that one connection watches. A key has changed if its entry has another sequence than at WATCH,
 // if its slot has another epoch, or if the store has touched its watch (store/watches.ts).
 
+import { clientHeapBytesMax } from '../../base/protocol/long-arguments.ts'
 import { heldBytesMin, requestSetting } from '../../base/protocol/request.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { readEntries } from '../store/reading.ts'
@@ -63,7 +64,8 @@ export class WatchedKeys {
       const text = `${database} ${key.toString('latin1')}`
       if (this.#keys.has(text) || added.has(text)) continue
       bytes += key.length + overheadBytes
-      if (bytes > heldBytesMin && !watcher.mayKeep(bytes - this.#bytes + objectBytes * added.size))
+      const isLarge = bytes > heldBytesMin || bytes + objectBytes * (this.size + added.size) > clientHeapBytesMax
+      if (isLarge && !watcher.mayKeep(bytes - this.#bytes + objectBytes * added.size))
         throw new StoreError('TOO_LARGE', `Too many keys are watched; raise ${requestSetting}.`)
       // The key may be a view into a large chunk, which the copy does not keep in memory.
       added.set(text, Buffer.from(key))

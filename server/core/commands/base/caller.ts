@@ -2,6 +2,7 @@
 // is the part of the server that commands may use. The types refer to each other, so they share one file.
 import type { Stats } from '../../../../lib/index.ts'
 import type { CommandDescription, CommandRequest } from '../../../base/protocol/description.ts'
+import { clientHeapBytesMax } from '../../../base/protocol/long-arguments.ts'
 import type { Reply } from '../../../base/protocol/reply.ts'
 import { heldBytesMin } from '../../../base/protocol/request.ts'
 import type { ClusterPorts } from '../../../base/topology/cluster-ports.ts'
@@ -164,15 +165,24 @@ export class Caller implements Subscriber, ObservedClient {
   /** The approximate memory of its transaction, watched keys, subscriptions and tracked prefixes. */
   get #keptBytes(): number {
     const { bytes = 0, argumentCount = 0 } = this.transaction ?? {}
-    const prefixBytes = this.tracking?.options.prefixBytes ?? 0
-    return bytes + 200 * argumentCount + this.watched.memoryBytes + this.server.broker.bytesOf(this) + prefixBytes
+    return bytes + 200 * argumentCount + this.#keptHeapBytes
+  }
+
+  /** The same without the transaction, whose values lie outside of the heap. */
+  get #keptHeapBytes(): number {
+    return this.watched.memoryBytes + this.server.broker.bytesOf(this) + (this.tracking?.options.prefixBytes ?? 0)
   }
 
   /** Whether it may add to those. All connections and their blocking commands share one limit. */
   hasRoomFor(addedBytes: number): boolean {
-    let total = this.#keptBytes + addedBytes + this.server.waits.memoryBytes
-    for (const other of this.server.clients.values()) if (other !== this) total += other.#keptBytes
-    return total <= this.server.limits.requestBytesMax
+    const furtherBytes = addedBytes + this.server.waits.memoryBytes
+    let [total, heapBytes] = [this.#keptBytes + furtherBytes, this.#keptHeapBytes + furtherBytes]
+    for (const other of this.server.clients.values()) {
+      if (other === this) continue
+      total += other.#keptBytes
+      heapBytes += other.#keptHeapBytes
+    }
+    return total <= this.server.limits.requestBytesMax && heapBytes <= clientHeapBytesMax
   }
 
   /** `hasRoomFor` for memory that grows in many small steps. It adds up the connections once for each MiB. */

@@ -1,0 +1,77 @@
+// Accounts for the JavaScript heap, because a full heap ends the process. A small value or write takes many times its
+// size there. Requests, transactions, scripts, batches and the steps of builds estimate what they hold with the costs
+// below, and two rules refuse them:
+//
+// 1. One part that is made without a check, such as a parsed document, has to fit a quarter of the heap (`fitsHeap`).
+// 2. Work that keeps growing ends when the heap is nearly full, if it holds a large share of it (`checkHeap`).
+//
+// Only the process that decides a write applies them. Recovery and followers do not.
+
+import { VarveError } from './errors.ts'
+
+/** Estimates in bytes. The contents of buffers lie outside of the heap. */
+export const heapCosts = {
+  write: 300,
+  callback: 200,
+  /** A Buffer, such as an argument, a key or an item of a reply. */
+  buffer: 128,
+  term: 512,
+  splitCharacter: 16,
+  element: 16,
+  member: 48,
+  container: 64
+} as const
+
+const mib = 2 ** 20
+/** A size for which every heap has room. Up to it, the size of the heap is not looked up. */
+const harmlessBytes = 4 * mib
+/** The part of V8's limit that only new objects use. It is larger from Node.js 24 on. */
+const youngBytesMin = 48 * mib
+/** V8 collects garbage when half of the free room is used. So at this share, live objects fill 60 % or more. */
+const fullShare = 0.8
+
+const v8 = () => process.getBuiltinModule('node:v8')
+
+let limits: { readonly allBytes: number; readonly oldBytes: number } | undefined
+
+function limitsOfHeap(): NonNullable<typeof limits> {
+  if (limits !== undefined) return limits
+  const allBytes = v8().getHeapStatistics().heap_size_limit
+  const flags = `${process.env['NODE_OPTIONS']} ${process.execArgv.join(' ')}`
+  const givenMib = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1])
+  const oldBytes = Math.max(allBytes / 2, allBytes - youngBytesMin)
+  limits = { allBytes, oldBytes: givenMib > 0 ? Math.min(oldBytes, givenMib * mib) : oldBytes }
+  return limits
+}
+
+/** The size of the heap for objects that stay. */
+export const heapBytesMax = (): number => limitsOfHeap().oldBytes
+
+/** Whether an estimate fits a quarter of the heap. A write holds both the old and the new document. */
+export const fitsHeap = (bytes: number): boolean => bytes <= harmlessBytes || bytes <= limitsOfHeap().allBytes / 4
+
+/** `fitsHeap` for strings. Their size is exact and has no margin, so the young generation and the program get theirs. */
+export const fitsHeapAsText = (bytes: number): boolean =>
+  bytes <= harmlessBytes || bytes <= (heapBytesMax() - youngBytesMin) / 4
+
+/** Whether work that holds so many bytes has to end. */
+export function fillsHeap(heldBytes: number): boolean {
+  if (heldBytes <= harmlessBytes || heldBytes < heapBytesMax() / 8) return false
+  const fullBytes = fullShare * heapBytesMax()
+  const usedBytes = v8().getHeapStatistics().used_heap_size
+  if (usedBytes < fullBytes) return false
+  const spaces = v8().getHeapSpaceStatistics()
+  return usedBytes - (spaces.find((space) => space.space_name === 'new_space')?.space_used_size ?? 0) >= fullBytes
+}
+
+/** Throws if `fillsHeap`. The caller has to undo its work. `what` is a noun, such as 'batch'. */
+export function checkHeap(what: string, heldBytes: number): void {
+  if (!fillsHeap(heldBytes)) return
+  const advice = 'Nothing was written; divide it, or raise --max-old-space-size in NODE_OPTIONS.'
+  throw new VarveError('VARVE_TOO_LARGE', `The ${what} fills the heap of Node.js. ${advice}`)
+}
+
+/** `checkHeap` for a loop that keeps one more item in each round. It looks at the heap only now and then. */
+export function checkHeapAt(what: string, count: number, itemBytes: number): void {
+  if (count % 1_024 === 0) checkHeap(what, count * itemBytes)
+}

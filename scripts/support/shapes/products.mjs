@@ -1,0 +1,108 @@
+// The shapes that the syntax of one command does not show: languages inside an argument, several requests, and indexes.
+
+import { filled, MiB, most, terms, times } from './shape.mjs'
+
+const words = (text) => text.split(' ')
+const fieldsOf = (count, value) => times(count, (i) => [`f${i}`, value]).flat()
+const schemaOf = (count, type, name = 'i') => ['FT.CREATE', name, 'SCHEMA', ...fieldsOf(count, type)]
+const inTransaction = (requests) => [['MULTI'], ...requests, ['EXEC']]
+const article = (i) => ['HSET', `a${i}`, 'f0', terms(400, ' ', i)]
+const nested = (depth, inner) => '{"a":'.repeat(depth) + inner + '}'.repeat(depth)
+const array = (count, element) => `[${times(count, () => element).join()}]`
+const keys = (count) => times(count / 1_000, (i) => ['MSET', ...times(1_000, (j) => [`k${i}:${j}`, '1']).flat()])
+const script = (text) => [['EVAL', text, 0]]
+const none = () => []
+const texts = () => [schemaOf(1, 'TEXT'), ...times(100, article)]
+const search = (query, ...rest) => [['FT.SEARCH', 'i', query, ...rest]]
+const manyKeys = () => keys(300_000)
+const longValue = () => [['SET', 'k', filled(MiB)]]
+
+/** By kind and name: the requests that store the data, and those of the shape. */
+const table = {
+  'above a limit': {
+    'too many arguments': [none, () => [['DEL', ...times(3 * most.arguments, String)]]],
+    'too long an argument': [none, () => [['SET', 'k', filled(most.valueBytes + 1)]]],
+    'too long a request': [
+      () => [words('CONFIG SET client-query-buffer-limit 64mb')],
+      () => [['RPUSH', 'k', ...times(3, () => filled(most.valueBytes))]]
+    ],
+    'too many indexes': [none, () => times(501, (i) => schemaOf(1, 'TAG', `i${i}`))]
+  },
+  'a transaction': {
+    '20 000 commands': [none, () => inTransaction(times(20_000, (i) => ['SET', `k${i}`, '1']))],
+    'many commands': [none, () => inTransaction(times(500_000, (i) => ['SET', `k${i}`, '1']))],
+    'commands × arguments': [none, () => inTransaction(times(200, (i) => ['SADD', `k${i}`, ...times(10_000, String)]))],
+    'commands × long values': [none, () => inTransaction(times(200, (i) => ['SET', `k${i}`, filled(MiB)]))],
+    'commands × long replies': [longValue, () => inTransaction(times(500, () => ['GET', 'k']))],
+    'commands × many keys': [manyKeys, () => inTransaction(times(10, () => ['KEYS', '*']))]
+  },
+  'a pipeline': {
+    '100 long replies': [longValue, () => times(100, () => ['GET', 'k'])],
+    'many commands': [none, () => times(500_000, (i) => ['HSET', 'k', i, '1'])],
+    'WATCH × keys': [none, () => times(20, (i) => ['WATCH', ...times(100_000, (j) => `${i}:${j}`)])],
+    'SUBSCRIBE × channels': [none, () => times(20, (i) => ['SUBSCRIBE', ...times(100_000, (j) => `${i}:${j}`)])],
+    'scripts × length': [none, () => times(300, (i) => ['SCRIPT', 'LOAD', filled(MiB, `--${i}`)])]
+  },
+  'a script': {
+    '20 000 writes': [none, () => script("for i = 1, 2e4 do redis.call('SET', i, i) end")],
+    'many writes': [none, () => script("for i = 1, 1e6 do redis.call('SET', i, i) end")],
+    'writes × long values': [none, () => script("for i = 1, 500 do redis.call('SET', i, string.rep('x', 1e6)) end")],
+    'a long reply': [none, () => script('local t = {} for i = 1, 2e6 do t[i] = i end return t')],
+    'a reply that shares its tables': [none, () => script('local t = {1} for i = 1, 22 do t = {t, t} end return t')],
+    'a large read': [manyKeys, () => script("return #redis.call('KEYS', '*')")],
+    cjson: [none, () => script("return #cjson.decode('[' .. string.rep('[],', 1e6) .. '1]')")]
+  },
+  'many keys': Object.fromEntries(
+    ['KEYS *', 'SCAN 0 COUNT 10000000', 'RANGE a z', 'PAGE a z COUNT 10000000', 'DELRANGE a z', 'DBSIZE'].map(
+      (text) => [text, [manyKeys, () => [words(text)]]]
+    )
+  ),
+  'a pattern': {
+    'many classes': [longValue, () => [['KEYS', '[a]'.repeat(1_000_000)]]],
+    'subscriptions × length': [none, () => [['PSUBSCRIBE', ...times(500, (i) => filled(60_000, i))]]]
+  },
+  'a query': {
+    '1 000 terms': [texts, () => search(terms(1_000, '|'))],
+    'many terms': [texts, () => search(terms(500_000, '|'))],
+    'many prefixes': [texts, () => search(terms(10_000, '*|'))],
+    'a long phrase': [texts, () => search(`"${terms(500_000, ' ')}"`)],
+    'deep brackets': [texts, () => search(`${'('.repeat(100_000)}w1${')'.repeat(100_000)}`)],
+    'parameters × uses': [texts, () => search('$p '.repeat(1_000), 'PARAMS', 2, 'p', filled(MiB), 'DIALECT', 2)],
+    'results × returned fields': [texts, () => search('*', 'RETURN', 50_000, ...times(50_000, () => 'f0'))]
+  },
+  'index entries': {
+    'fields × terms': [() => [schemaOf(20, 'TAG')], () => [['HSET', 'k', ...fieldsOf(20, terms(40_000, ','))]]],
+    'indexes × long values': [
+      () => times(100, (i) => schemaOf(1, 'TEXT', `i${i}`)),
+      () => [['HSET', 'k', 'f0', terms(20_000, ' ')]]
+    ],
+    'a long key × terms': [() => [schemaOf(1, 'TAG')], () => [['HSET', filled(30_000), 'f0', terms(20_000, ',')]]],
+    'a transaction × terms': [() => [schemaOf(1, 'TEXT')], () => inTransaction(times(2_000, article))],
+    'a build of fields × terms': [
+      () => [['HSET', 'k', ...fieldsOf(20, terms(40_000, ','))]],
+      () => [schemaOf(20, 'TAG')]
+    ],
+    'a delete of documents × terms': [
+      () => [schemaOf(1, 'TEXT'), ...times(2_000, article)],
+      () => [['DEL', ...times(2_000, (i) => `a${i}`)]]
+    ]
+  },
+  'JSON paths': {
+    'many values': [none, () => [['JSON.SET', 'k', '$', array(3_000_000, '{}')]]],
+    'many matches': [() => [['JSON.SET', 'k', '$', array(2_000_000, '1')]], () => [words('JSON.NUMINCRBY k $[*] 1')]],
+    'depth × recursion': [() => [['JSON.SET', 'k', '$', nested(100, '1')]], () => [words('JSON.GET k $..a..a..a..a')]],
+    'matches × a long value': [
+      () => [['JSON.SET', 'k', '$', array(1_000, '1')]],
+      () => [['JSON.SET', 'k', '$[*]', `"${filled(MiB)}"`]]
+    ]
+  }
+}
+
+/** @returns {import('./shape.mjs').Shape[]} */
+export const productShapes = () =>
+  Object.entries(table).flatMap(([kind, shapes]) =>
+    Object.entries(shapes).map(([label, [stored, requests]]) => {
+      const name = `${kind}: ${label}`
+      return { name, kind, data: { name, requests: stored }, changesData: true, requests }
+    })
+  )
