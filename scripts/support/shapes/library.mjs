@@ -73,7 +73,7 @@ export const libraryShapes = {
 }
 
 /** The shapes that CI runs. */
-export const shortLibraryNames = ['put: too long a key', 'batch: many operations', 'set: adding many × long elements']
+export const shortLibraryNames = ['put: too long a key', 'transaction: writes × long values']
 
 /** @type {(work: () => unknown) => Promise<string>} Resolves to 'answered', or to the code of varve's refusal. */
 export async function outcomeOf(work) {

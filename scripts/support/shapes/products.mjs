@@ -41,6 +41,16 @@ const table = {
     'many commands': [none, () => times(500_000, (i) => ['HSET', 'k', i, '1'])],
     'WATCH × keys': [none, () => times(20, (i) => ['WATCH', ...times(100_000, (j) => `${i}:${j}`)])],
     'SUBSCRIBE × channels': [none, () => times(20, (i) => ['SUBSCRIBE', ...times(100_000, (j) => `${i}:${j}`)])],
+    'tracked prefixes': [
+      none,
+      () => [
+        ['HELLO', 3],
+        ...times(5, (i) => [
+          ...words('CLIENT TRACKING ON BCAST'),
+          ...times(100_000, (j) => ['PREFIX', `${i}:${j}:`]).flat()
+        ])
+      ]
+    ],
     'scripts × length': [none, () => times(300, (i) => ['SCRIPT', 'LOAD', filled(MiB, `--${i}`)])]
   },
   'a script': {
@@ -66,7 +76,7 @@ const table = {
     'many terms': [texts, () => search(terms(500_000, '|'))],
     'many prefixes': [texts, () => search(terms(10_000, '*|'))],
     'a long phrase': [texts, () => search(`"${terms(500_000, ' ')}"`)],
-    'deep brackets': [texts, () => search(`${'('.repeat(100_000)}w1${')'.repeat(100_000)}`)],
+    'deep brackets': [() => [schemaOf(1, 'TEXT')], () => search(`${'('.repeat(100_000)}w1${')'.repeat(100_000)}`)],
     'parameters × uses': [texts, () => search('$p '.repeat(1_000), 'PARAMS', 2, 'p', filled(MiB), 'DIALECT', 2)],
     'results × returned fields': [texts, () => search('*', 'RETURN', 50_000, ...times(50_000, () => 'f0'))]
   },

@@ -8,13 +8,13 @@ import { productShapes } from './products.mjs'
 
 /** One shape of each kind, which CI runs. The kinds 'index entries' and 'JSON paths' have tests of their own there. */
 export const shortNames = [
-  'LRANGE: stored many elements',
+  'LLEN: stored many elements',
   'LRANGE: stored long elements',
   'HSET: the longest key (key)',
   'HSET: too long a key (key)',
   'KEYS: the longest argument (pattern)',
-  'LRANGE: a large number (stop 2000000)',
-  'PUBSUB NUMSUB: the most arguments (channel)',
+  'LINDEX: a large number (index 2000000)',
+  'SCRIPT EXISTS: the most arguments (sha1)',
   'SADD: many × long arguments (member)',
   'EXISTS: arguments × stored data (key)',
   'above a limit: too many arguments',
@@ -22,7 +22,7 @@ export const shortNames = [
   'a pipeline: 100 long replies',
   'a script: 20 000 writes',
   'a pattern: many classes',
-  'a query: many prefixes'
+  'a query: deep brackets'
 ]
 
 /** @returns {Shape[]} Those with the same data are adjacent, and reads come first, so that they share it. */

@@ -5,7 +5,7 @@
 // writes in it; later ones are kept in `writes`. So writing the deleted ranges first gives the same result.
 //
 // A Workspace would keep every write, each as an object with two buffers. This class keeps only the last write of a
-// key, and strings as they are. So its memory grows only with the number of different keys.
+// key, and most strings as they are. So its memory grows only with the number of different keys.
 
 import { bytesOf, isAscii, textOf } from '../../../base/key-text.ts'
 import { type Entry, putFlags, type Source } from '../../../base/source.ts'
@@ -59,9 +59,14 @@ export interface DeletedRange {
 
 const isIn = (key: string, { start, end }: DeletedRange): boolean => key >= start && (end === undefined || key < end)
 
+/** Once it has been given so much text, it encodes each string that is larger than a Buffer's object, to spare the heap. */
+const textLengthMax = 2 ** 23
+const encodedLengthMin = 256
+
 export class PendingWrites {
   readonly #writes = new KeyMap<Kept>()
   readonly #ranges: DeletedRange[] = []
+  #textLength = 0
   #sorted: string[] | undefined
   #states: Map<string, KeyState> | undefined
 
@@ -73,10 +78,17 @@ export class PendingWrites {
     return this.#writes.size === 0 && this.#ranges.length === 0
   }
 
-  set(key: string, write: Pending): void {
+  set(key: string, given: Pending): void {
+    const write = this.#toKeep(given)
     this.#states?.delete(key)
     if (this.#sorted !== undefined && !this.#writes.has(key)) this.#sorted.splice(this.#position(key), 0, key)
     this.#writes.set(key, write.type === 'put' && write.expiresAtMs === 0 && !write.flags ? write.value : write)
+  }
+
+  #toKeep(write: Pending): Pending {
+    if (write.type !== 'put' || typeof write.value !== 'string' || write.value.length < encodedLengthMin) return write
+    this.#textLength += write.value.length
+    return this.#textLength > textLengthMax ? { ...write, value: Buffer.from(write.value) } : write
   }
 
   /** Takes over a write of a workspace. */

@@ -2,7 +2,7 @@
 // clients, as in Redis.
 
 import { type Arguments, allKeys, argument, oneKey } from '../../../base/protocol/description.ts'
-import { globMatches } from '../../../base/protocol/glob.ts'
+import { globOf } from '../../../base/protocol/glob.ts'
 import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../../base/protocol/reply.ts'
 import { heldBytesMin, requestSetting } from '../../../base/protocol/request.ts'
 import {
@@ -149,7 +149,8 @@ const channelList = (word: string, kind: ChannelKind): Command => ({
       const fault = `unknown subcommand or wrong number of arguments for '${word.toLowerCase()}'. Try PUBSUB HELP.`
       return errorReply(fault)
     }
-    const matches = (name: Buffer) => pattern === undefined || globMatches(pattern, name)
+    const glob = pattern && globOf(pattern)
+    const matches = (name: Buffer) => glob === undefined || glob.matches(name)
     return arrayReply(grantedNames(caller, kind).filter(matches).map(valueReply))
   })
 })

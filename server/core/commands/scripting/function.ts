@@ -3,7 +3,7 @@
 
 import { atOnce } from '../../../../lib/internal/base.ts'
 import { argument, shownText, wordOf } from '../../../base/protocol/description.ts'
-import { globMatches } from '../../../base/protocol/glob.ts'
+import { globOf } from '../../../base/protocol/glob.ts'
 import {
   arrayReply,
   errorReply,
@@ -169,8 +169,9 @@ const list: Command = {
       else if (reader.isAtEnd) return errorReply('library name argument was not given')
       else pattern = reader.bytes()
     }
+    const glob = pattern && globOf(pattern)
     const found = (await server.scripts.lua.libraries.list()).filter(
-      ({ name }) => pattern === undefined || globMatches(pattern, Buffer.from(name))
+      ({ name }) => glob === undefined || glob.matches(Buffer.from(name))
     )
     return arrayReply(found.map((library) => libraryReply(library, hasCode)))
   }

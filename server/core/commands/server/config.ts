@@ -4,7 +4,7 @@
 import type { Thresholds } from '../../../../lib/internal/collections.ts'
 import { redisParameters } from '../../../base/config/redis-parameters.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
-import { globMatches } from '../../../base/protocol/glob.ts'
+import { globOf } from '../../../base/protocol/glob.ts'
 import { errorReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import { lastLeaderOf, leads } from '../../../base/topology/view.ts'
 import { isNotificationSetting } from '../../services/notifications/notifications.ts'
@@ -269,8 +269,12 @@ const get: Command = {
   usage: '<pattern> [<pattern> ...]',
   summary: 'The parameters whose names are like a pattern.',
   serve: ({ server }, patterns) => {
-    const lower = patterns.map((pattern) => Buffer.from(pattern.toString('latin1').toLowerCase(), 'latin1'))
-    const names = [...parameters].filter(([name]) => lower.some((pattern) => globMatches(pattern, Buffer.from(name))))
+    const unmatched = new Map([...parameters.keys()].map((name) => [name, Buffer.from(name)]))
+    for (const pattern of patterns) {
+      const glob = globOf(Buffer.from(pattern.toString('latin1').toLowerCase(), 'latin1'))
+      for (const [name, bytes] of unmatched) if (glob.matches(bytes)) unmatched.delete(name)
+    }
+    const names = [...parameters].filter(([name]) => !unmatched.has(name))
     return {
       kind: 'map',
       pairs: names.map(([name, parameter]) => [textValue(name), textValue(String(parameter.get(server)))])

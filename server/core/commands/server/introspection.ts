@@ -11,7 +11,7 @@ import {
   withSubcommands,
   wordOf
 } from '../../../base/protocol/description.ts'
-import { globMatches } from '../../../base/protocol/glob.ts'
+import { globOf } from '../../../base/protocol/glob.ts'
 import {
   arrayReply,
   emptyArray,
@@ -99,8 +99,8 @@ function filterOf(args: Arguments): ((command: CommandDescription) => boolean) |
       return (command) => categoriesOf(command).some((each) => each === category)
     }
     case 'PATTERN': {
-      const pattern = Buffer.from(value.toString('latin1').toLowerCase(), 'latin1')
-      return (command) => globMatches(pattern, Buffer.from(displayNameOf(command)))
+      const glob = globOf(Buffer.from(value.toString('latin1').toLowerCase(), 'latin1'))
+      return (command) => glob.matches(Buffer.from(displayNameOf(command)))
     }
     default:
       return syntaxError
