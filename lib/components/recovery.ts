@@ -131,9 +131,8 @@ async function recoverLocked(
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, (file) =>
-    mayClose(file, settings.tableBytes)
-  )
+  const isClosable = (file: TableFile): boolean => mayClose(file, settings.tableBytes)
+  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, isClosable)
   let nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)

@@ -35,7 +35,7 @@ export function sweepEntries(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  { start, work }: { readonly start: string; readonly work: Work | undefined },
+  { start, work }: { readonly start: string; readonly work?: Work | undefined },
   counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)

@@ -44,7 +44,7 @@ export const libraryShapes = {
   'transaction: many reads': [stored, (db) => db.transaction((tx) => repeat(many, (i) => tx.get(keyOf(i))))],
   'transaction: writes × long values': [
     none,
-    (db) => db.transaction((tx) => repeat(2_000, (i) => tx.put(keyOf(i), 'x'.repeat(100_000))))
+    (db) => db.transaction((tx) => repeat(1_500, (i) => tx.put(keyOf(i), 'x'.repeat(100_000))))
   ],
   ...Object.fromEntries(
     Object.entries(collections).flatMap(([type, [add, ...methods]]) => [

@@ -40,7 +40,7 @@ test('verify computes the terms once, also if each index entry needs the disk', 
 
 test('a step of a sweep counts the terms that it computes', async () => {
   const { live, termsOf, at, sink } = await start()
-  sweepEntries(live, at, sink, '', new SliceCounter(2 * count))
+  sweepEntries(live, at, sink, { start: '' }, new SliceCounter(2 * count))
   expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
 })
 
