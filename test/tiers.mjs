@@ -100,7 +100,7 @@ export const longParts = {
   cluster: { tests: 'system/cluster/' },
   shards: { tests: 'system/shards/' },
   differential: { tests: 'system/server/differential' },
-  'large-requests': { tests: 'system/server/large-requests' },
+  'request-shapes': { tests: 'system/server/request-shapes' },
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
   project: { tests: 'system/', programs: ['scripts/lint.mjs --only=units'] },

@@ -1,5 +1,5 @@
 // A shape is a request, or a call of the library, that is large in some of its dimensions. The standing test
-// (test/system/server/large-requests.test.ts) and `bench turns` run the same shapes.
+// (test/system/server/request-shapes.test.ts) and `bench turns` run the same shapes.
 
 /**
  * @typedef {readonly (string | number | Buffer)[]} Request Each character of a string is one byte.

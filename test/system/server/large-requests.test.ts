@@ -1,85 +1,96 @@
-// No request ends a server with a small heap, and no call ends a program (scripts/support/shapes/).
-// VARVE_SHAPES is a regular expression that chooses shapes by their names.
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { memberConfig, serving } from '../../../scripts/support/servers.mjs'
-import { libraryShapes, shortLibraryNames } from '../../../scripts/support/shapes/library.mjs'
-import { ShapeClient, serverShapes, shortNames } from '../../../scripts/support/shapes/server.mjs'
-import { heapFlag, limits } from '../../../scripts/support/shapes/shape.mjs'
-import { isLong, report } from '../../support/campaign.ts'
+// Requests with very many keys or very long values take time and memory in proportion to their size.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { expect, test, vi } from 'vitest'
+import { limitsForMemory } from '../../../server/core/connection/limits.ts'
+import { peerAt } from '../../server/support/ask.ts'
+import { requestOf } from '../../server/support/raw-client.ts'
+import { atEnd, databaseStore, served } from '../../server/support/served.ts'
 import { scratch } from '../../support/directory.ts'
-import { runNode, spawnServer } from '../../support/varve.ts'
 
-const pattern = process.env['VARVE_SHAPES']
-const isChosen = (name: string, short: readonly string[]): boolean =>
-  pattern === undefined ? isLong || short.includes(name) : new RegExp(pattern).test(name)
-const all = serverShapes()
-const shapes = all.filter(({ name }) => isChosen(name, shortNames))
-const causeIn = (output: string): string => /FATAL ERROR.*/.exec(output)?.[0] ?? output.slice(-500)
+const MiB = 2 ** 20
 
-async function start(role: string) {
-  const [port, peerPort] = (await steadyPorts(2)) as [number, number]
-  const [directory, file] = [scratch(), join(scratch(), 'varve.yaml')]
-  const single = JSON.stringify({ server: { port }, storage: { data_dir: directory }, limits })
-  const member = { id: 1, port, peerPort, directory, peers: [peerPort] }
-  writeFileSync(file, role === 'server' ? single : memberConfig(member, { node: { role }, limits }))
-  const server = await serving(spawnServer(['-f', file], { node: [process.execPath, heapFlag] }))
-  const client = new ShapeClient(port)
-  await expect.poll(() => client.isServed()).toBe(true)
-  return { server, client }
-}
-
-/** Sends all shapes, and starts a new server after each that fails. Returns the failures. */
-async function failuresOn(role: 'server' | 'leader'): Promise<string[]> {
-  const failures: string[] = []
-  let { server, client } = await start(role)
-  for (const shape of shapes) {
-    const outcome = await client.prepare(shape).then(
-      (send) => send(),
-      (error) => void console.log(String(error))
-    )
-    console.log(`${shape.name}: ${outcome?.start}`)
-    // A server closes the connection of a request above a limit, and the client may miss the error while it sends.
-    if (outcome !== undefined && (await client.isServed())) continue
-    await server.end()
-    failures.push(`${shape.name}: ${causeIn(server.output)}`)
-    ;({ server, client } = await start(role))
-  }
-  await server.end()
-  report(`large requests on a ${role}`, { shapes: shapes.length, failures })
-  return failures
-}
-
-test('the shapes of CI exist', () => {
-  expect(all.map(({ name }) => name)).toEqual(expect.arrayContaining(shortNames))
-  expect(Object.keys(libraryShapes)).toEqual(expect.arrayContaining(shortLibraryNames))
+test.each(['EXISTS', 'TOUCH', 'MGET'])('%s passes each of many keys to the store only a few times', async (name) => {
+  const store = await databaseStore()
+  const getMany = vi.spyOn(store, 'getMany')
+  const peer = await peerAt((await served({ store })).address)
+  const keys = Array.from({ length: 50_000 }, (_, i) => Buffer.from(`key ${i}`))
+  const [reply] = await peer.ask([[Buffer.from(name), ...keys]])
+  expect(reply).toBe(name === 'MGET' ? `*50000\r\n${'$-1\r\n'.repeat(50_000)}` : ':0\r\n')
+  expect(getMany.mock.calls.reduce((sum, [asked]) => sum + asked.length, 0)).toBeLessThan(4 * keys.length)
 })
 
-test('a server answers or refuses each shape, and serves the next client', async () => {
-  expect(await failuresOn('server')).toEqual([])
+test('EXISTS counts keys with values that would not fit into a reply', async () => {
+  const server = await served({ store: await databaseStore(), limits: { outputBytesTotalMax: MiB } })
+  const peer = await peerAt(server.address)
+  await peer.ask([requestOf('SET', 'a', Buffer.alloc(100_000))])
+  expect(await peer.ask([requestOf('EXISTS', ...Array(50).fill('a'), 'b')])).toEqual([':50\r\n'])
 })
 
-test('so does a leader', { tags: 'long' }, async () => {
-  expect(await failuresOn('leader')).toEqual([])
+test.each([
+  [
+    512,
+    { bulkBytesMax: 32 * MiB, requestBytesMax: 64 * MiB, inputBytesTotalMax: 32 * MiB, outputBytesTotalMax: 32 * MiB }
+  ],
+  [
+    2_048,
+    {
+      bulkBytesMax: 128 * MiB,
+      requestBytesMax: 256 * MiB,
+      inputBytesTotalMax: 128 * MiB,
+      outputBytesTotalMax: 64 * MiB
+    }
+  ],
+  [
+    65_536,
+    {
+      bulkBytesMax: 512 * MiB,
+      requestBytesMax: 1_024 * MiB,
+      inputBytesTotalMax: 512 * MiB,
+      outputBytesTotalMax: 256 * MiB
+    }
+  ]
+])('the default limits fit into %i MiB of memory', (memory, limits) => {
+  expect(limitsForMemory(memory * MiB)).toMatchObject(limits)
 })
 
-test('a program survives each shape of the library', async () => {
-  const names = Object.keys(libraryShapes).filter((name) => isChosen(name, shortLibraryNames))
-  const failures: string[] = []
-  for (let rest = names; rest.length > 0; ) {
-    const { code, stdout, stderr } = await runNode([
-      heapFlag,
-      'test/system/server/support/library-shapes.mjs',
-      scratch(),
-      ...rest
-    ])
-    if (code === 0) break
-    const passed = stdout.split('\n').length - 1
-    failures.push(`${rest[passed]}: ${causeIn(stderr)}`)
-    rest = rest.slice(passed + 1)
-  }
-  report('large calls of the library', { shapes: names.length, failures })
-  expect(failures).toEqual([])
+test('a value is stored whole, and shown in the slow log, although the memory of its request is freed early', async () => {
+  const store = await databaseStore()
+  const peer = await peerAt((await served({ store })).address)
+  const value = Buffer.alloc(20 * MiB, 'abc')
+  await peer.ask([requestOf('CONFIG', 'SET', 'slowlog-log-slower-than', '0'), requestOf('SET', 'a', value)])
+  const [logged] = await peer.ask([requestOf('SLOWLOG', 'GET', '1')])
+  expect(logged).toContain(`${value.latin1Slice(0, 128)}... (${value.length - 128} more bytes)`)
+  expect((await store.database.get(Buffer.from('a')))?.equals(value)).toBe(true)
+})
+
+const dist = new URL('../../../dist/server/', import.meta.url)
+const measuredServer = `
+  import { Server } from '${dist}start/server.js'
+  import { DatabaseStore } from '${dist}core/store/stand-alone.js'
+  const store = await DatabaseStore.open(process.argv[1])
+  const server = await Server.listen({ store, port: 0, limits: { bulkBytesMax: 2 ** 29, requestBytesMax: 2 ** 30 } })
+  const before = process.memoryUsage.rss()
+  let peak = before
+  setInterval(() => { peak = Math.max(peak, process.memoryUsage.rss()) }, 1)
+  process.send(server.address.port)
+  process.on('message', async () => {
+    await store.database.flush()
+    process.send(peak - before)
+  })`
+
+test('a long value is in memory at most twice on its way from the socket to a table', async () => {
+  // Otherwise dead buffers are freed by a background thread, which a busy machine may delay.
+  const args = ['--single-threaded-gc', '--input-type=module', '-e', measuredServer, scratch()]
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+  atEnd(async () => {
+    if (child.kill('SIGKILL')) await once(child, 'exit')
+  })
+  const [port] = await once(child, 'message')
+  const value = Buffer.alloc(128 * MiB, 'abc')
+  expect(await (await peerAt({ port })).ask([requestOf('SET', 'a', value)])).toEqual(['+OK\r\n'])
+  child.send('flush')
+  const [grown] = await once(child, 'message')
+  // The rest is for received chunks that the garbage collector has not freed yet.
+  expect(grown / value.length).toBeLessThan(2.9)
 })

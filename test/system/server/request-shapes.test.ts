@@ -1,0 +1,85 @@
+// No request ends a server with a small heap, and no call ends a program (scripts/support/shapes/).
+// VARVE_SHAPES is a regular expression that chooses shapes by their names.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
+import { memberConfig, serving } from '../../../scripts/support/servers.mjs'
+import { libraryShapes, shortLibraryNames } from '../../../scripts/support/shapes/library.mjs'
+import { ShapeClient, serverShapes, shortNames } from '../../../scripts/support/shapes/server.mjs'
+import { heapFlag, limits } from '../../../scripts/support/shapes/shape.mjs'
+import { isLong, report } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
+import { runNode, spawnServer } from '../../support/varve.ts'
+
+const pattern = process.env['VARVE_SHAPES']
+const isChosen = (name: string, short: readonly string[]): boolean =>
+  pattern === undefined ? isLong || short.includes(name) : new RegExp(pattern).test(name)
+const all = serverShapes()
+const shapes = all.filter(({ name }) => isChosen(name, shortNames))
+const causeIn = (output: string): string => /FATAL ERROR.*/.exec(output)?.[0] ?? output.slice(-500)
+
+async function start(role: string) {
+  const [port, peerPort] = (await steadyPorts(2)) as [number, number]
+  const [directory, file] = [scratch(), join(scratch(), 'varve.yaml')]
+  const single = JSON.stringify({ server: { port }, storage: { data_dir: directory }, limits })
+  const member = { id: 1, port, peerPort, directory, peers: [peerPort] }
+  writeFileSync(file, role === 'server' ? single : memberConfig(member, { node: { role }, limits }))
+  const server = await serving(spawnServer(['-f', file], { node: [process.execPath, heapFlag] }))
+  const client = new ShapeClient(port)
+  await expect.poll(() => client.isServed()).toBe(true)
+  return { server, client }
+}
+
+/** Sends all shapes, and starts a new server after each that fails. Returns the failures. */
+async function failuresOn(role: 'server' | 'leader'): Promise<string[]> {
+  const failures: string[] = []
+  let { server, client } = await start(role)
+  for (const shape of shapes) {
+    const outcome = await client.prepare(shape).then(
+      (send) => send(),
+      (error) => void console.log(String(error))
+    )
+    console.log(`${shape.name}: ${outcome?.start}`)
+    // A server closes the connection of a request above a limit, and the client may miss the error while it sends.
+    if (outcome !== undefined && (await client.isServed())) continue
+    await server.end()
+    failures.push(`${shape.name}: ${causeIn(server.output)}`)
+    ;({ server, client } = await start(role))
+  }
+  await server.end()
+  report(`large requests on a ${role}`, { shapes: shapes.length, failures })
+  return failures
+}
+
+test('the shapes of CI exist', () => {
+  expect(all.map(({ name }) => name)).toEqual(expect.arrayContaining(shortNames))
+  expect(Object.keys(libraryShapes)).toEqual(expect.arrayContaining(shortLibraryNames))
+})
+
+test('a server answers or refuses each shape, and serves the next client', async () => {
+  expect(await failuresOn('server')).toEqual([])
+})
+
+test('so does a leader', { tags: 'long' }, async () => {
+  expect(await failuresOn('leader')).toEqual([])
+})
+
+test('a program survives each shape of the library', async () => {
+  const names = Object.keys(libraryShapes).filter((name) => isChosen(name, shortLibraryNames))
+  const failures: string[] = []
+  for (let rest = names; rest.length > 0; ) {
+    const { code, stdout, stderr } = await runNode([
+      heapFlag,
+      'test/system/server/support/library-shapes.mjs',
+      scratch(),
+      ...rest
+    ])
+    if (code === 0) break
+    const passed = stdout.split('\n').length - 1
+    failures.push(`${rest[passed]}: ${causeIn(stderr)}`)
+    rest = rest.slice(passed + 1)
+  }
+  report('large calls of the library', { shapes: names.length, failures })
+  expect(failures).toEqual([])
+})
