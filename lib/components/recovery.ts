@@ -10,6 +10,7 @@ import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts
 import {
   currentName,
   identityName,
+  isAttemptName,
   isSocketName,
   join,
   manifestName,
@@ -53,6 +54,8 @@ export interface Recovered {
   readonly retention: Retention
   /** The torn end that was cut off the log, if there was one. */
   readonly cut: native.ReplayResult['cut']
+  /** @see AttemptsContext.names */
+  readonly attemptNames?: readonly string[] | undefined
 }
 
 /**
@@ -128,9 +131,8 @@ async function recoverLocked(
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, (file) =>
-    mayClose(file, settings.tableBytes)
-  )
+  const isClosable = (file: TableFile): boolean => mayClose(file, settings.tableBytes)
+  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, isClosable)
   let nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
@@ -180,7 +182,8 @@ async function recoverLocked(
     nextNumber,
     segmentBytes,
     retention,
-    cut: replayed.cut
+    cut: replayed.cut,
+    attemptNames: manifest !== undefined && environment.outlastsProcess ? names.filter(isAttemptName) : undefined
   }
 }
 

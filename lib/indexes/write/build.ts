@@ -1,10 +1,12 @@
 // The steps of a build, which adds the documents that existed before an index was declared. A step reads the latest
 // state, and its writes have to be the next ones, as one atomic write. If it throws a CacheMiss, it has written nothing.
 
+import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
+import type { Work } from '../../disk/attempts.ts'
 import { buildStateIn } from '../model/catalog.ts'
-import { documentAt, type IndexSource } from '../model/document.ts'
+import type { IndexSource } from '../model/document.ts'
 import {
   type BuildState,
   type IndexRecord,
@@ -19,9 +21,12 @@ import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.
 import { DocumentBuild, type StepContext, type Unfinished } from './document-build.ts'
 import { holderOf, type IndexEntry } from './entries.ts'
 import { costOf, passStep, rangeOf, stepCounter } from './slices.ts'
+import { visitedDocument } from './work.ts'
 
 export interface BuildOptions {
   readonly counter?: WorkCounter
+  /** If it is stopped, the build ends with that failure. */
+  readonly work?: Work | undefined
   /** The number of keys that the build will visit, to be stored with the progress. A step cannot count them itself. */
   readonly total?: number | undefined
   /** The state after a bulk load, which is ahead of the stored one. */
@@ -74,9 +79,14 @@ export function addDocuments(
   from: BuildState,
   options: BuildOptions
 ): BuildStep | undefined {
-  const { counter = stepCounter(), total = from.total } = options
+  const { counter = stepCounter(), total = from.total, work } = options
   const { definition, record } = index
   const state = { ...from, total, end: from.end ?? endOf(at) }
+  const stopReason = work?.stopReason()
+  if (stopReason !== undefined) {
+    options.onRefusal?.(new VarveError('VARVE_TOO_LARGE', stopReason))
+    return { state: { ...state, refusal: stopReason }, isDone: true }
+  }
   const spans = definition.keys.map((one) => intersection(one, { start: state.next, end: state.end }))
   const [span, following] = spans.filter((one) => !isEmpty(one))
   if (span === undefined) return { state, isDone: true }
@@ -96,13 +106,15 @@ export function addDocuments(
   }
   const context: StepContext = { index, at, counter, add, onRefusal }
   const begin = (key: string, keyBytes: Buffer): DocumentBuild | undefined => {
-    const document = documentAt(at, key, keyBytes)
+    const document = visitedDocument(work, at, key, keyBytes)
     counter.spend(costOf(document))
     return document && new DocumentBuild(document, keyBytes, context)
   }
   let unfinished: Unfinished | undefined
   const visit = (key: string, keyBytes: Buffer): boolean => {
-    unfinished = (DocumentBuild.resumed(options.unfinished, key, context) ?? begin(key, keyBytes))?.advance()
+    const resumed = DocumentBuild.resumed(options.unfinished, key, context)
+    if (resumed !== undefined) work?.visit(key)
+    unfinished = (resumed ?? begin(key, keyBytes))?.advance()
     if (unfinished === undefined) state.done++
     else state.next = key
     return unfinished === undefined && !hasDuplicate

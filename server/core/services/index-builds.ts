@@ -9,7 +9,8 @@ import {
   stepCounter,
   stepUnits,
   sweepStep,
-  type Unfinished
+  type Unfinished,
+  workOn
 } from '../../../lib/internal/indexes.ts'
 import { leads } from '../../base/topology/view.ts'
 import { indexSourceOf, WorkspaceSink } from '../store/indexes/catalog.ts'
@@ -102,9 +103,11 @@ export class IndexBuilds {
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
     const [at, counter] = [indexSourceOf(workspace, database), stepCounter()]
+    const work = workOn(this.#store.databases.attempts, needsBuild(index) ? 'build' : 'sweep', index.record)
     if (needsBuild(index))
-      return buildStep(index, at, new WorkspaceSink(workspace), { counter, total, unfinished }).unfinished ?? true
-    sweepStep(index, at, workspace, counter)
+      return buildStep(index, at, new WorkspaceSink(workspace), { counter, work, total, unfinished }).unfinished ?? true
+    if (work.stopReason() !== undefined) return false
+    sweepStep(index, at, workspace, counter, work)
     return true
   }
 }

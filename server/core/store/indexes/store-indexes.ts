@@ -6,6 +6,7 @@
 // 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
 import { assert, CacheMiss, type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
 import {
+  allowWorkOn,
   buildStep,
   catalogKey,
   Definition,
@@ -22,7 +23,8 @@ import {
   type StoredIndex,
   stepCounter,
   touchCatalog,
-  type Unfinished
+  type Unfinished,
+  workOn
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
@@ -188,10 +190,12 @@ export class StoreIndexes implements Indexes {
     this.#declaredIn.add(spaceName)
     putNewIndex(workspace, systemDatabase, record)
     const [at, step] = [indexSourceOf(workspace, database), partOf(budget)]
+    // A shard also declares without a request, when it copies the declarations of the others.
+    const work = workOn(databases.attempts, 'build', record)
     for (let unfinished: Unfinished | undefined; ; ) {
       const index = yield* retried(current)
       if (isLarge || !needsBuild(index) || step.isSliceOver) return index
-      const options = { counter: step, unfinished }
+      const options = { counter: step, work, unfinished }
       unfinished = (yield* retried(() => buildStep(index, at, workspace, options))).unfinished
       // The next update has to find these index entries in the state before its writes.
       workspace.markIndexed()
@@ -201,6 +205,7 @@ export class StoreIndexes implements Indexes {
 
   drop(workspace: Workspace, { record }: Pick<StoredIndex, 'record'>): void {
     eraseIndex(workspace, indexSourceOf(workspace, 0), record.id)
+    allowWorkOn(this.#context.databases.attempts, record)
   }
 
   /** Returns undefined if there is nothing to derive. Most requests write one document, and need no list of changes. */
