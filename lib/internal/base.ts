@@ -13,6 +13,14 @@ export { invalid, lockAdvice, messageOf, shareClass, VarveError } from '../base/
 export { type EvictionPolicy, evictionPolicies } from '../base/eviction-policies.ts'
 export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
 export { cacheBucketOf, cacheBuckets, fnv1a, keyHash, tableHash } from '../base/hash.ts'
+export {
+  numberMark,
+  parseMarked,
+  stringEnd,
+  unmarked,
+  withMarkedNumbers,
+  writtenIntegerOf
+} from '../base/json-numbers.ts'
 export { KeyList } from '../base/key-list.ts'
 export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
 export { bytesOf, textOf } from '../base/key-text.ts'

@@ -1,6 +1,6 @@
 // Parses JSON without rounding numbers. A number that JavaScript cannot hold, such as 12345678901234567890 or 1e400,
 // keeps the text that the file has for it.
-import { randomBytes } from 'node:crypto'
+import { numberMark, withMarkedNumbers } from '../../../lib/internal/base.ts'
 
 export interface ExactJson {
   readonly value: unknown
@@ -10,48 +10,25 @@ export interface ExactJson {
 
 /** Matches texts that may have a number beyond the precision of JavaScript. Most lines have none. */
 const suspicious = /\d{16}|\d\.?\d*[eE]|\d[\d.]{15}|-0/
-const quoteOrNumber = /"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
-
-/** Stands for a number in a parsed text. It is random, so that no string of a file is taken for one. */
-const mark = `${randomBytes(12).toString('hex')}:`
-const marked = new RegExp(`"${mark}([^"]*)"`, 'g')
 
 /** Throws the SyntaxError of JSON.parse. `keepsNumbers`: all numbers keep their text, also 1.10. */
 export function parseExact(text: string, keepsNumbers = false): ExactJson {
   if (!keepsNumbers && !suspicious.test(text)) return { value: JSON.parse(text) as unknown, textOf: plainText }
   // The text is parsed as it is first, so that the error of a wrong text has the right position.
   const value: unknown = JSON.parse(text)
-  const parts: string[] = []
-  let copied = 0
-  quoteOrNumber.lastIndex = 0
-  for (let match = quoteOrNumber.exec(text); match !== null; match = quoteOrNumber.exec(text)) {
-    const [token] = match
-    if (token === '"') quoteOrNumber.lastIndex = stringEnd(text, match.index)
-    else if (keepsNumbers || !isExact(token)) {
-      parts.push(text.slice(copied, match.index), `"${mark}${token}"`)
-      copied = match.index + token.length
-    }
-  }
-  if (parts.length === 0) return { value, textOf: plainText }
-  parts.push(text.slice(copied))
-  return { value: JSON.parse(parts.join('')) as unknown, textOf: markedText }
-}
-
-/** Returns the position behind the string that begins at `from`. Regular expressions overflow on long strings. */
-export function stringEnd(text: string, from: number): number {
-  for (let at = text.indexOf('"', from + 1); at !== -1; at = text.indexOf('"', at + 1)) {
-    let backslashes = 0
-    while (text[at - 1 - backslashes] === '\\') backslashes++
-    if (backslashes % 2 === 0) return at + 1
-  }
-  return text.length
+  const marked = withMarkedNumbers(text, (number) => keepsNumbers || !isExact(number))
+  return marked === text ? { value, textOf: plainText } : { value: JSON.parse(marked) as unknown, textOf: markedText }
 }
 
 const plainText = (part: unknown): string => (typeof part === 'string' ? part : JSON.stringify(part))
 
+let markedNumber: RegExp | undefined
+
 function markedText(part: unknown): string {
+  const mark = numberMark()
   if (typeof part === 'string') return part.startsWith(mark) ? part.slice(mark.length) : part
-  return JSON.stringify(part).replace(marked, '$1')
+  markedNumber ??= new RegExp(`"${mark}([^"]*)"`, 'g')
+  return JSON.stringify(part).replace(markedNumber, '$1')
 }
 
 /** Whether JavaScript writes the number with the same decimal value as the text has. */

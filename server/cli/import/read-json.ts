@@ -1,11 +1,12 @@
 // Reads the entries of JSON files: JSON lines with one object each, or one JSON value over several lines. The latter is
 // an array of such objects, or one object whose fields are the entries.
 
+import { stringEnd } from '../../../lib/internal/base.ts'
 import { lineEndsIn } from '../../cli/local/encoding.ts'
 import { badLine, messageOf } from '../../cli/terminal/exit.ts'
 import { isCollectionRecord } from './collections.ts'
 import { type FileEntry, isFence, type Reading } from './entry.ts'
-import { type ExactJson, parseExact, stringEnd } from './exact-json.ts'
+import { type ExactJson, parseExact } from './exact-json.ts'
 import { entryOfRecord } from './records.ts'
 
 /** JSON lines. A file that begins with `[` is read as one value. */
