@@ -36,6 +36,15 @@ export { explain, runQuery, totalOf } from '../indexes/query/run.ts'
 export { expand } from '../indexes/query/scan.ts'
 export { type CompiledField, type CompiledSchema, compiledOf } from '../indexes/schema/attributes.ts'
 export { caseFolded } from '../indexes/schema/case-folding.ts'
+export {
+  exactTag,
+  exactTagsOf,
+  exactTextOf,
+  isAmbiguousText,
+  lossyTextOf,
+  replacementsIn,
+  roundedTagsOf
+} from '../indexes/schema/exact-tags.ts'
 export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../indexes/schema/schema.ts'
 export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
 export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'

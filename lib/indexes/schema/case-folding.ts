@@ -35,3 +35,27 @@ const foldedRun = (run: string): string => normalized(run.toLowerCase()).replace
 
 export const caseFolded = (text: string): string =>
   isAscii(text) ? text.toLowerCase() : text.replace(stableRun, foldedRun)
+
+/** `caseFolded` without the normal form. */
+export const lowerCased = (text: string): string =>
+  isAscii(text) ? text.toLowerCase() : text.replace(stableRun, (run) => run.toLowerCase().replaceAll('ς', 'σ'))
+
+/** The characters that the normal form replaces by one other character without a mark. */
+const singletons = {
+  listed: '\u0374\u037e\u0387\u1fbe\u1fef\u1ffd\u2000\u2001\u2329\u232a',
+  start: 0xf900,
+  end: 0xfada
+}
+let replacements: ReadonlySet<string> | undefined
+
+/** Whether the normal form may have made a result of `caseFolded` out of other characters. */
+export function mayBeNormalized(folded: string): boolean {
+  if (isAscii(folded)) return /[;`]/.test(folded)
+  if (/\p{M}/u.test(folded) || folded.normalize('NFD') !== folded) return true
+  const { listed, start, end } = singletons
+  replacements ??= new Set(
+    (listed + String.fromCharCode(...Array.from({ length: end - start }, (_, i) => start + i))).normalize('NFC')
+  )
+  for (const character of folded) if (replacements.has(character)) return true
+  return false
+}

@@ -18,7 +18,11 @@ export const comparedTag = ({ flags }: TagField, tag: string): string =>
 /** Removes the outer spaces of a tag. As in Redis, a field without a separator keeps them. */
 export const trimmedTag = ({ separator }: TagField, tag: string): string => (separator === '' ? tag : tag.trim())
 
-export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
+export function tagsIn(
+  field: TagField,
+  values: readonly unknown[],
+  compared: typeof comparedTag = comparedTag
+): string[] {
   const tags: string[] = []
   for (const value of values) {
     if (typeof value === 'object') continue
@@ -26,7 +30,7 @@ export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
     for (const part of field.separator !== '' && text.includes(field.separator)
       ? text.split(field.separator)
       : [text]) {
-      const tag = comparedTag(field, trimmedTag(field, part))
+      const tag = compared(field, trimmedTag(field, part))
       if (tag !== '' || field.flags.includes('INDEXEMPTY')) tags.push(tag)
     }
   }

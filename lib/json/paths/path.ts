@@ -65,23 +65,24 @@ export class JsonPath {
   /**
    * The selected parts of `json`, which is what JSON.parse makes of `bytes`. It does not pause, so its work is limited
    * in proportion to the text. Beyond a limit it selects nothing.
+   * `parse` replaces JSON.parse, if another parser has made `json`.
    */
-  select(json: unknown, bytes: Buffer): unknown[] {
+  select(json: unknown, bytes: Buffer, parse?: (text: Buffer) => unknown): unknown[] {
     const found: unknown[] = []
     if (json === undefined) return found
-    if (this.#plain === undefined) return this.#selectInText(bytes)
+    if (this.#plain === undefined) return this.#selectInText(bytes, parse)
     walk(json, this.#plain, 0, found)
     return found
   }
 
-  #selectInText(bytes: Buffer): unknown[] {
+  #selectInText(bytes: Buffer, parse?: (text: Buffer) => unknown): unknown[] {
     const meter = new Meter(undefined, Math.min(jsonLimits.workMs, 20 + bytes.length / 500))
     try {
       const document = atOnce(parseDocument(bytes, meter))
       return atOnce(this.find(document, meter)).map((node): unknown => {
         const text = document.textOf(node)
         meter.add(300 + 10 * text.length)
-        return JSON.parse(text.toString())
+        return parse === undefined ? JSON.parse(text.toString()) : parse(text)
       })
     } catch (error) {
       if (error instanceof JsonError) return []

@@ -1,6 +1,6 @@
 // FT.EXPLAIN index query [options] shows the parsed query in the style of Redis, and then the plan of each shard. The
 // planner decides while it reads, so the query runs.
-import { explain } from '../../../../lib/internal/indexes.ts'
+import { explain, lossyTextOf } from '../../../../lib/internal/indexes.ts'
 import { textValue } from '../../../base/protocol/reply.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import type { Command } from '../base/command.ts'
@@ -28,7 +28,7 @@ function textOf(node: QueryNode, indent: string): string {
     case 'not':
       return block('NOT', [node.operand], indent)
     case 'tags':
-      return `TAG:${shown(node.field)} {${node.tags.map((tag) => tag.join('*')).join(' | ')}}`
+      return `TAG:${shown(node.field)} {${node.tags.map((tag) => lossyTextOf(tag.join('*'))).join(' | ')}}`
     case 'range':
       return `NUMERIC {${valueOfBound(node.min)} ${signOf(node.min)} ${shown(node.field)} ${signOf(node.max)} ${valueOfBound(node.max)}}`
     case 'circle':

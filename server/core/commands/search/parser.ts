@@ -5,7 +5,16 @@
 //   operand    := '-' operand | '(' expression ')' | '@' name ('|' name)* ':' operand | '@' name comparison
 //               | '*' | tags | bracketed | phrase | '%' word '%' | word        in dialect 1: word+
 
-import { caseFolded, decimalOf, withoutEscapes, wordSeparators, wordsIn } from '../../../../lib/internal/indexes.ts'
+import {
+  caseFolded,
+  decimalOf,
+  exactTextOf,
+  lossyTextOf,
+  replacementsIn,
+  withoutEscapes,
+  wordSeparators,
+  wordsIn
+} from '../../../../lib/internal/indexes.ts'
 import type { Steps } from '../base/keyspace.ts'
 import type { Point } from '../geo/grid.ts'
 import { metersOfUnits } from '../geo/values.ts'
@@ -55,6 +64,8 @@ export type NodeOf<Kind extends QueryNode['kind']> = Extract<QueryNode, { readon
 
 export interface QueryText {
   readonly text: string
+  /** The bytes of `text`, which may not be UTF-8. */
+  readonly bytes?: Buffer
   readonly dialect: number
   readonly parameters: ReadonlyMap<string, Buffer> | undefined
 }
@@ -82,6 +93,7 @@ class Scanner {
   #operators = 0
   #sliceEnd: number = work.ofSlice
   #bytes: number
+  #replacements: ReadonlyMap<number, string> | undefined
 
   constructor(query: QueryText) {
     this.query = query
@@ -145,6 +157,15 @@ class Scanner {
     return this.text.slice(start, this.at)
   }
 
+  /** `match` for a tag, which keeps the bytes that are not UTF-8. @see exactTextOf */
+  matchExactly(pattern: RegExp): string {
+    const text = this.match(pattern) ?? this.fail()
+    const { bytes } = this.query
+    if (bytes === undefined || !text.includes('\ufffd')) return text
+    this.#replacements ??= replacementsIn(bytes)
+    return text.replace(/\ufffd/g, (lossy, at: number) => this.#replacements?.get(this.at - text.length + at) ?? lossy)
+  }
+
   /** REQUIRES: the `@` or `|` before it was just taken. */
   field(): FieldName {
     const at = this.at - 1
@@ -159,13 +180,13 @@ class Scanner {
     return value ?? this.fail(`No such parameter \`${shortened(name.slice(1))}\``, this.at - name.length)
   }
 
-  textParameter(): string | undefined {
+  textParameter(decode = (value: Buffer): string => value.toString()): string | undefined {
     const value = this.parameter()
     if (value === undefined) return undefined
     this.#bytes += value.length
     if (this.#bytes > searchLimits.queryBytes)
       this.fail(`The query and its parameters have more than ${searchLimits.queryBytes} bytes`)
-    return value.toString()
+    return decode(value)
   }
 
   /** A word or a parameter between brackets. */
@@ -206,18 +227,21 @@ function patternOf(scanner: Scanner, text: string): Pattern {
   return [...parts, text.slice(start)].map(withoutEscapes)
 }
 
-/** A parameter or a quoted text. A star counts only directly before or behind it. */
-function literalPattern(scanner: Scanner): Pattern {
+/** As in Redis, a backslash in a quoted tag escapes only the punctuation and white space of ASCII. */
+const withoutTagEscapes = (text: string): string => text.replace(/\\([\t-\r -/:-@[-`{-~])/g, '$1')
+
+/** A parameter or a quoted text, as an exact text. A star counts only directly before or behind it. */
+function literalPattern(scanner: Scanner, unescaped: (text: string) => string): Pattern {
   const before = scanner.take('*') ? [''] : []
-  const text = scanner.textParameter() ?? withoutEscapes((scanner.match(quoted) ?? scanner.fail()).slice(1, -1))
+  const text = scanner.textParameter(exactTextOf) ?? unescaped(scanner.matchExactly(quoted).slice(1, -1))
   const isPrefix = scanner.text[scanner.at] === '*' && scanner.take('*')
   return isPrefix ? [...before, text, ''] : [...before, text]
 }
 
 function tag(scanner: Scanner): Pattern {
-  if (scanner.sees(literalStart)) return literalPattern(scanner)
+  if (scanner.sees(literalStart)) return literalPattern(scanner, withoutTagEscapes)
   if (scanner.sees(wildcardStart)) refuseWildcard(scanner)
-  return patternOf(scanner, scanner.match(plainTag) ?? scanner.fail())
+  return patternOf(scanner, scanner.matchExactly(plainTag))
 }
 
 /** { tag | tag … } */
@@ -447,7 +471,12 @@ class Parser {
     const { at } = scanner
     scanner.countTerms()
     if (scanner.sees(starredLiteral))
-      return { kind: 'pattern', fields, at, pattern: literalPattern(scanner).map(caseFolded) }
+      return {
+        kind: 'pattern',
+        fields,
+        at,
+        pattern: literalPattern(scanner, withoutEscapes).map(lossyTextOf).map(caseFolded)
+      }
     switch (first) {
       case '{':
         return yield* tagList(scanner, this.#only(fields))

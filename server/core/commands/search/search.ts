@@ -50,6 +50,7 @@ interface Returned {
 interface SearchOptions {
   readonly index: string
   readonly text: string
+  readonly bytes: Buffer
   dialect: number
   parameters: ReadonlyMap<string, Buffer> | undefined
   offset: number
@@ -74,6 +75,7 @@ export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
   const options: SearchOptions = {
     index: nameOf(argument(args, 0)),
     text: text.toString(),
+    bytes: text,
     dialect: 1,
     parameters: undefined,
     offset: 0,

@@ -8,15 +8,19 @@ import {
   comparedTag,
   type Document,
   distance,
+  exactTag,
+  exactTagsOf,
   expand,
   indexKeyOfText,
+  isAmbiguousText,
   keyCharactersMax,
+  lossyTextOf,
   type Predicate,
   pointsIn,
   queryVectorOf,
+  roundedTagsOf,
   type SchemaField,
   type TagField,
-  tagsIn,
   trimmedTag,
   type VectorField
 } from '../../../../lib/internal/indexes.ts'
@@ -189,16 +193,22 @@ export class Translator {
     return { test }
   }
 
-  /** The words or tags of each value. */
+  /** The words of each value, or the exact tags. */
   #wordsOf(field: CompiledField, document: Document): string[][] {
     if (this.#tested?.document !== document) this.#tested = { document, words: new Map() }
     const { declared } = field
     const lists =
       this.#tested.words.get(field) ??
-      (declared.type === 'TAG' ? [tagsIn(declared, field.valuesOf(document))] : field.wordsOf(document))
+      (declared.type === 'TAG' ? [this.#tagsOf(field, document)] : field.wordsOf(document))
     this.#tested.words.set(field, lists)
     for (const { length } of lists) this.#work.spend(1 + (length >>> 2))
     return lists
+  }
+
+  #tagsOf(field: CompiledField, document: Document): string[] {
+    const tags = exactTagsOf(field, document)
+    this.#work.spend(2 + (document.size >>> 5))
+    return tags
   }
 
   #anyWord(field: CompiledField, matches: (word: string) => boolean): Predicate {
@@ -207,8 +217,27 @@ export class Translator {
 
   #tag(field: CompiledField, tag: Pattern): Predicate {
     const declared = field.declared as TagField
-    const parts = tag.map((part) => comparedTag(declared, tag.length === 1 ? trimmedTag(declared, part) : part))
-    return this.#pattern(field, parts)
+    const isWhole = tag.length === 1
+    const parts = isWhole ? tag.map((part) => trimmedTag(declared, part)) : tag
+    const compared = parts.map((part) => comparedTag(declared, lossyTextOf(part)))
+    const first = compared[0] as string
+    const rounded = field.path && roundedTagsOf(first, !isWhole)
+    const isPrefix = tag.length === 2 && tag[1] === '' && first.length <= keyCharactersMax
+    if ((isWhole || isPrefix) && rounded === undefined && !isAmbiguousText(declared, first))
+      return this.#pattern(field, compared)
+    const exact = parts.map((part) => exactTag(declared, part))
+    const matches = (each: string): boolean => (isWhole ? each === exact[0] : matchesPattern(each, exact))
+    const test = (document: Document): boolean => this.#wordsOf(field, document).some((tags) => tags.some(matches))
+    // A whole tag or a prefix is tested only on documents that have its terms, so a list may have any number of them.
+    const tested = isWhole || isPrefix ? { test } : this.#test(test)
+    if (first === '') return tested
+    const candidates = [...new Set([first, ...(rounded ?? [])])].map((text) =>
+      this.#condition(
+        field,
+        isWhole ? { eq: indexKeyOfText(text) } : { prefix: indexKeyOfText(text.slice(0, keyCharactersMax)) }
+      )
+    )
+    return { and: [anyOf(candidates), tested] }
   }
 
   #pattern(field: CompiledField, pattern: Pattern): Predicate {
