@@ -17,13 +17,14 @@ import {
 import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
 import type { Document } from '../model/document.ts'
+import { exactTermsOf, needsDigits } from '../model/exact-terms.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
+import { ExactScan } from '../query/exact-scan.ts'
 import { readNames } from '../query/options.ts'
 import { Condition, rangeNames } from '../query/query.ts'
 import { fetched, type Stored } from '../query/reader.ts'
-import { Scan } from '../query/scan.ts'
 import type { LiveIndex } from './live-index.ts'
 import { countMatches } from './queries.ts'
 import type { Decoded } from './read-entry.ts'
@@ -92,11 +93,11 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     return live.spaceReader.get(primary as string | Buffer, valueEncoding, -1, 0, tiers.noWait) ?? diskNeeded
   }
 
-  // Returns the term of an index key; undefined if the key is not valid. An iterator then reports the error.
+  // Returns the term of an index key; undefined if it needs an iterator, to compare digits or to report an error.
   #termOf(key: unknown): string | Buffer | undefined {
     try {
       this.#live.definition.checkWanted(key)
-      return asciiTermOf(key) ?? termBytesOf(key)
+      return asciiTermOf(key) ?? (needsDigits(key) ? undefined : termBytesOf(key))
     } catch {
       return undefined
     }
@@ -198,7 +199,7 @@ export class IndexIterator<Key, Value> {
     try {
       if (this.#left === 0) return []
       const own = reader.hasOwnWrites ? await reader.run(ownEntriesOf(reader, condition, reverse)) : []
-      const scan = new Scan(reader, { condition, spans: condition.spans }, reverse)
+      const scan = new ExactScan(reader, { condition, spans: condition.spans }, { reverse })
       while (await reader.run(scan.fill(Math.min(this.#left, this.#wanted - this.#answer.length)))) {
         for (let candidate = scan.take(); candidate !== undefined; candidate = scan.take()) {
           const { key, term = '', ahead } = candidate
@@ -304,8 +305,11 @@ function documentWith(
   ahead?: Stored
 ): Document | undefined {
   const document = reader.isOwn(key) ? undefined : reader.document(key, ahead)
-  return document !== undefined && reader.termsOf(document, condition).has(term) ? document : undefined
+  return document !== undefined && termsOf(reader, document, condition).has(term) ? document : undefined
 }
+
+const termsOf = (reader: LocalReader, document: Document, condition: Condition): ReadonlySet<string> =>
+  exactTermsOf(condition.attribute, document, reader.termsOf(document, condition))
 
 /** Returns the entries that a transaction has put, once for each accepted term, in the reverse order of the read. */
 function* ownEntriesOf(
@@ -318,7 +322,7 @@ function* ownEntriesOf(
     const document = reader.document(key)
     if (reader.spend(2)) yield
     if (document === undefined) continue
-    for (const term of yield* fetched(reader, () => reader.termsOf(document, condition)))
+    for (const term of yield* fetched(reader, () => termsOf(reader, document, condition)))
       if (condition.accepts(term)) own.push({ rank: term + key, document })
   }
   return own.sort((a, b) => (a.rank < b.rank === reverse ? -1 : 1))

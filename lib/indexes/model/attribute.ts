@@ -11,6 +11,8 @@ export interface Attribute {
   readonly prefix: string
   /** Returns the terms of a document. For a vector, the only term is the prefix. */
   termsOf(document: Document): ReadonlySet<string>
+  /** Returns the index keys with a bigint for each long integer, if the attribute keeps their digits (exact-terms.ts). */
+  readonly exactKeysOf?: ((document: Document) => readonly unknown[]) | undefined
   /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
   /** Whether a document with several terms gets the extra term `prefix + '\xff'`, so that it can be counted once. */

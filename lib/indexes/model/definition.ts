@@ -152,7 +152,8 @@ export class Definition implements Coverage {
         throw document.kind === 'hash' && isOfRead(error) ? error : this.#refusal(document.key, error)
       }
     }
-    return { name: this.name, prefix: '', termsOf, expiryOf: (document) => source.expiryOf(document) }
+    const { exactKeysOf } = source
+    return { name: this.name, prefix: '', termsOf, exactKeysOf, expiryOf: (document) => source.expiryOf(document) }
   }
 
   #termsOf(primary: string, keys: readonly unknown[]): ReadonlySet<string> {

@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { VarveError } from '../../base/errors.ts'
+import { isLongInteger, parseMarked, unmarked } from '../../base/json-numbers.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { type Attribute, noTerms } from './attribute.ts'
 import type { FieldDeclaration } from './declaration.ts'
@@ -12,6 +13,9 @@ import { type VectorOptions, vectorOfBytes, vectorOfJson } from './vector.ts'
 /** The most index keys that one entry may have in an index of several columns, where arrays multiply them. */
 const combinationsMax = 10_000
 const decimal = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
+
+const isNumeric = (key: IndexKey): boolean =>
+  typeof key === 'string' ? decimal.test(key) : typeof key === 'number' || typeof key === 'bigint'
 
 class Column {
   readonly #path: readonly string[]
@@ -33,7 +37,20 @@ class Column {
     if (bytes === undefined) return []
     const keys = this.#keysIn(document.key, bytes)
     if (!this.#isNumeric) return keys
-    return keys.filter((key) => typeof key === 'number' || (typeof key === 'string' && decimal.test(key))).map(Number)
+    return keys.filter(isNumeric).map(Number)
+  }
+
+  /** `keysOf` with a bigint for each long integer. */
+  readonly exactKeysOf = (document: Document): IndexKey[] => {
+    const isValue = document.kind === 'value'
+    const bytes = isValue ? document.bytes : document.field(this.#field)?.value
+    if (bytes === undefined) return []
+    const isJson = isValue || (this.#isJson && boundedJsonOf(document.key, bytes) !== undefined)
+    const keys = isJson
+      ? collect(parseMarked(bytes.toString()), this.#path, isValue ? 0 : 1, []).map(unmarked)
+      : this.#keysIn(document.key, bytes)
+    if (isValue || !this.#isNumeric) return keys
+    return keys.filter(isNumeric).map((key) => (isLongInteger(String(key)) ? BigInt(String(key)) : Number(key)))
   }
 
   // A client of a server may write plain text among JSON values.
@@ -62,7 +79,7 @@ class Column {
 }
 
 /** Computes the index keys of a document, and the time at which they expire. */
-export interface KeySource extends Pick<Attribute, 'expiryOf'> {
+export interface KeySource extends Pick<Attribute, 'expiryOf' | 'exactKeysOf'> {
   keysOf(document: Document): readonly unknown[]
 }
 
@@ -72,6 +89,7 @@ export function keysOfFields(declaration: FieldDeclaration): KeySource {
   const columns = fields.map((field) => new Column(field, declaration))
   return {
     keysOf: (document) => combinations(columns.map((column) => column.keysOf(document))),
+    exactKeysOf: (document) => combinations(columns.map((column) => column.exactKeysOf(document))),
     expiryOf: (document) => columns.map((column) => column.expiryOf(document)).reduce(earlier)
   }
 }

@@ -72,13 +72,22 @@ export const termOf = (key: unknown): string =>
 
 export const termBytesOf = (key: unknown): Buffer => encodeOrdered(withoutDates(key))
 
+export const termPrefixOf = (key: unknown): string => textOf(encodeOrderedPrefix(withoutDates(key)))
+
+/** Encodes index keys, and the prefixes of index keys. */
+export interface TermCoder {
+  termOf(key: unknown): string
+  prefixOf(key: unknown): string
+}
+
+const storedTerms: TermCoder = { termOf, prefixOf: termPrefixOf }
+
 /** Returns the span of the terms that meet all bounds of a range, and of the stored keys that begin with them. */
-export function termSpanOf(range: IndexRange): Span {
+export function termSpanOf(range: IndexRange, { termOf, prefixOf }: TermCoder = storedTerms): Span {
   const { eq, gt, gte, lt, lte, prefix } = range
   if ('eq' in range && eq === undefined) throw invalid('An index key to look for must not be undefined.')
   let span = eq === undefined ? everything : prefixed(termOf(eq), everything)
-  if (prefix !== undefined)
-    span = intersection(span, prefixed(textOf(encodeOrderedPrefix(withoutDates(prefix))), everything))
+  if (prefix !== undefined) span = intersection(span, prefixed(prefixOf(prefix), everything))
   if (gte !== undefined) span = intersection(span, { start: termOf(gte), end: undefined })
   if (gt !== undefined) span = intersection(span, { start: behind(termOf(gt)), end: undefined })
   if (lt !== undefined) span = intersection(span, { start: '', end: termOf(lt) })

@@ -4,6 +4,7 @@ import { allocateKey } from '../../base/slab-buffer.ts'
 import { type Attribute, noTerms } from './attribute.ts'
 import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
+import { exactTermsOf, isShared, storedTermOf } from './exact-terms.ts'
 import { DocumentTooLarge } from './heap-bound.ts'
 import type { IndexRecord, Progress } from './records.ts'
 
@@ -74,6 +75,15 @@ export function termsBeside(
 /** Whether the document with this key still has the term of its index entry. One that is too large keeps its terms. */
 export const hasTerm = (index: StoredIndex, at: IndexSource, primary: string, term: string): boolean =>
   mayInclude(termsBeside(index, documentAt(at, primary), term), term)
+
+/** Returns the exact terms of a document that have this stored term. One that is too large has only that term. */
+export function exactTermsAt(index: StoredIndex, document: Document | undefined, term: string): string[] {
+  const terms = termsBeside(index, document, term)
+  if (!mayInclude(terms, term)) return []
+  const attribute = index.definition.attributeAt(term) as Attribute
+  if (terms === unknownTerms || !isShared(attribute, term)) return [term]
+  return [...exactTermsOf(attribute, document as Document, terms)].filter((exact) => storedTermOf(exact) === term)
+}
 
 /** Whether the document of an index entry still has its term. Otherwise the entry is an orphan. */
 export function isBacked(index: StoredIndex, at: IndexSource, storedKey: string, value: Buffer): boolean {

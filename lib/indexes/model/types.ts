@@ -6,8 +6,11 @@ import type { RangeOptions } from '../../engine/read/bounds.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { Vector, VectorOptions } from './vector.ts'
 
-/** A key of an index. An array is one key of several columns. A Date equals its text in JSON. */
-export type IndexKey = OrderedKey | Date | readonly IndexKey[]
+/**
+ * A key of an index. An array is one key of several columns. A Date equals its text in JSON. A bigint asks an
+ * index by field for an integer with all its digits; a function cannot return one.
+ */
+export type IndexKey = OrderedKey | Date | bigint | readonly IndexKey[]
 
 /**
  * What the function of an index returns for an entry: an index key, or an array of them. `null` and `undefined` are

@@ -10,9 +10,11 @@
 // entries read, so a query with a small limit does not count large ranges.
 
 import type { Steps } from '../../base/source.ts'
-import { intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
+import { groupOf, storedTermOf } from '../model/exact-terms.ts'
+import { behind, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
 import { isKeyedByTerm, storedKeyOf } from '../model/stored-index.ts'
 import type { Explanation } from '../model/types.ts'
+import { ExactScan } from './exact-scan.ts'
 import { Condition, childrenOf, conditionsIn, isIndexed, type Match, type Predicate } from './query.ts'
 import { fetched } from './reader.ts'
 import { type Candidates, Chain, hasFewTerms, isMergeable, Merge, type Ranges, Scan } from './scan.ts'
@@ -32,9 +34,12 @@ export function spansOf(condition: Condition, { keys, order, query, reverse }: S
   const { index, terms } = condition
   let spans = terms === undefined || isKeyedByTerm(index) ? condition.spans : terms.map((term) => prefixed(term, keys))
   if (condition === order && query.after !== undefined) {
+    const term = condition.attribute.exactKeysOf === undefined ? query.after.term : storedTermOf(query.after.term)
+    const group = term === query.after.term ? undefined : groupOf(term, condition.fixedIntegers)
     // The key of the cursor is included, because it may be a term that another entry has taken since.
-    const key = storedKeyOf(index, query.after.term, query.after.key)
-    const rest = reverse ? { start: '', end: `${key}\0` } : { start: key, end: undefined }
+    const key = group ?? storedKeyOf(index, term, query.after.key)
+    const end = group === undefined ? `${key}\0` : behind(group)
+    const rest = reverse ? { start: '', end } : { start: key, end: undefined }
     spans = spans.map((span) => intersection(span, rest))
   }
   return spans.filter((span) => !isEmpty(span))
@@ -115,13 +120,19 @@ export class Plans {
 
   /** Returns the candidates of a cover. A document that is in several parts is taken from the first of them. */
   candidatesOf({ parts }: Cover, readsDocuments = true): Candidates {
-    const { reader, reverse } = this.#selection
     const earlier: Condition[] = []
     return new Chain((at) => {
       if (at > 0) earlier.push(parts[at - 1]?.condition as Condition)
       const part = parts[at]
-      return part && new Scan(reader, { ...part, readsDocuments }, reverse, earlier)
+      return part && this.#scanOf({ ...part, readsDocuments }, earlier)
     })
+  }
+
+  #scanOf(ranges: Ranges, earlier: readonly Condition[] | undefined): Candidates {
+    const { reader, reverse, order, query } = this.#selection
+    if (order?.attribute.exactKeysOf === undefined || ranges.condition !== order)
+      return new Scan(reader, ranges, reverse, earlier)
+    return new ExactScan(reader, ranges, { reverse, earlier, after: query.after && query.after.term + query.after.key })
   }
 
   candidatesInOrder(): Candidates {
@@ -133,10 +144,9 @@ export class Plans {
   }
 
   #intersect(paths: readonly Path[], earlier?: readonly Condition[]): Candidates {
-    const { reader, reverse } = this.#selection
     const first = paths[0]
     if (paths.length === 1 && (first === 'keys' || first instanceof Condition))
-      return new Scan(reader, this.#rangesOf(first), reverse, earlier)
+      return this.#scanOf(this.#rangesOf(first), earlier)
     this.#merge = new Merge(this.#selection, paths as Predicate[], earlier)
     return this.#merge
   }

@@ -7,6 +7,7 @@ import { describeType } from '../../bytes/codec.ts'
 import { explained, shown } from '../../bytes/explained.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
+import { exactTerms, fixedIntegersOf, needsDigits, storedSpanOf, storedTermOf } from '../model/exact-terms.ts'
 import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Explanation, IndexRange } from '../model/types.ts'
@@ -25,6 +26,10 @@ export class Condition {
   readonly spans: readonly Span[]
   /** The only term, if the condition is an equality. */
   readonly term: string | undefined
+  /** Whether the condition has a long integer. Its ranges then have other index keys too, and it accepts exact terms. */
+  readonly isRounded: boolean = false
+  /** The number of leading long integers that all accepted terms have in common. */
+  readonly fixedIntegers: number = 0
   readonly #span: Span
   readonly #listed: ReadonlySet<string> | undefined
 
@@ -50,6 +55,20 @@ export class Condition {
     if (attribute.vector !== undefined)
       throw invalid(`The index '${index.record.name}' has vectors. Query it with nearest.`)
     try {
+      if (typeof range !== 'string' && attribute.exactKeysOf !== undefined && hasLongIntegers(range)) {
+        const span = termSpanOf(range, exactTerms)
+        const listed = listedIn(range)
+        for (const key of listed ?? []) index.definition.checkWanted(key)
+        const exact = listed && new Set(listed.map(exactTerms.termOf).filter((term) => contains(span, term)))
+        this.isRounded = true
+        this.fixedIntegers = fixedIntegersOf(exact?.size === 1 ? prefixed([...exact].join(), everything) : span)
+        this.#span = span
+        this.#listed = exact
+        this.terms = exact && [...new Set([...exact].map(storedTermOf))].sort()
+        this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [storedSpanOf(span)]
+        this.term = exact?.size === 1 ? this.terms?.[0] : undefined
+        return
+      }
       if (typeof range === 'string' || isEquality(range)) {
         const term = typeof range === 'string' ? range : prefix + termOf(range.eq)
         if (typeof range !== 'string') index.definition.checkWanted(range.eq)
@@ -75,10 +94,13 @@ export class Condition {
   }
 
   accepts(term: string): boolean {
-    if (this.term !== undefined) return term === this.term
+    if (this.term !== undefined && !this.isRounded) return term === this.term
     return this.#listed?.has(term) ?? contains(this.#span, term)
   }
 }
+
+const hasLongIntegers = ({ eq, in: listed, gt, gte, lt, lte, prefix }: IndexRange): boolean =>
+  needsDigits([eq, listed, gt, gte, lt, lte, prefix], -1)
 
 const isEquality = (range: IndexRange): boolean =>
   range.eq !== undefined &&

@@ -90,7 +90,7 @@ export class Results {
  * Keeps the first matches of a query in a binary heap, whose root is the last of them. The limit bounds its memory, and
  * it sorts in small steps, between which the event loop can continue.
  */
-class Ranking<Item extends Ranked> {
+export class Ranking<Item extends Ranked> {
   readonly #heap: Item[] = []
   readonly #limit: number
   readonly #reverse: boolean

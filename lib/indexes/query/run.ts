@@ -95,7 +95,7 @@ function* totalByEntries(reader: QueryReader, query: PlannedQuery): Steps<number
   const selection = selectAll(reader, query)
   const { conjuncts } = selection
   const required = conjuncts.some(isIndexed) ? conjuncts : query.all && [...conjuncts, query.all]
-  if (required === undefined) return undefined
+  if (required === undefined || conditionsIn(required).some(({ isRounded }) => isRounded)) return undefined
   for (const index of new Set(conditionsIn(required).map(({ index }) => index)))
     if (!index.isComplete || !(yield* reader.isExact(index))) return undefined
   const first = required[0]

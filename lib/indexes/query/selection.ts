@@ -3,6 +3,7 @@
 import { CacheMiss, type Steps } from '../../base/source.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
+import { exactTermsOf, storedTermOf } from '../model/exact-terms.ts'
 import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
 import { Condition, conjunctsOf, type Match, type PlannedQuery, type Predicate } from './query.ts'
 import type { QueryReader, Stored } from './reader.ts'
@@ -11,6 +12,7 @@ import type { QueryReader, Stored } from './reader.ts'
 export interface Candidate {
   readonly key: string
   readonly through?: Condition | undefined
+  /** The term of the index entry. It is an exact term if `through` is the condition of the order. */
   readonly term?: string | undefined
   /** The conditions of the earlier parts of the plan. A document that meets one was already found there. */
   readonly earlier?: readonly Condition[] | undefined
@@ -95,7 +97,7 @@ export class Selection {
   /** Returns one match for each accepted term of a document, as `eachTerm` asks. It may throw a CacheMiss. */
   repeated({ key, document }: Match): Match[] {
     const order = this.order as Condition
-    return [...this.reader.termsOf(document, order)]
+    return [...exactTermsOf(order.attribute, document, this.reader.termsOf(document, order))]
       .filter((term) => order.accepts(term) && this.#isAfterCursor(term + key))
       .map((term) => ({ rank: term + key, key, document }))
   }
@@ -125,7 +127,8 @@ export class Selection {
   // Whether the document enters the result at this term. Without `eachTerm`, only its first accepted term counts.
   #isTakenAt(through: Condition, term: string, document: Document): boolean {
     if (this.query.eachTerm === true && through === this.order) return this.#termsOf(through, document).has(term)
-    return this.#firstTerm(through, document) === term
+    const first = this.#firstTerm(through, document)
+    return (first !== undefined && through.isRounded && through !== this.order ? storedTermOf(first) : first) === term
   }
 
   #isAfterCursor(rank: string): boolean {
@@ -145,7 +148,8 @@ export class Selection {
   #firstTerm(condition: Condition, document: Document): string | undefined {
     const terms = this.#termsOf(condition, document)
     this.#units += 0.1
-    if (condition.term !== undefined) return terms.has(condition.term) ? condition.term : undefined
+    if (condition.term !== undefined && !condition.isRounded)
+      return terms.has(condition.term) ? condition.term : undefined
     this.#units += terms.size >>> 4
     let first: string | undefined
     for (const one of terms)
@@ -154,6 +158,14 @@ export class Selection {
   }
 
   #termsOf(condition: Condition, document: Document): ReadonlySet<string> {
+    const stored = this.#storedTermsOf(condition, document)
+    if (!condition.isRounded && condition !== this.order) return stored
+    const exact = exactTermsOf(condition.attribute, document, stored)
+    if (exact !== stored) this.#units += 5 * exact.size + (document.size >>> 5)
+    return exact
+  }
+
+  #storedTermsOf(condition: Condition, document: Document): ReadonlySet<string> {
     let terms = this.#terms?.get(condition.attribute)
     if (terms !== undefined) return terms
     terms = this.reader.termsOf(document, condition)

@@ -3,8 +3,10 @@
 
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
+import type { Attribute } from '../model/attribute.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
+import { isShared } from '../model/exact-terms.ts'
 import {
   type BuildState,
   type IndexRecord,
@@ -76,6 +78,7 @@ export function addDocuments(
   const [span, following] = spans.filter((one) => !isEmpty(one))
   if (span === undefined) return { state, isDone: true }
   const claimed = isKeyedByTerm(index) ? new Set<string>() : undefined
+  const attribute = definition.attributes[0] as Attribute
   let hasDuplicate = false
   // The build continues after a refusal, so that a unique index holds for the other documents.
   const onRefusal = (error: Error): void => {
@@ -85,8 +88,10 @@ export function addDocuments(
   const visit = (key: string, keyBytes: Buffer): boolean => {
     const document = documentAt(at, key, keyBytes)
     const entries = entriesOfDocument(index, document, onRefusal)
+    // Different long integers may share a term, so they need the keys that allow duplicates too.
     hasDuplicate =
-      claimed !== undefined && entries.some(({ term }) => claimed.has(term) || isTaken(index, at, term, key))
+      claimed !== undefined &&
+      entries.some(({ term }) => claimed.has(term) || isShared(attribute, term) || isTaken(index, at, term, key))
     if (hasDuplicate) return false
     for (const entry of entries) {
       claimed?.add(entry.term)

@@ -11,19 +11,20 @@ import type { WorkCounter } from '../../base/slices.ts'
 import { type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
+import { isShared } from '../model/exact-terms.ts'
 import { noteOrphans } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import { contains, everything, prefixed } from '../model/spans.ts'
 import {
   coveredBy,
-  hasTerm,
+  exactTermsAt,
   indexedTermsOf,
   isKeyedByTerm,
   type StoredIndex,
   storedKeyBytesOf,
   unknownTerms
 } from '../model/stored-index.ts'
-import { duplicateError } from './duplicates.ts'
+import { duplicateError, sharedTermError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
 import { costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
 
@@ -47,6 +48,8 @@ interface Change {
 /** The most keys of a deleted range that are read during the write. A larger range is left to a sweep. */
 const listedKeysMax = 256
 const listedPagesMax = 16
+/** The most rivals whose exact terms a batch remembers. */
+const heldMax = 4_096
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
 export class Derivation {
@@ -58,7 +61,10 @@ export class Derivation {
   readonly #sink: Sink
   #isCleared = false
   /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
-  #claims: Map<string, string> | undefined
+  #claims: Map<string, string[]> | undefined
+  #held: Map<string, readonly string[]> | undefined
+  /** The work of comparing the present key with its rivals in unique indexes. */
+  #rivalUnits = 0
 
   /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
   constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
@@ -99,6 +105,7 @@ export class Derivation {
     if (!this.#mayCover(key)) return 1
     const before = this.#isCleared ? undefined : documentAt(this.#before, key, keyBytes)
     const after = documentAt(this.#after, key, keyBytes)
+    this.#rivalUnits = 0
     const change: Change = { key, keyBytes, writes: [], terms: 0, hasUnknownTerms: false }
     for (const index of this.#indexes) {
       const old = coveredBy(index.definition, before)
@@ -111,7 +118,9 @@ export class Derivation {
       this.hasLeftOrphans = true
       this.#noteOrphans()
     }
-    return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
+    return (
+      costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length + this.#rivalUnits
+    )
   }
 
   /** Derives the index writes of the whole batch, in slices. A key may be listed several times. */
@@ -168,8 +177,11 @@ export class Derivation {
     for (const term of terms) {
       // Duplicates from the time before the index may keep their term.
       if (old.has(term)) {
-        if (isSame || !this.#holds(index, term, key)) continue
-      } else if (index.definition.isUnique) this.#checkUnique(index, term, key)
+        const isChecked = index.definition.isUnique && !isKeyedByTerm(index) && isShared(attribute, term)
+        // A long integer may have changed without its term. The put then makes a claim, which later keys see.
+        const hasChanged = isChecked && this.#checkUnique(index, term, after, before)
+        if (!hasChanged && (isSame || !this.#holds(index, term, key))) continue
+      } else if (index.definition.isUnique) this.#checkUnique(index, term, after)
       writes.push({ index, term, value: vector ?? change.keyBytes, expiresAt })
     }
   }
@@ -181,26 +193,54 @@ export class Derivation {
     return index.isComplete || holderOf(index, this.#before, term) === key
   }
 
-  // Throws if another document has the term. It misses a document that the build has not reached, which the build
-  // reports.
-  #checkUnique(index: StoredIndex, term: string, key: string): void {
-    const rival =
-      this.#claims?.get(claimOf(index, term)) ?? (this.#isCleared ? undefined : this.#rivalOf(index, term, key))
-    if (rival !== undefined && rival !== key) throw duplicateError(index.definition, term, rival, key)
+  // Throws if another document has an index key with this term that is new in this one, and returns whether one is new.
+  // It misses a document that the build has not reached, which the build reports.
+  #checkUnique(index: StoredIndex, term: string, after: Document, before?: Document): boolean {
+    let added: string[] | undefined
+    if (before !== undefined) {
+      const kept = new Set(exactTermsAt(index, before, term))
+      added = exactTermsAt(index, after, term).filter((exact) => !kept.has(exact))
+      if (added.length === 0) return false
+    }
+    for (const rival of this.#rivalsOf(index, term)) {
+      const held = rival === after.key ? [] : this.#heldBy(rival, index, term)
+      if (held.length === 0) continue
+      added ??= exactTermsAt(index, after, term)
+      const same = added.find((exact) => held.includes(exact) || held[0] === term)
+      if (same !== undefined) throw duplicateError(index.definition, same, rival, after.key)
+      if (isKeyedByTerm(index)) throw sharedTermError(index.definition, held[0] as string, added[0] as string)
+    }
+    return true
   }
 
-  // Returns another key that has the term both before and after the batch.
-  #rivalOf(index: StoredIndex, term: string, key: string): string | undefined {
-    const isRival = (holder: string | undefined): boolean =>
-      holder !== undefined && holder !== key && hasTerm(index, this.#after, holder, term)
-    if (isKeyedByTerm(index)) return [holderOf(index, this.#before, term)].find(isRival)
+  // Returns the exact terms that a key has at a term after the batch. Many keys of a batch may have the same rivals.
+  #heldBy(rival: string, index: StoredIndex, term: string): readonly string[] {
+    const name = claimOf(index, term + rival)
+    let held = this.#held?.get(name)
+    this.#rivalUnits++
+    if (held !== undefined) return held
+    const document = documentAt(this.#after, rival)
+    held = exactTermsAt(index, document, term)
+    this.#rivalUnits += 2 * costOf(document)
+    if (this.#held === undefined || this.#held.size === heldMax) this.#held = new Map()
+    this.#held.set(name, held)
+    return held
+  }
+
+  // Returns the keys that have taken the term in this batch, and those that had it before.
+  #rivalsOf(index: StoredIndex, term: string): readonly string[] {
+    const rivals = [...(this.#claims?.get(claimOf(index, term)) ?? [])]
+    if (this.#isCleared) return rivals
+    if (isKeyedByTerm(index)) {
+      const holder = holderOf(index, this.#before, term)
+      return holder === undefined ? rivals : [...rivals, holder]
+    }
     for (let rest: PageRange | undefined = rangeOf(prefixed(term, everything)); rest !== undefined; ) {
       const page = this.#before.source.page(this.#before.entriesOf(index.record.id), rest, pageLimits)
-      const rival = page.entries.map(([, holder]) => textOf(holder)).find(isRival)
-      if (rival !== undefined) return rival
+      for (const [, holder] of page.entries) rivals.push(textOf(holder))
       rest = page.rest
     }
-    return undefined
+    return rivals
   }
 
   #write({ index, term, value, expiresAt }: Planned, { key, keyBytes }: Change): void {
@@ -211,7 +251,10 @@ export class Derivation {
       return
     }
     this.#sink.put(space, storedKey, value, expiresAt, putFlags.shrinking)
-    if (index.definition.isUnique) this.#claims = (this.#claims ?? new Map()).set(claimOf(index, term), key)
+    if (!index.definition.isUnique) return
+    const claim = claimOf(index, term)
+    this.#claims ??= new Map()
+    this.#claims.set(claim, [...(this.#claims.get(claim) ?? []), key])
   }
 }
 

@@ -1,17 +1,17 @@
 // Finds and describes the entries that have the same key in a unique index.
 
 import { VarveError } from '../../base/errors.ts'
-import { bytesOf, textOf } from '../../base/key-text.ts'
+import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { shown } from '../../bytes/explained.ts'
-import { decodeOrdered } from '../../bytes/ordered.ts'
 import type { Definition } from '../model/definition.ts'
-import type { IndexSource } from '../model/document.ts'
-import { hasTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
+import { documentAt, type IndexSource } from '../model/document.ts'
+import { exactKeyOf } from '../model/exact-terms.ts'
+import { exactTermsAt, type StoredIndex, termIn } from '../model/stored-index.ts'
 import { entryCost, retried, wholePass } from './slices.ts'
 
-/** For each term, the primary keys of its entries. */
+/** For each exact term, the primary keys of its entries. */
 export type Duplicates = Map<string, string[]>
 
 const keysMax = 1000
@@ -23,17 +23,33 @@ const namedMax = 10
 /** Returns the first duplicates of an index whose build has found some. REQUIRES: the source is a snapshot. */
 export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<Duplicates> {
   const found: Duplicates = new Map()
-  let [lastTerm, holder, keys] = ['', '', 0]
+  let [lastTerm, keys] = ['', 0]
+  /** The first key with the last term, until a second one makes it necessary to read its document. */
+  let unread: string | undefined
+  const holders = new Map<string, string>()
+  // An index entry that is left over from a deleted range has no exact terms.
+  const add = (primary: string): void => {
+    for (const exact of exactTermsAt(index, documentAt(at, primary), lastTerm)) {
+      const holder = holders.get(exact)
+      if (holder === undefined) holders.set(exact, primary)
+      else {
+        keys += found.has(exact) ? 1 : 2
+        found.set(exact, [...(found.get(exact) ?? [holder]), primary])
+      }
+    }
+  }
   const examine = (key: string, value: Buffer): boolean => {
     const primary = textOf(value)
     const term = termIn(index, key, primary)
     counter.spend(term === lastTerm ? comparisonCost : entryCost)
-    // An index entry may be left over from a deleted range.
-    if (term !== lastTerm || !hasTerm(index, at, holder, term)) [lastTerm, holder] = [term, primary]
-    else if (hasTerm(index, at, primary, term)) {
-      keys += found.has(term) ? 1 : 2
-      found.set(term, [...(found.get(term) ?? [holder]), primary])
+    if (term !== lastTerm) {
+      ;[lastTerm, unread] = [term, primary]
+      if (holders.size > 0) holders.clear()
+      return true
     }
+    if (unread !== undefined) add(unread)
+    unread = undefined
+    add(primary)
     return keys < keysMax
   }
   const visit = (key: string, _: Buffer, value: Buffer): Steps<boolean> => retried(() => examine(key, value))
@@ -41,13 +57,21 @@ export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: Wo
   return found
 }
 
-const shownTerm = (term: string): string => shown(decodeOrdered(bytesOf(term)))
+const shownTerm = (term: string): string => shown(exactKeyOf(term))
 
 export function duplicateError(definition: Definition, term: string, ...primaries: string[]): VarveError {
   const keys = primaries.map((primary) => definition.shownKey(primary)).join(' and ')
   return new VarveError(
     'VARVE_DUPLICATE_KEY',
     `The entries ${keys} cannot both have the key ${shownTerm(term)} in the unique index '${definition.name}'. Change or delete one of them.`
+  )
+}
+
+/** Returns the error for two different index keys that an index which is keyed by term cannot both hold. */
+export function sharedTermError(definition: Definition, held: string, refused: string): VarveError {
+  return new VarveError(
+    'VARVE_TOO_LARGE',
+    `The unique index '${definition.name}' cannot hold both ${shownTerm(held)} and ${shownTerm(refused)}: it was built without room for integers beyond 2^53 that round to the same 64-bit float. Declare it with another version while it has such an integer, which builds it with that room, and repeat the write.`
   )
 }
 

@@ -1,10 +1,10 @@
 // Compares an index with its documents, in both directions.
 
-import { bytesOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
-import { decodeOrdered } from '../../bytes/ordered.ts'
+import type { OrderedKey } from '../../bytes/ordered.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
+import { exactKeyOf, rounded } from '../model/exact-terms.ts'
 import { coveredBy, primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates } from './duplicates.ts'
@@ -54,6 +54,6 @@ export function* verifyIndex(
   // Until the sweep has ended, extra index entries are expected, and reads skip them.
   const result = { ok: missing === 0 && (extra === 0 || !isOrphanFree), entries, missing, extra }
   const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, counter))] : []
-  const duplicates = found.map(([term, keys]) => ({ indexKey: decodeOrdered(bytesOf(term)), keys }))
+  const duplicates = found.map(([term, keys]) => ({ indexKey: rounded(exactKeyOf(term)) as OrderedKey, keys }))
   return duplicates.length === 0 ? result : { ...result, ok: false, duplicates }
 }

@@ -1,7 +1,7 @@
 // What the server, varve/client and the command line share about VARVE.INDEX and VARVE.QUERY (docs/server/indexes.md):
 // their limits, their operators, and index keys as text.
 import { types } from 'node:util'
-import { fieldsOf, invalid, messageOf } from '../../../lib/internal/base.ts'
+import { fieldsOf, invalid, messageOf, parseMarked, unmarked, writtenIntegerOf } from '../../../lib/internal/base.ts'
 
 export const queryLimits = {
   /** Of all arguments of a request. */
@@ -31,18 +31,25 @@ export type Operator = keyof typeof operators
 
 const scalar = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)$/
 
-/** A text that looks like JSON has to be JSON. Any other text is a string. */
-export function parseIndexKey(text: string): unknown {
+/**
+ * A text that looks like JSON has to be JSON. Any other text is a string. With `keepsDigits`, an integer is a bigint if
+ * a number would be written with other digits.
+ */
+export function parseIndexKey(text: string, keepsDigits = false): unknown {
   if (!/^["[{]/.test(text) && !scalar.test(text)) return text
   try {
-    return revived(JSON.parse(text), 0)
+    const json: unknown = JSON.parse(text)
+    return revived(keepsDigits && /\d{16}/.test(text) ? parseMarked(text) : json, 0)
   } catch (error) {
     throw error instanceof SyntaxError ? invalid(`It begins like JSON, but is not: ${messageOf(error)}.`) : error
   }
 }
 
 function revived(json: unknown, depth: number): unknown {
-  if (typeof json !== 'object' || json === null) return json
+  if (typeof json !== 'object' || json === null) {
+    const value = unmarked(json)
+    return typeof value === 'bigint' && writtenIntegerOf(Number(value)) === value ? Number(value) : value
+  }
   if (Array.isArray(json)) return nested(json, depth, revived)
   const { base64, date } = fieldsOf(json)
   if (typeof base64 === 'string') return Buffer.from(base64, 'base64')
@@ -53,6 +60,7 @@ function revived(json: unknown, depth: number): unknown {
 /** The inverse of `parseIndexKey`. */
 export function indexKeyText(key: unknown, depth = 0): string {
   if (typeof key === 'string' || typeof key === 'boolean' || key === null) return JSON.stringify(key)
+  if (typeof key === 'bigint') return String(key)
   if (typeof key === 'number' && !Number.isNaN(key)) return String(key).replace('Infinity', '1e999')
   if (Array.isArray(key)) return `[${nested(key, depth, indexKeyText).join(',')}]`
   if (types.isUint8Array(key)) return JSON.stringify({ base64: Buffer.from(key).toString('base64') })

@@ -68,7 +68,7 @@ export function queryCommand(): Command {
 
 function queryOf(conditions: readonly string[], flags: QueryFlags): KeyQuery {
   const where = new Map<string, IndexRange>()
-  for (const { index, operator, value } of conditions.map(parseCondition)) {
+  for (const { index, operator, value } of conditions.map((text) => parseCondition(text, true))) {
     const range = where.get(index) ?? {}
     if (operator in range)
       throw exit(
@@ -90,7 +90,7 @@ function queryOf(conditions: readonly string[], flags: QueryFlags): KeyQuery {
   }
 }
 
-function parseCondition(text: string): { index: string; operator: Operator; value: unknown } {
+function parseCondition(text: string, keepsDigits = false): { index: string; operator: Operator; value: unknown } {
   const [, index = '', sign = '', value = ''] = /^(.+?) *([<>^=!]=|[<>=]| in ) *(.*)$/s.exec(text) ?? []
   const operator = signs[sign]
   if (operator === undefined)
@@ -99,7 +99,7 @@ function parseCondition(text: string): { index: string; operator: Operator; valu
       `${text} is no condition. Put it in quotes, as in 'born>=1900'.${conditionsHelp.trimEnd()}`
     )
   try {
-    return { index, operator, value: parseIndexKey(value) }
+    return { index, operator, value: parseIndexKey(value, keepsDigits) }
   } catch (error) {
     throw exit(exitCodes.usage, `The value for ${index} is not valid. ${messageOf(error)}`)
   }

@@ -70,7 +70,12 @@ export function readInteger(reader: ArgumentReader, min: number): number {
  * Reads a value in the form of `parseIndexKey`. `counts` has the JSON elements of the request so far. They are limited,
  * because JSON is parsed in one step, whose time depends on their number.
  */
-export function readValue(reader: ArgumentReader, what: string, counts = { elements: 0 }): unknown {
+export function readValue(
+  reader: ArgumentReader,
+  what: string,
+  counts = { elements: 0 },
+  keepsDigits = false
+): unknown {
   const text = readText(reader, what)
   if (/^[[{]/.test(text)) {
     const json = reader.last
@@ -79,7 +84,7 @@ export function readValue(reader: ArgumentReader, what: string, counts = { eleme
     refuseAbove(queryLimits.elementsMax, counts.elements, 'elements in JSON')
   }
   try {
-    return parseIndexKey(text)
+    return parseIndexKey(text, keepsDigits)
   } catch (error) {
     return refuseLast(reader, messageOf(error))
   }
@@ -121,7 +126,7 @@ function parseCondition(reader: ArgumentReader, clauses: Clauses): void {
   const range = where[name] ?? {}
   if (operator in range)
     refuseLast(reader, 'The index has a condition with this operator already. IN takes several keys.')
-  const value = readValue(reader, 'an index key', clauses)
+  const value = readValue(reader, 'an index key', clauses, true)
   if (operator === 'in') {
     if (!Array.isArray(value)) refuseLast(reader, 'IN takes a JSON array, such as ["a","b"].')
     clauses.listedKeys += value.length

@@ -144,3 +144,21 @@ test('a malformed or oversized request is refused with its place or limit', asyn
   expect(await say('VARVE.QUERY ORDERBY', Buffer.from([255]))).toMatch(/argument 2 .*UTF-8/)
   expect(await listed(say)).toHaveLength(1)
 })
+
+async function checkNeighbours(count: number): Promise<void> {
+  const { say } = await start()
+  const first = 10n ** 24n + 1n
+  const keyOf = (i: number): string => `k${count - i}`
+  await say('MSET', ...Array.from({ length: count }, (_, i) => [keyOf(i), `{"n":${first + BigInt(i)}}`]).flat())
+  await say('VARVE.INDEX CREATE n')
+  await expect.poll(async () => (await listed(say))[0]?.['state']).toBe('ready')
+  expect(await say(`VARVE.QUERY WHERE n IN [${first + 1n},${first - 1n}] KEYS`)).toEqual([null, [[keyOf(1)]]])
+  expect(await say(`VARVE.COUNT WHERE n > ${first} ORDERBY n EACH`)).toBe(count - 1)
+  const [cursor, entries] = (await say('VARVE.QUERY ORDERBY n LIMIT 2 KEYS')) as [string, unknown]
+  const [, next] = (await say('VARVE.QUERY ORDERBY n LIMIT 1 KEYS CURSOR', cursor)) as [string, unknown]
+  expect([entries, next]).toEqual([[[keyOf(0)], [keyOf(1)]], [[keyOf(2)]]])
+}
+
+test('integers that round to the same float keep their digits', () => checkNeighbours(12))
+
+test('more such integers than a scan holds are read again', { tags: 'long' }, () => checkNeighbours(4_200))

@@ -1,0 +1,108 @@
+// Indexes by field tell apart the integers that round to the same 64-bit float.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { open } from '../../../lib/index.ts'
+import { randomOf } from '../../server/support/random.ts'
+import { campaign, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
+
+const id = 1234567890123456789n
+const asText = { valueEncoding: 'utf8' } as const
+
+async function opened(path = scratch()) {
+  const db = await open<string, unknown>(path, { valueEncoding: 'json' })
+  onTestFinished(() => db.close())
+  return db
+}
+
+const compare = (a: readonly bigint[], b: readonly bigint[]): number =>
+  a.map((one, i) => (b[i] === undefined ? 1 : Math.sign(Number(one - b[i])))).find(Boolean) ?? a.length - b.length
+
+test('random ranges, orders, pages and counts agree with a model', async () => {
+  const random = randomOf(seedOf('long integers'))
+  const bases = [id, -id, 2n ** 53n, -(2n ** 53n), 10n ** 22n, id + 300n, 0n]
+  const integer = (): bigint => random.pick(bases) + BigInt(random.below(5) - 2)
+  const db = await opened()
+  const model = new Map<string, { a: bigint[]; b: bigint }>()
+  for (let i = 0; i < 60; i++) {
+    const [a, b] = [[...new Set([integer(), integer()])], integer()]
+    model.set(`k${i}`, { a, b })
+    await db.put(`k${i}`, `{"a":[${a}],"b":${b}}`, asText)
+  }
+  await Promise.all([db.index('a', 'a').ready, db.index('ab', ['a', 'b']).ready])
+  for (let i = campaign('long integers', { short: 40, long: 3_000 }); i > 0; i--) {
+    const [name, reverse, first] = [random.pick(['a', 'ab']), random.below(2) === 0, integer()]
+    const bound = (): bigint[] => (name === 'a' ? [integer()] : [random.pick([first, first, integer()]), integer()])
+    const [x, y] = [bound(), bound()]
+    const [p, q] = name === 'a' ? [x[0], y[0]] : [x, y]
+    const [range, holds] = random.pick<[object, (key: bigint[]) => boolean]>([
+      [{}, () => true],
+      [{ eq: p }, (key) => compare(key, x) === 0],
+      [{ in: [p, q] }, (key) => compare(key, x) === 0 || compare(key, y) === 0],
+      [{ gt: p }, (key) => compare(key, x) > 0],
+      [{ lte: p }, (key) => compare(key, x) <= 0],
+      [{ gte: p, lt: q }, (key) => compare(key, x) >= 0 && compare(key, y) < 0],
+      [{ prefix: name === 'a' ? first : [first] }, (key) => key[0] === first]
+    ])
+    const entries = [...model]
+      .flatMap(([key, { a, b }]) => a.map((one) => ({ key, columns: name === 'a' ? [one] : [one, b] })))
+      .filter(({ columns }) => holds(columns))
+      .sort((one, other) => compare(one.columns, other.columns) || (one.key < other.key ? -1 : 1))
+      .map(({ key }) => key)
+    if (reverse) entries.reverse()
+    const [where, keys] = [{ [name]: range }, [...new Set(entries)]]
+    const paged: string[] = []
+    let cursor: string | undefined
+    do {
+      const page = await db.page({ where, orderBy: name, reverse, cursor, limit: 7 })
+      paged.push(...page.entries.map(([key]) => key))
+      cursor = page.cursor
+    } while (cursor !== undefined)
+    const index = db.index(name)
+    const iterated = await index.iterator({ ...range, reverse }).all()
+    expect(
+      [paged, iterated.map(([key]) => key), (await db.query({ where })).map(([key]) => key), await index.count(range)],
+      `${name} ${Object.entries(range).join(' ')}`
+    ).toEqual([keys, entries, keys.toSorted(), keys.length])
+  }
+})
+
+test('a number finds what JSON has written for it, and hashes keep their digits', async () => {
+  const db = await opened()
+  const index = db.index('n', 'n', { hashes: true, numeric: true })
+  await db.put('a', `{"n":${id}}`, asText)
+  await db.put('b', { n: Number(id) })
+  await db.put('c', { n: 1.5e300 })
+  await db.hash('d').set('n', String(id + 1n))
+  const keysOf = async (n: number | bigint) => (await db.query({ where: { n } })).map(([key]) => key).join()
+  expect(await Promise.all([id, Number(id), 1.5e300, id + 1n].map(keysOf))).toEqual(['a', 'b', 'c', 'd'])
+  expect([await index.get(id, asText), await index.get(id + 2n)]).toEqual([`{"n":${id}}`, undefined])
+  await db.del('b')
+  expect(await index.get(Number(id))).toBeUndefined()
+})
+
+test('a unique index names its limit, and holds neighbouring integers once its build has met one', async () => {
+  const path = scratch()
+  let db = await opened(path)
+  const put = (key: string, n: bigint) => db.put(key, `{"n":${n}}`, asText)
+  const putAll = (values: Record<string, bigint>) =>
+    db.batch(Object.entries(values).map(([key, n]) => ({ type: 'put', key, value: `{"n":${n}}`, ...asText })))
+  const duplicate = { code: 'VARVE_DUPLICATE_KEY' }
+  await db.index('n', 'n', { unique: true }).ready
+  await put('a', id)
+  await expect(put('b', id)).rejects.toThrow(`cannot both have the key ${id}n`)
+  await expect(put('b', id + 1n)).rejects.toMatchObject({ code: 'VARVE_TOO_LARGE', message: /another version/ })
+  await db.index('n', 'n', { unique: true, version: 2 }).ready
+  await putAll({ b: id + 1n, c: id + 2n })
+  await db.close()
+  db = await opened(path)
+  await expect(put('d', id + 1n)).rejects.toMatchObject(duplicate)
+  await expect(put('a', id + 2n)).rejects.toMatchObject(duplicate)
+  await expect(putAll({ d: id + 3n, e: id + 4n, f: id + 3n })).rejects.toMatchObject(duplicate)
+  await expect(putAll({ a: id + 5n, d: id + 5n })).rejects.toMatchObject(duplicate)
+  await putAll({ a: id + 1n, b: id })
+  expect(await db.index('n').verify()).toEqual({ ok: true, entries: 3, missing: 0, extra: 0 })
+  await db.dropIndex('n')
+  await put('d', id + 1n)
+  await expect(db.index('n', 'n', { unique: true }).ready).rejects.toThrow(`'a' and 'd' have the key ${id + 1n}n.`)
+})
