@@ -42,7 +42,9 @@ export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounte
 export function derivationOn(workspace: Workspace, database: number, indexes: readonly StoredIndex[]): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
-  return new Derivation(indexes, before, after, workspace)
+  const derivation = new Derivation(indexes, before, after, workspace)
+  derivation.asksForRoom = true
+  return derivation
 }
 
 export function* deriveAll(

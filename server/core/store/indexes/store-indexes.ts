@@ -16,7 +16,9 @@ import {
   needsBuild,
   newRecord,
   noteOutdated,
+  noteRoom,
   putNewIndex,
+  RoomNeeded,
   rangeOf,
   retried,
   type StoredIndex,
@@ -141,7 +143,7 @@ export class StoreIndexes implements Indexes {
     try {
       if (this.#updateOne(workspace, budget)) return void workspace.markIndexed()
     } catch (error) {
-      if (!(error instanceof CacheMiss)) throw error
+      if (!(error instanceof CacheMiss || error instanceof RoomNeeded)) throw error
     }
     return this.#updateAll(workspace, budget)
   }
@@ -226,7 +228,9 @@ export class StoreIndexes implements Indexes {
     } catch (error) {
       // A command may turn the error into its reply, and the transaction then goes on.
       workspace.rollback(savepoint)
-      throw error
+      if (!(error instanceof RoomNeeded)) throw error
+      noteRoom(workspace, systemDatabase, error.record)
+      yield* this.#updateAll(workspace, budget)
     }
     workspace.markIndexed()
   }
