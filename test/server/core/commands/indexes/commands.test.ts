@@ -198,3 +198,14 @@ test('a unique index with other entries names its limit, until it is built again
   await expect.poll(async () => (await listed(say))[0]?.['state']).toBe('ready')
   expect(await say('SET b {"n":9007199254740993}')).toBe('OK')
 })
+
+test("a server's program writes to a unique index in the form that a client's long integer has caused", async () => {
+  const store = await databaseStore()
+  const call = await callOf((await served({ store })).address.port)
+  const put = (key: string, n: string) => store.database.put(Buffer.from(key), Buffer.from(`{"n":${n}}`))
+  await call('VARVE.INDEX', 'CREATE', 'n', 'UNIQUE')
+  await call('SET', 'a', '{"n":9007199254740992}')
+  await Promise.all([put('b', '9007199254740993'), put('c', '1')])
+  await expect(put('d', '9007199254740992')).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
+  expect(fieldsOf(await call('VARVE.INDEX', 'VERIFY', 'n'))).toMatchObject({ ok: 1, entries: 3 })
+})
