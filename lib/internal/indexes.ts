@@ -14,7 +14,6 @@ export {
   newRecord,
   noteOrphans,
   noteOutdated,
-  noteRoom,
   putNewIndex,
   recordPrefix,
   touchCatalog
@@ -50,7 +49,7 @@ export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../i
 export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
 export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
-export { Derivation, RoomNeeded } from '../indexes/write/derive.ts'
+export { Derivation } from '../indexes/write/derive.ts'
 export { entriesOfDocument } from '../indexes/write/entries.ts'
 export { rangeOf, retried, stepCounter, stepUnits } from '../indexes/write/slices.ts'
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'

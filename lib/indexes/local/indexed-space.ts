@@ -106,7 +106,6 @@ export class IndexedSpace implements Derived {
     const known = this.#live.get(name)
     if (definition === undefined || (known?.record.id === id && !known.isStored)) return
     if (known?.record.id === id && !isOutdatedIn(this.#latest().source, systemSpace, id)) {
-      known.takeForm(record)
       if (!hasMark(this.store, id, 'swept')) known.orphanGc.addWholeIndex()
       return
     }
@@ -133,10 +132,8 @@ export class IndexedSpace implements Derived {
   // Updates an index from its record. If the writer has built the same index again, a reader switches to that build.
   #follow(live: LiveIndex): void {
     const record = this.recordFor(live.definition)
-    if (record?.id === live.record.id) {
-      live.takeForm(record)
-      live.follow()
-    } else if (record !== undefined && hasMark(this.store, record.id, 'complete')) {
+    if (record?.id === live.record.id) live.follow()
+    else if (record !== undefined && hasMark(this.store, record.id, 'complete')) {
       live.adopt(record)
       if (!agreesWithIndex(live, live.isOrphanFree)) live.failure = droppedIndexError(record.name)
     }

@@ -134,13 +134,6 @@ export class LiveIndex implements StoredIndex {
     if (record.duplicates === 'found') this.#reportFailure()
   }
 
-  /** Takes over the stored record of this index, if a server has changed the form of its entries. @see noteRoom */
-  takeForm(record: IndexRecord): void {
-    if (record.duplicates === undefined || this.record.duplicates !== undefined) return
-    Object.assign(this.record, record)
-    this.completeSequence = markedAt(this.store, record.id, 'complete') ?? this.completeSequence
-  }
-
   /** Reads the marks of an index that another thread or process maintains. */
   follow(): void {
     const { id, name } = this.record

@@ -1,6 +1,6 @@
 // The stored form of indexes. Each index has a space of its own, without a name:
 //
-//   term · primary key  →  primary key       in an index that is not unique, or has met duplicates or long integers
+//   term · primary key  →  primary key       in an index that is not unique, or whose build has found duplicates
 //   term                →  primary key       in other unique indexes
 //   prefix · primary key → 32-bit floats    for a vector
 //
@@ -148,15 +148,6 @@ export function noteDuplicates(
   }
   putRecord(sink, system, changed)
   return changed
-}
-
-/**
- * Gives an empty unique index the entries that allow several keys for a term, as long integers need. The new mark
- * 'complete' keeps earlier snapshots, which may show entries of the other form, from being read with this record.
- */
-export function noteRoom(sink: Sink, system: number, record: IndexRecord): void {
-  noteDuplicates(sink, system, record, 'removed')
-  noteComplete(sink, system, record.id)
 }
 
 export const isBuiltFor = (record: IndexRecord, fingerprint: string): boolean =>

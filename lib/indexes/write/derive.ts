@@ -12,7 +12,7 @@ import { type PageRange, putFlags, type Range, type Steps } from '../../base/sou
 import { type Attribute, noTerms } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
 import { isShared } from '../model/exact-terms.ts'
-import { type IndexRecord, noteOrphans } from '../model/records.ts'
+import { noteOrphans } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import { contains, everything, prefixed } from '../model/spans.ts'
 import {
@@ -52,19 +52,7 @@ const listedPagesMax = 16
 const heldMax = 4_096
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
-/** Asks the caller to undo the derivation, call `noteRoom` for the record, and derive again. */
-export class RoomNeeded extends Error {
-  readonly record: IndexRecord
-
-  constructor(record: IndexRecord) {
-    super(`The unique index '${record.name}' needs room for long integers.`)
-    this.record = record
-  }
-}
-
 export class Derivation {
-  /** Whether the first long integer of an empty unique index throws a RoomNeeded. */
-  asksForRoom = false
   /** Whether a damaged hash, or a document that is too large, may have left index entries behind. */
   hasLeftOrphans = false
   readonly #indexes: readonly StoredIndex[]
@@ -193,23 +181,9 @@ export class Derivation {
         // A long integer may have changed without its term. The put then makes a claim, which later keys see.
         const hasChanged = isChecked && this.#checkUnique(index, term, after, before)
         if (!hasChanged && (isSame || !this.#holds(index, term, key))) continue
-      } else if (index.definition.isUnique) {
-        if (this.asksForRoom && isKeyedByTerm(index) && isShared(attribute, term)) this.#askForRoom(index)
-        this.#checkUnique(index, term, after)
-      }
+      } else if (index.definition.isUnique) this.#checkUnique(index, term, after)
       writes.push({ index, term, value: vector ?? change.keyBytes, expiresAt })
     }
-  }
-
-  // Only an index without entries can change their form at once.
-  #askForRoom({ record, isComplete }: StoredIndex): void {
-    if (!isComplete) return
-    const { entries, rest } = this.#before.source.page(
-      this.#before.entriesOf(record.id),
-      {},
-      { entriesMax: 1, bytesMax: 1 }
-    )
-    if (entries.length === 0 && rest === undefined) throw new RoomNeeded(record)
   }
 
   // Whether the index entry of an old term is still that of this key. A build may have given it to a duplicate.

@@ -73,17 +73,3 @@ test('finalize has the indexes built again that an earlier version has not maint
   await until(() => indexOn(1)?.isComplete)
   expect(await ask(3, 'VARVE.INDEX VERIFY n')).toContain(`ok,1,entries,${size},missing,0,extra,0`)
 })
-
-test('the room of a unique index for long integers reaches the followers and the next leader', async () => {
-  const { cluster, ask, indexOn, until } = await start()
-  const id = 1234567890123456789n
-  await ask(1, 'FLUSHDB')
-  await ask(1, 'VARVE.INDEX CREATE n UNIQUE')
-  await until(() => indexOn(1)?.isComplete)
-  expect(await ask(1, `SET a {"n":${id}}`)).toBe('OK')
-  await cluster.kill(1)
-  await cluster.members.elected()
-  expect(await ask(2, `SET b {"n":${id + 1n}}`)).toBe('OK')
-  expect(await ask(3, `SET c {"n":${id}}`)).toContain(`cannot both have the key ${id}n`)
-  expect(await ask(3, `VARVE.QUERY WHERE n = ${id + 1n} KEYS`)).toMatch(/,b$/)
-})

@@ -42,9 +42,7 @@ export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounte
 export function derivationOn(workspace: Workspace, database: number, indexes: readonly StoredIndex[]): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
-  const derivation = new Derivation(indexes, before, after, workspace)
-  derivation.asksForRoom = true
-  return derivation
+  return new Derivation(indexes, before, after, workspace)
 }
 
 export function* deriveAll(

@@ -16,9 +16,7 @@ import {
   needsBuild,
   newRecord,
   noteOutdated,
-  noteRoom,
   putNewIndex,
-  RoomNeeded,
   rangeOf,
   retried,
   type StoredIndex,
@@ -143,7 +141,7 @@ export class StoreIndexes implements Indexes {
     try {
       if (this.#updateOne(workspace, budget)) return void workspace.markIndexed()
     } catch (error) {
-      if (!(error instanceof CacheMiss || error instanceof RoomNeeded)) throw error
+      if (!(error instanceof CacheMiss)) throw error
     }
     return this.#updateAll(workspace, budget)
   }
@@ -228,9 +226,7 @@ export class StoreIndexes implements Indexes {
     } catch (error) {
       // A command may turn the error into its reply, and the transaction then goes on.
       workspace.rollback(savepoint)
-      if (!(error instanceof RoomNeeded)) throw error
-      noteRoom(workspace, systemDatabase, error.record)
-      yield* this.#updateAll(workspace, budget)
+      throw error
     }
     workspace.markIndexed()
   }

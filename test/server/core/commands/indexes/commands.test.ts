@@ -163,49 +163,14 @@ test('integers that round to the same float keep their digits', () => checkNeigh
 
 test('more such integers than a scan holds are read again', { tags: 'long' }, () => checkNeighbours(4_200))
 
-test.each(['SET', 'MSET'])(
-  'an empty unique index makes room for long integers at %s, also for the library',
-  async (set) => {
-    const path = scratch()
-    const { say } = await start(path)
-    const id = 1234567890123456789n
-    await say('VARVE.INDEX CREATE n UNIQUE')
-    await expect.poll(async () => (await listed(say))[0]?.['state']).toBe('ready')
-    const reader = await open(path, { readOnly: true, valueEncoding: 'json' })
-    try {
-      const index = reader.index('n')
-      await index.ready
-      expect(await say(set === 'SET' ? `SET a {"n":${id}}` : `MSET s {"n":1} a {"n":${id}}`)).toBe('OK')
-      expect([await say(`SET b {"n":${id + 1n}}`), await say('SET s {"n":1}')]).toEqual(['OK', 'OK'])
-      for (const n of [id, id + 1n, 1]) expect(await say(`SET c {"n":${n}}`)).toMatch(/DUPLICATE/)
-      expect(await say(`VARVE.QUERY WHERE n = ${id + 1n} KEYS`)).toEqual([null, [['b']]])
-      expect(fieldsOf(await say('VARVE.INDEX VERIFY n'))).toMatchObject({ ok: 1, missing: 0, extra: 0 })
-      await reader.refresh()
-      expect([await index.get(1), await index.count({ gt: id })]).toEqual([{ n: 1 }, 1])
-    } finally {
-      await reader.close()
-    }
-  }
-)
-
-test('a unique index with other entries names its limit, until it is built again', async () => {
+// A reader of varve 0.4.0 on the same directory would not notice another form of the entries, and would miss them.
+test('a complete unique index keeps its form and names its limit, until it is built again', async () => {
   const { say } = await start()
   await say('VARVE.INDEX CREATE n UNIQUE')
-  await say('SET s {"n":1}')
+  await expect.poll(async () => (await listed(say))[0]?.['state']).toBe('ready')
   await say('SET a {"n":9007199254740992}')
   expect(await say('SET b {"n":9007199254740993}')).toMatch(/TOO_LARGE.*beyond 2\^53.*another version/)
   await say('VARVE.INDEX CREATE n UNIQUE VERSION 2')
   await expect.poll(async () => (await listed(say))[0]?.['state']).toBe('ready')
   expect(await say('SET b {"n":9007199254740993}')).toBe('OK')
-})
-
-test("a server's program writes to a unique index in the form that a client's long integer has caused", async () => {
-  const store = await databaseStore()
-  const call = await callOf((await served({ store })).address.port)
-  const put = (key: string, n: string) => store.database.put(Buffer.from(key), Buffer.from(`{"n":${n}}`))
-  await call('VARVE.INDEX', 'CREATE', 'n', 'UNIQUE')
-  await call('SET', 'a', '{"n":9007199254740992}')
-  await Promise.all([put('b', '9007199254740993'), put('c', '1')])
-  await expect(put('d', '9007199254740992')).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
-  expect(fieldsOf(await call('VARVE.INDEX', 'VERIFY', 'n'))).toMatchObject({ ok: 1, entries: 3 })
 })
