@@ -24,7 +24,7 @@ import {
   storedKeyBytesOf,
   unknownTerms
 } from '../model/stored-index.ts'
-import { duplicateError, sharedTermError } from './duplicates.ts'
+import { duplicateError, neighboursError, neighboursMax, sharedTermError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
 import { costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
 
@@ -202,14 +202,17 @@ export class Derivation {
       added = exactTermsAt(index, after, term).filter((exact) => !kept.has(exact))
       if (added.length === 0) return false
     }
-    for (const rival of this.#rivalsOf(index, term)) {
+    let neighbours: Set<string> | undefined
+    this.#visitRivals(index, term, (rival) => {
       const held = rival === after.key ? [] : this.#heldBy(rival, index, term)
-      if (held.length === 0) continue
+      if (held.length === 0) return
       added ??= exactTermsAt(index, after, term)
       const same = added.find((exact) => held.includes(exact) || held[0] === term)
       if (same !== undefined) throw duplicateError(index.definition, same, rival, after.key)
       if (isKeyedByTerm(index)) throw sharedTermError(index.definition, held[0] as string, added[0] as string)
-    }
+      neighbours ??= new Set()
+      if (neighbours.add(rival).size === neighboursMax) throw neighboursError(index.definition, added[0] as string)
+    })
     return true
   }
 
@@ -227,20 +230,21 @@ export class Derivation {
     return held
   }
 
-  // Returns the keys that have taken the term in this batch, and those that had it before.
-  #rivalsOf(index: StoredIndex, term: string): readonly string[] {
-    const rivals = [...(this.#claims?.get(claimOf(index, term)) ?? [])]
-    if (this.#isCleared) return rivals
+  // Visits the keys that have taken the term in this batch, and those that had it before. There may be very many old
+  // duplicates, so it reads a page only when `visit` has accepted the keys before it.
+  #visitRivals(index: StoredIndex, term: string, visit: (rival: string) => void): void {
+    this.#claims?.get(claimOf(index, term))?.forEach(visit)
+    if (this.#isCleared) return
     if (isKeyedByTerm(index)) {
       const holder = holderOf(index, this.#before, term)
-      return holder === undefined ? rivals : [...rivals, holder]
+      if (holder !== undefined) visit(holder)
+      return
     }
     for (let rest: PageRange | undefined = rangeOf(prefixed(term, everything)); rest !== undefined; ) {
       const page = this.#before.source.page(this.#before.entriesOf(index.record.id), rest, pageLimits)
-      for (const [, holder] of page.entries) rivals.push(textOf(holder))
+      for (const [, holder] of page.entries) visit(textOf(holder))
       rest = page.rest
     }
-    return rivals
   }
 
   #write({ index, term, value, expiresAt }: Planned, { key, keyBytes }: Change): void {
@@ -254,7 +258,9 @@ export class Derivation {
     if (!index.definition.isUnique) return
     const claim = claimOf(index, term)
     this.#claims ??= new Map()
-    this.#claims.set(claim, [...(this.#claims.get(claim) ?? []), key])
+    const keys = this.#claims.get(claim)
+    if (keys === undefined) this.#claims.set(claim, [key])
+    else keys.push(key)
   }
 }
 

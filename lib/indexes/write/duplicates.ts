@@ -75,6 +75,16 @@ export function sharedTermError(definition: Definition, held: string, refused: s
   )
 }
 
+/** The most entries with one term that a write accepts, because it reads them all. No more 64-bit integers share one. */
+export const neighboursMax = 2_049
+
+export function neighboursError(definition: Definition, refused: string): VarveError {
+  return new VarveError(
+    'VARVE_TOO_LARGE',
+    `The unique index '${definition.name}' cannot hold ${shownTerm(refused)}: it holds at most ${neighboursMax} integers that round to the same 64-bit float. Store integers of more than 64 bits as strings.`
+  )
+}
+
 /** Returns the error that reports the duplicates that were written before the index existed. */
 export function oldDuplicatesError(definition: Definition, duplicates: Duplicates): VarveError {
   const named = [...duplicates].slice(0, namedMax).map(([term, primaries]) => {

@@ -106,3 +106,15 @@ test('a unique index names its limit, and holds neighbouring integers once its b
   await put('d', id + 1n)
   await expect(db.index('n', 'n', { unique: true }).ready).rejects.toThrow(`'a' and 'd' have the key ${id + 1n}n.`)
 })
+
+test('a unique index holds all neighbours of 64 bits, and refuses more', async () => {
+  const db = await opened()
+  const first = 10n ** 30n
+  const textOf = (i: number): string => `{"n":${first + BigInt(i)}}`
+  await db.batch(Array.from({ length: 2_048 }, (_, i) => ({ type: 'put', key: `k${i}`, value: textOf(i), ...asText })))
+  await db.index('n', 'n', { unique: true }).ready
+  await db.put('last', textOf(2_048), asText)
+  await expect(db.put('more', textOf(2_049), asText)).rejects.toThrow(/at most 2049 integers.*as strings/)
+  await expect(db.put('more', textOf(2_048), asText)).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
+  await db.put('last', textOf(2_049), asText)
+})
