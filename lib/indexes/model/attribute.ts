@@ -20,6 +20,8 @@ export interface Attribute {
     /** `termsOf` in slices. It reads nothing that `unitsOf` has not read. */
     termsOf(document: Document, counter: WorkCounter): Steps<ReadonlySet<string>>
   }
+  /** Returns the index keys with a bigint for each long integer, if the attribute keeps their digits (exact-terms.ts). */
+  readonly exactKeysOf?: ((document: Document) => readonly unknown[]) | undefined
   /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
   /** Whether a document with several terms gets the extra term `prefix + '\xff'`, so that it can be counted once. */

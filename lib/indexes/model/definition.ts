@@ -171,7 +171,9 @@ export class Definition implements Coverage {
       },
       termsOf: (document, counter) => this.#termsInSteps(source, document, counter)
     }
-    return { name: this.name, prefix: '', termsOf, sliced, expiryOf: (document) => source.expiryOf(document) }
+    const { exactKeysOf } = source
+    const expiryOf = (document: Document) => source.expiryOf(document)
+    return { name: this.name, prefix: '', termsOf, sliced, exactKeysOf, expiryOf }
   }
 
   #errorOf(document: Document, error: unknown): unknown {

@@ -89,7 +89,7 @@ function* provableConjunctsOf(selection: Selection, query: PlannedQuery): Steps<
   if (dependsOnOrder(query) || query.filter !== undefined) return undefined
   const { conjuncts, reader } = selection
   const required = conjuncts.some(isIndexed) ? conjuncts : query.all && [...conjuncts, query.all]
-  if (required === undefined) return undefined
+  if (required === undefined || conditionsIn(required).some(({ isRounded }) => isRounded)) return undefined
   for (const index of new Set(conditionsIn(required).map(({ index }) => index)))
     if (!index.isComplete || !(yield* reader.isExact(index))) return undefined
   return required

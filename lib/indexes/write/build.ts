@@ -5,8 +5,10 @@ import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Work } from '../../disk/attempts.ts'
+import type { Attribute } from '../model/attribute.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import type { IndexSource } from '../model/document.ts'
+import { isShared } from '../model/exact-terms.ts'
 import {
   type BuildState,
   type IndexRecord,
@@ -91,6 +93,7 @@ export function addDocuments(
   const [span, following] = spans.filter((one) => !isEmpty(one))
   if (span === undefined) return { state, isDone: true }
   const claimed = isKeyedByTerm(index) ? new Set<string>() : undefined
+  const attribute = definition.attributes[0] as Attribute
   let hasDuplicate = false
   // The build continues after a refusal, so that a unique index holds for the other documents.
   const onRefusal = (error: Error): void => {
@@ -98,7 +101,9 @@ export function addDocuments(
     options.onRefusal?.(error)
   }
   const add = ({ term, key, value, expiresAt }: IndexEntry, primary: string): boolean => {
-    hasDuplicate = claimed !== undefined && (claimed.has(term) || isTaken(index, at, term, primary))
+    // Different long integers may share a term, so they need the keys that allow duplicates too.
+    hasDuplicate =
+      claimed !== undefined && (claimed.has(term) || isShared(attribute, term) || isTaken(index, at, term, primary))
     if (hasDuplicate) return false
     claimed?.add(term)
     sink.put(at.entriesOf(record.id), key, value, expiresAt)

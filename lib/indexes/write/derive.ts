@@ -13,12 +13,13 @@ import { unsliced, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms, termsInSteps } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
+import { isShared } from '../model/exact-terms.ts'
 import { noteOrphans } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import { contains, everything, prefixed } from '../model/spans.ts'
 import {
   coveredBy,
-  hasTerm,
+  exactTermsAt,
   indexedTermsInSteps,
   indexedTermsOf,
   isKeyedByTerm,
@@ -26,7 +27,7 @@ import {
   storedKeyBytesOf,
   unknownTerms
 } from '../model/stored-index.ts'
-import { duplicateError } from './duplicates.ts'
+import { duplicateError, neighboursError, neighboursMax, sharedTermError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
 import { costOf, DocumentCounter, entryUnitsOf, rangeOf, retried, termCost } from './slices.ts'
 
@@ -44,6 +45,7 @@ interface Change {
 
 /** The terms of one attribute before and after a change, and what the new index entries have besides. */
 interface Difference {
+  readonly attribute: Attribute
   readonly old: ReadonlySet<string>
   readonly terms: ReadonlySet<string>
   readonly value: Uint8Array
@@ -57,6 +59,8 @@ const listedKeysMax = 256
 const listedPagesMax = 16
 /** A document with less work is derived without a pause, so that a server needs no sliced execution for it. */
 const unpausedUnitsMax = 10_000
+/** The most rivals whose exact terms a batch remembers. */
+const heldMax = 4_096
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
 export class Derivation {
@@ -68,8 +72,9 @@ export class Derivation {
   readonly #sink: Sink
   #isCleared = false
   /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
-  #claims: Map<string, string> | undefined
+  #claims: Map<string, string[]> | undefined
   #claimedBytes = 0
+  #held: Map<string, readonly string[]> | undefined
 
   /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
   constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
@@ -247,18 +252,26 @@ export class Derivation {
     counter.spend(entryUnitsOf(storedKey, undefined))
   }
 
-  #add(term: string, { old, value, expiresAt, isSame }: Difference, { index, key, keyBytes, counter }: Change): void {
+  #add(term: string, { attribute, old, value, expiresAt, isSame }: Difference, change: Change): void {
+    const { index, key, keyBytes, counter } = change
     const { isUnique } = index.definition
     counter.spend(termCost)
     // Duplicates from the time before the index may keep their term.
     if (old.has(term)) {
-      if (isSame || !this.#holds(index, term, key)) return
-    } else if (isUnique) this.#checkUnique(index, term, key)
+      const isChecked = isUnique && !isKeyedByTerm(index) && isShared(attribute, term)
+      // A long integer may have changed without its term. The put then makes a claim, which later keys see.
+      const hasChanged = isChecked && this.#checkUnique(term, change, change.before)
+      if (!hasChanged && (isSame || !this.#holds(index, term, key))) return
+    } else if (isUnique) this.#checkUnique(term, change)
     const storedKey = storedKeyBytesOf(index, term, keyBytes)
     this.#sink.put(this.#after.entriesOf(index.record.id), storedKey, value, expiresAt, putFlags.shrinking)
     counter.spend(entryUnitsOf(storedKey, value))
     if (!isUnique) return
-    this.#claims = (this.#claims ?? new Map()).set(claimOf(index, term), key)
+    const claim = claimOf(index, term)
+    this.#claims ??= new Map()
+    const keys = this.#claims.get(claim)
+    if (keys === undefined) this.#claims.set(claim, [key])
+    else keys.push(key)
     this.#claimedBytes += heapCosts.write + term.length
     if (this.#claims.size % 64 === 0) checkHeap('write', this.#claimedBytes, this.#claims.size * heapCosts.mapEntry)
   }
@@ -270,26 +283,60 @@ export class Derivation {
     return index.isComplete || holderOf(index, this.#before, term) === key
   }
 
-  // Throws if another document has the term. It misses a document that the build has not reached, which the build
-  // reports.
-  #checkUnique(index: StoredIndex, term: string, key: string): void {
-    const rival =
-      this.#claims?.get(claimOf(index, term)) ?? (this.#isCleared ? undefined : this.#rivalOf(index, term, key))
-    if (rival !== undefined && rival !== key) throw duplicateError(index.definition, term, rival, key)
+  // Throws if another document has an index key with this term that is new in this one, and returns whether one is new.
+  // It misses a document that the build has not reached, which the build reports.
+  #checkUnique(term: string, change: Change, before?: Document): boolean {
+    const { index, counter } = change
+    const after = change.after as Document
+    let added: string[] | undefined
+    if (before !== undefined) {
+      const kept = new Set(exactTermsAt(index, before, term))
+      added = exactTermsAt(index, after, term).filter((exact) => !kept.has(exact))
+      if (added.length === 0) return false
+    }
+    let neighbours: Set<string> | undefined
+    this.#visitRivals(index, term, (rival) => {
+      const held = rival === after.key ? [] : this.#heldBy(rival, index, term, counter)
+      if (held.length === 0) return
+      added ??= exactTermsAt(index, after, term)
+      const same = added.find((exact) => held.includes(exact) || held[0] === term)
+      if (same !== undefined) throw duplicateError(index.definition, same, rival, after.key)
+      if (isKeyedByTerm(index)) throw sharedTermError(index.definition, held[0] as string, added[0] as string)
+      neighbours ??= new Set()
+      if (neighbours.add(rival).size === neighboursMax) throw neighboursError(index.definition, added[0] as string)
+    })
+    return true
   }
 
-  // Returns another key that has the term both before and after the batch.
-  #rivalOf(index: StoredIndex, term: string, key: string): string | undefined {
-    const isRival = (holder: string | undefined): boolean =>
-      holder !== undefined && holder !== key && hasTerm(index, this.#after, holder, term)
-    if (isKeyedByTerm(index)) return [holderOf(index, this.#before, term)].find(isRival)
+  // Returns the exact terms that a key has at a term after the batch. Many keys of a batch may have the same rivals.
+  #heldBy(rival: string, index: StoredIndex, term: string, counter: WorkCounter): readonly string[] {
+    const name = claimOf(index, term + rival)
+    let held = this.#held?.get(name)
+    counter.spend(1)
+    if (held !== undefined) return held
+    const document = documentAt(this.#after, rival)
+    held = exactTermsAt(index, document, term)
+    counter.spend(2 * costOf(document))
+    if (this.#held === undefined || this.#held.size === heldMax) this.#held = new Map()
+    this.#held.set(name, held)
+    return held
+  }
+
+  // Visits the keys that have taken the term in this batch, and those that had it before. There may be very many old
+  // duplicates, so it reads a page only when `visit` has accepted the keys before it.
+  #visitRivals(index: StoredIndex, term: string, visit: (rival: string) => void): void {
+    this.#claims?.get(claimOf(index, term))?.forEach(visit)
+    if (this.#isCleared) return
+    if (isKeyedByTerm(index)) {
+      const holder = holderOf(index, this.#before, term)
+      if (holder !== undefined) visit(holder)
+      return
+    }
     for (let rest: PageRange | undefined = rangeOf(prefixed(term, everything)); rest !== undefined; ) {
       const page = this.#before.source.page(this.#before.entriesOf(index.record.id), rest, pageLimits)
-      const rival = page.entries.map(([, holder]) => textOf(holder)).find(isRival)
-      if (rival !== undefined) return rival
+      for (const [, holder] of page.entries) visit(textOf(holder))
       rest = page.rest
     }
-    return undefined
   }
 }
 
@@ -308,7 +355,7 @@ function differenceOf(
   const { before, after, keyBytes } = change
   if (old === unknownTerms) change.hasUnknownTerms = true
   if (after === undefined || terms.size === 0)
-    return { old, terms, value: keyBytes, expiresAt: undefined, isSame: false }
+    return { attribute, old, terms, value: keyBytes, expiresAt: undefined, isSame: false }
   const expiresAt = attribute.expiryOf(after)
   const vector = attribute.vectorOf?.(after)
   const isSame =
@@ -316,7 +363,7 @@ function differenceOf(
     old.size > 0 &&
     attribute.expiryOf(before) === expiresAt &&
     (vector === undefined || Buffer.compare(vector, attribute.vectorOf?.(before) as Uint8Array) === 0)
-  return { old, terms, value: vector ?? keyBytes, expiresAt, isSame }
+  return { attribute, old, terms, value: vector ?? keyBytes, expiresAt, isSame }
 }
 
 const claimOf = ({ record }: StoredIndex, term: string): string => `${record.id} ${term}`

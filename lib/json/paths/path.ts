@@ -66,12 +66,15 @@ export class JsonPath {
   /**
    * The selected parts of `json`, which is what JSON.parse makes of `bytes`. It does not pause, so its work is limited
    * in proportion to the text. Beyond a limit it selects nothing.
+   * `parse` replaces JSON.parse, if another parser has made `json`.
    */
-  select(json: unknown, bytes: Buffer): unknown[] {
+  select(json: unknown, bytes: Buffer, parse?: (text: Buffer) => unknown): unknown[] {
     const found: unknown[] = []
     if (json === undefined) return found
-    if (this.#plain === undefined)
-      return Array.from(atOnce(this.selectTexts(bytes, unsliced)), (text): unknown => JSON.parse(text.toString()))
+    if (this.#plain === undefined) {
+      const parsed = parse ?? ((text: Buffer): unknown => JSON.parse(text.toString()))
+      return Array.from(atOnce(this.selectTexts(bytes, unsliced)), (text) => parsed(text))
+    }
     walk(json, this.#plain, 0, found)
     return found
   }

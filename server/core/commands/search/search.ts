@@ -51,6 +51,7 @@ interface Returned {
 interface SearchOptions {
   readonly index: string
   readonly text: string
+  readonly bytes: Buffer
   dialect: number
   /** In upper case. */
   language: string
@@ -77,6 +78,7 @@ export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
   const options: SearchOptions = {
     index: nameOf(argument(args, 0)),
     text: text.toString(),
+    bytes: text,
     dialect: 1,
     language: '',
     parameters: undefined,

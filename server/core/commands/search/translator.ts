@@ -8,14 +8,20 @@ import {
   comparedTag,
   type Document,
   distance,
+  exactTag,
+  exactTagsOf,
   expand,
   indexKeyOfText,
+  isAmbiguousText,
   keyCharactersMax,
   longUnits,
+  lossyTextOf,
+  mayBeLossy,
   type Piece,
   type Predicate,
   pointsIn,
   queryVectorOf,
+  roundedTagsOf,
   type SchemaField,
   type TagField,
   type Test,
@@ -199,13 +205,21 @@ export class Translator {
     )
   }
 
-  /** The words or tags of each value. */
+  /** The words of each value, or the exact tags. */
   #wordsOf(field: CompiledField, document: Document): string[][] {
     if (this.#tested?.document !== document) this.#tested = { document, words: new Map() }
-    const lists = this.#tested.words.get(field) ?? listsIn(field, field.valuesOf(document))
+    const lists =
+      this.#tested.words.get(field) ??
+      (field.declared.type === 'TAG' ? [this.#tagsOf(field, document)] : field.wordsIn(field.valuesOf(document)))
     this.#tested.words.set(field, lists)
     for (const { length } of lists) this.#work.spend(1 + (length >>> 2))
     return lists
+  }
+
+  #tagsOf(field: CompiledField, document: Document): string[] {
+    const tags = exactTagsOf(field, document)
+    this.#work.spend(2 + (document.size >>> 5))
+    return tags
   }
 
   #anyWord(field: CompiledField, matches: (word: string) => boolean): Predicate {
@@ -215,14 +229,41 @@ export class Translator {
       (document) => hasMatch(this.#wordsOf(field, document)),
       () =>
         ({ values }) =>
-          hasMatch(listsIn(field, values))
+          hasMatch(field.wordsIn(values))
     )
   }
 
   #tag(field: CompiledField, tag: Pattern): Predicate {
     const declared = field.declared as TagField
-    const parts = tag.map((part) => comparedTag(declared, tag.length === 1 ? trimmedTag(declared, part) : part))
-    return this.#pattern(field, parts)
+    const isWhole = tag.length === 1
+    const parts = isWhole ? tag.map((part) => trimmedTag(declared, part)) : tag
+    const compared = parts.map((part) => comparedTag(declared, lossyTextOf(part)))
+    const first = compared[0] as string
+    const rounded = field.path && roundedTagsOf(first, !isWhole)
+    const isPrefix = tag.length === 2 && tag[1] === '' && first.length <= keyCharactersMax
+    if ((isWhole || isPrefix) && rounded === undefined && !isAmbiguousText(declared, first))
+      return this.#pattern(field, compared)
+    const exact = parts.map((part) => exactTag(declared, part))
+    const matches = (each: string): boolean => (isWhole ? each === exact[0] : matchesPattern(each, exact))
+    const test = (document: Document): boolean => this.#wordsOf(field, document).some((tags) => tags.some(matches))
+    const testInSteps: Test['testInSteps'] = (document, counter) => {
+      if (field.unitsOf(document) < longUnits) return undefined
+      // A piece may have lost what tells two tags apart. The whole document then decides.
+      let isPassed: boolean | undefined
+      return field.somePiece(document, counter, ({ values }) =>
+        values.some(mayBeLossy) ? (isPassed ??= test(document)) : tagsIn(declared, values, exactTag).some(matches)
+      )
+    }
+    // A whole tag or a prefix is tested only on documents that have its terms, so a list may have any number of them.
+    const tested = isWhole || isPrefix ? { test, testInSteps } : this.#test(test, testInSteps)
+    if (first === '') return tested
+    const candidates = [...new Set([first, ...(rounded ?? [])])].map((text) =>
+      this.#condition(
+        field,
+        isWhole ? { eq: indexKeyOfText(text) } : { prefix: indexKeyOfText(text.slice(0, keyCharactersMax)) }
+      )
+    )
+    return { and: [anyOf(candidates), tested] }
   }
 
   #pattern(field: CompiledField, pattern: Pattern): Predicate {
@@ -276,9 +317,6 @@ export class Translator {
     return { and: [band, test] }
   }
 }
-
-const listsIn = (field: CompiledField, values: readonly unknown[]): string[][] =>
-  field.declared.type === 'TAG' ? [tagsIn(field.declared, values)] : field.wordsIn(values)
 
 /** Returns a test for the consecutive pieces of a field. A phrase may begin in one and end in a later one. */
 function phraseInPieces(field: CompiledField, words: readonly string[]): (piece: Piece) => boolean {
