@@ -250,9 +250,11 @@ export class Translator {
       if (field.unitsOf(document) < longUnits) return undefined
       // A piece may have lost what tells two tags apart. The whole document then decides.
       let isPassed: boolean | undefined
-      return field.somePiece(document, counter, ({ values }) =>
-        values.some(mayBeLossy) ? (isPassed ??= test(document)) : tagsIn(declared, values, exactTag).some(matches)
-      )
+      return field.somePiece(document, counter, ({ values }) => {
+        if (!values.some(mayBeLossy)) return tagsIn(declared, values, exactTag).some(matches)
+        isPassed ??= test(document)
+        return isPassed
+      })
     }
     // A whole tag or a prefix is tested only on documents that have its terms, so a list may have any number of them.
     const tested = isWhole || isPrefix ? { test, testInSteps } : this.#test(test, testInSteps)
