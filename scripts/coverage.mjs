@@ -35,9 +35,9 @@ const countedSystemTests = [
   'test/system/released/data.test.ts',
   'test/system/server/cluster-shapes.test.ts',
   'test/system/server/large-requests.test.ts',
-  'test/system/server/request-shapes.test.ts',
   'test/system/server/like-redis.test.ts',
-  'test/system/server/lua-like-redis.test.ts'
+  'test/system/server/lua-like-redis.test.ts',
+  'test/system/server/request-shapes.test.ts'
 ]
 const quickTests = ['test/lib/', 'test/native-binding/', 'test/scenarios.test.ts', 'test/server/']
 

@@ -2,7 +2,7 @@
 // start, so it would otherwise keep the database from ever running.
 //
 // Work names its *place*, such as a document, before it handles it. The file `.attempt` holds that place as a *mark* until
-// the synchronous code ends, together with the marks at which the two previous processes have ended:
+// the synchronous code ends or `run` returns, together with the marks at which the two previous processes have ended:
 //
 //   mark:f64 previous:f64 earlier:f64 crc32c:u32          mark = hash of the work (32 bits) · hash of the place (21 bits)
 //
@@ -99,6 +99,15 @@ export class Attempts {
     }
   }
 
+  /** Runs work that code of the program may follow at once. If that code ends the process, it must find no mark. */
+  run<Result>(work: () => Result): Result {
+    try {
+      return work()
+    } finally {
+      this.#clear()
+    }
+  }
+
   /** `isOwner` is false if another process has taken the directory. */
   async close(isOwner: boolean): Promise<void> {
     const hasFile = this.#file !== undefined || this.#marksAllPlaces
@@ -129,6 +138,7 @@ export class Attempts {
   }
 
   readonly #clear = (): void => {
+    if (this.#marks[0] === 0) return
     this.#marks[0] = 0
     if (this.#mayWrite) this.#write()
   }

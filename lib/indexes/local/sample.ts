@@ -24,7 +24,10 @@ const bytesMax = 1 << 20
 const keptSamples = new WeakMap<LiveIndex, { document: Document; terms: ReadonlySet<string> }[]>()
 
 /** Whether the index has the terms of the sampled entries, and with `isOrphanFree` only those. */
-export function agreesWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean {
+export const agreesWithIndex = (live: LiveIndex, isOrphanFree: boolean): boolean =>
+  live.store.context.attempts.run(() => compareWithIndex(live, isOrphanFree))
+
+function compareWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean {
   const { store, record } = live
   const at = store.sourceOf(record.spaceId, true)
   const { nowMs } = at.source

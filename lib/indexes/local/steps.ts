@@ -95,7 +95,8 @@ export class StepRunner {
   async #write<Result>(step: Step<Result>, mayBlock: boolean, load: TableLoad | undefined): Promise<Result> {
     let result: Result | undefined
     const fill = (batch: Batch): Batch => {
-      result = step(this.store.sourceOf(this.#space.id, mayBlock), sinkOf(batch), new TimedCounter(), mayBlock)
+      const at = this.store.sourceOf(this.#space.id, mayBlock)
+      result = this.store.context.attempts.run(() => step(at, sinkOf(batch), new TimedCounter(), mayBlock))
       return batch
     }
     await (load === undefined ? this.store.context.writer.batch(fill, false) : load.add(fill(new Batch())))

@@ -45,6 +45,17 @@ test('the library stops a build until its file is deleted', async () => {
   expect(hiddenIn(path)).toEqual([])
 })
 
+test('a program that exits right after it has declared an index stops nothing', async () => {
+  const path = await withEntries(padding)
+  expect(await build(path, -1)).toBe('ready 0')
+  const program = `
+    const db = await (await import('./dist/lib/index.js')).open(process.argv[1], { valueEncoding: 'json' })
+    db.index('n', ({ n }) => (n === Number(process.argv[2]) ? process.kill(process.pid, 'SIGKILL') : n))
+    process.exit()`
+  for (let i = 0; i < 3; i++) expect((await runNode(['--input-type=module', '-e', program, path])).code).toBe(0)
+  expect(await build(path, -1)).toBe('ready 0')
+})
+
 test('kills at different places stop nothing, and a damaged file is ignored', { tags: 'long' }, async () => {
   const path = await withEntries(padding)
   for (const number of [7, 8, 9, 10, 11]) expect(await build(path, number)).toBe('killed')
