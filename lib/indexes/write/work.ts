@@ -9,7 +9,7 @@ export const workOn = (attempts: Attempts, kind: 'build' | 'sweep', { space, nam
   attempts.of(
     `The ${kind} of the index '${name}'`,
     `${space}\0${fingerprint.replace(/\+$/, '')}`,
-    'drop the index and declare it again'
+    `drop the index and declare it again${kind === 'build' ? ', which is the only way in a cluster' : ''}`
   )
 
 /** Reads a document, and makes it the place of the work. */

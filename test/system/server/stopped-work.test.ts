@@ -104,6 +104,7 @@ async function stopsBuild(kind: 'server' | 'leader'): Promise<void> {
   const status = async () => String(await redis.call('VARVE.INDEX', 'LIST'))
   await expect.poll(status).toMatch(stopped)
   expect(await status()).toContain('state,failed')
+  expect(await status()).toContain('declare it again, which is the only way in a cluster')
   expect(await redis.info('varve')).toMatch(/^stopped_work0:The build of the index 'n' is stopped/m)
   await redis.call('FT.DROPINDEX', 'n')
   await redis.del('z')
