@@ -71,10 +71,11 @@ export function fillsHeap(heldBytes: number): boolean {
  * such as 'batch'.
  */
 export function checkHeap(what: string, heldBytes: number, partBytes = 0): void {
-  if (!fillsHeap(heldBytes) && fitsHeap(partBytes)) return
-  const advice = 'Nothing was written; divide it, or raise --max-old-space-size in NODE_OPTIONS.'
-  throw new VarveError('VARVE_TOO_LARGE', `The ${what} fills the heap of Node.js. ${advice}`)
+  if (fillsHeap(heldBytes) || !fitsHeap(partBytes)) throw new VarveError('VARVE_TOO_LARGE', fullHeapText(what))
 }
+
+export const fullHeapText = (what: string): string =>
+  `The ${what} fills the heap of Node.js. Nothing was written; divide it, or raise --max-old-space-size in NODE_OPTIONS.`
 
 /** `checkHeap` for a loop that keeps one more item in each round. It looks at the heap only now and then. */
 export function checkHeapAt(what: string, count: number, itemBytes: number): void {

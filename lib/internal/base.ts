@@ -13,7 +13,7 @@ export { invalid, lockAdvice, messageOf, shareClass, VarveError } from '../base/
 export { type EvictionPolicy, evictionPolicies } from '../base/eviction-policies.ts'
 export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
 export { cacheBucketOf, cacheBuckets, fnv1a, keyHash, tableHash } from '../base/hash.ts'
-export { checkHeap, fillsHeap, heapBytesMax, heapCosts } from '../base/heap.ts'
+export { checkHeap, fillsHeap, fullHeapText, heapBytesMax, heapCosts } from '../base/heap.ts'
 export {
   numberMark,
   parseMarked,

@@ -5,7 +5,7 @@
 // yields after each slice. In a short attempt (attempt.ts) a job gives up after four slices. A sliced execution
 // (sliced-execution.ts) lets the event loop continue after each.
 
-import { CacheMiss, checkHeap, heapCosts, sliceUnits } from '../../../lib/internal/base.ts'
+import { CacheMiss, fillsHeap, fullHeapText, heapCosts, sliceUnits } from '../../../lib/internal/base.ts'
 import { type Collection, isPaged } from '../../../lib/internal/collections.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
@@ -21,7 +21,7 @@ import type { ActiveObservers } from '../services/observers.ts'
 import { ownershipIn } from '../store/shard-state.ts'
 import { tooLong } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
-import type { Entry, Key } from '../store/store.ts'
+import { type Entry, type Key, StoreError } from '../store/store.ts'
 import { isLongPaged, WholeStrings } from '../store/whole-strings.ts'
 import { type Fetched, nothingFetched } from './fetch.ts'
 import { OpenCollections } from './open-collections.ts'
@@ -286,10 +286,12 @@ export class Execution {
     if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
   }
 
-  /** Throws if the request holds too much memory. A sliced execution calls it at each pause. */
+  /** Throws if the request holds too much memory. A sliced execution calls it at its pauses. */
   checkMemory(): void {
     checkCommitSize(this.workspace)
-    checkHeap('request', this.workspace.heapBytes + this.replyItems * heapCosts.buffer)
+    // A command may turn a VarveError into its reply, and its transaction would then go on.
+    if (fillsHeap(this.workspace.heapBytes + this.replyItems * heapCosts.buffer))
+      throw new StoreError('TOO_LARGE', fullHeapText('request'))
   }
 
   /** Throws `tooLong` if a short attempt must end. */

@@ -242,7 +242,8 @@ export class SlicedExecution {
   /** Waits for a fetch or a promise. `undefined` marks the end of a slice, and waits for the next turn. */
   async #await(awaited: CacheMiss | Promise<unknown> | undefined, execution: Execution): Promise<void> {
     const { caller, first, output } = this.#job
-    execution.checkMemory()
+    // A promise stands for work that has begun, such as storing the writes, so it has to be awaited.
+    if (!(awaited instanceof Promise)) execution.checkMemory()
     if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
     else if (awaited !== undefined) await awaited
     else {
