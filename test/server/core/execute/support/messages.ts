@@ -5,18 +5,25 @@ import { commands } from '../../../../../server/core/commands/table.ts'
 import { type Client, isError, isNil, type Value } from './client.ts'
 import type { Host } from './host.ts'
 import type { Pipeline, Plan, Round } from './plan.ts'
+import type { Attempt } from './trace.ts'
 import { checkSame, Violation } from './violation.ts'
 
-/** A read publishes at once, and a write only when it is stored. Keys that expire together have no order. */
-const isUnordered = (line: string): boolean => /[:$](keymiss|expired)\b/.test(line)
+/** A script that only reads a snapshot takes effect at that snapshot, and publishes at its end. */
+const lateMessagesOf = (attempts: readonly Attempt[]): string[] =>
+  attempts
+    .filter(({ isFinal, hasCommitted, batch }) => isFinal && !hasCommitted && batch.snapshotTick !== undefined)
+    .flatMap(({ text }) => [...text.matchAll(/ PUBLISH news (\d+)/g)].map(([, message]) => `$news,$${message}`))
 
-export function compareNotifications(together: Host, alone: Host): void {
+export function compareNotifications(together: Host, alone: Host, attempts: readonly Attempt[]): void {
+  const late = new Set(lateMessagesOf(attempts))
+  // A read publishes at once, and a write only when it is stored. Keys that expire together have no order.
+  const isUnordered = (line: string): boolean => /[:$](keymiss|expired)\b/.test(line) || late.has(line)
   const linesOf = ({ subscriber }: Host): string[] => subscriber.replies.map((message) => message.slice(3).toString())
   const [found, wanted] = [linesOf(together), linesOf(alone)]
   const ordered = (lines: string[]) => lines.filter((line) => !isUnordered(line))
   const sorted = (lines: string[]) => lines.filter(isUnordered).sort()
   checkSame('the messages are equal', 'the notifications', ordered(found), ordered(wanted))
-  checkSame('the messages are equal', 'the sorted misses and expiries', sorted(found), sorted(wanted))
+  checkSame('the messages are equal', 'the sorted messages without an order', sorted(found), sorted(wanted))
 }
 
 /** MONITOR shows a request when it is admitted, which is not the order of the effects. */

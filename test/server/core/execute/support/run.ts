@@ -110,7 +110,7 @@ class Comparison {
       const steps = orderOf(answered, trace, plan)
       await replay.run(steps, trace.lateTick)
       hasDiscarded ||= replay.hasDiscarded
-      compareNotifications(together, alone)
+      compareNotifications(together, alone, trace.attempts)
       if (!replay.hasDiscarded) compareMonitors(together, alone)
       invalidations.compare(together, alone, round)
       for (const { replies } of answered) requests += replies.length
