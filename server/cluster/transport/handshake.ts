@@ -28,8 +28,8 @@ export interface Versions {
   readonly features: number
 }
 
-/** The features of nodes that support cluster versions 2 to 5. */
-const versionFeatures = [0b1, 0b11, 0b111, 0b1111]
+/** The features of nodes that support cluster versions 2 to 6. */
+const versionFeatures = [0b1, 0b11, 0b111, 0b1111, 0b11111]
 
 /**
  * The node answers forwarded requests above 64 MiB, and reads packed ones (server/cluster/forwarding/messages.ts). The

@@ -72,7 +72,7 @@ test('replace and upgrade finalize print JSON', async () => {
     member: '3',
     token: expect.stringMatching(/^join-/)
   })
-  expect(JSON.parse(await atLeader('cluster upgrade finalize --json'))).toEqual({ ok: true, version: 5 })
+  expect(JSON.parse(await atLeader('cluster upgrade finalize --json'))).toEqual({ ok: true, version: 6 })
 })
 
 test('a server that starts from an old copy rejoins within the same process', async () => {

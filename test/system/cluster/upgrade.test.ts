@@ -37,9 +37,9 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
       await roll(program, [first, second])
       expect(await finalize()).toMatchObject({ code: 1, stderr: expect.stringContaining('3 runs an older varve') })
       await roll(program, [third])
-      expect(await finalize()).toMatchObject({ code: 0, stdout: 'the cluster has version 5\n' })
+      expect(await finalize()).toMatchObject({ code: 0, stdout: 'the cluster has version 6\n' })
       await roll(program, [first])
-      await expect(roll(released, [third])).rejects.toThrow(/is of version 5|has format 2/)
+      await expect(roll(released, [third])).rejects.toThrow(/is of version 6|has format 2/)
       await cluster.restart(third)
     } finally {
       ending.abort()

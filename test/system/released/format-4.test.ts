@@ -157,7 +157,7 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
         if (node === second) expect((await finalize(first)).stderr).toContain('3 runs an older varve')
       }
       for (const to of [released, program]) await roll(third, to)
-      await expect.poll(() => finalize(first), patiently).toMatchObject({ stdout: 'the cluster has version 5\n' })
+      await expect.poll(() => finalize(first), patiently).toMatchObject({ stdout: 'the cluster has version 6\n' })
       expect(cluster.nodes.map(formatOf)).toEqual([3, 3, 3])
       expect([await say(second, expire), await say(third, 'HPEXPIRE h 50 FIELDS 1 b')]).toEqual(['1', '1'])
       for (const node of cluster.nodes)
@@ -167,7 +167,7 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
 
       expect(await cluster.end(third, 'SIGTERM')).toBe(0)
       const before = hashesOf(third)
-      await expect(cluster.restart(third, released)).rejects.toThrow(/version 5|format 4/)
+      await expect(cluster.restart(third, released)).rejects.toThrow(/version 6|format 4/)
       expect(hashesOf(third)).toEqual(before)
       await cluster.restart(third)
       await more()
@@ -222,7 +222,7 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
       if (node === second) expect((await finalize(first)).stderr).toContain('3 runs an older varve')
       await expect.poll(verified, patiently).toContain('all 3 members hold the same data')
     }
-    await expect.poll(() => finalize(first), patiently).toMatchObject({ stdout: 'the cluster has version 5\n' })
+    await expect.poll(() => finalize(first), patiently).toMatchObject({ stdout: 'the cluster has version 6\n' })
     expect([
       await say(second, 'VARVE.COUNT WHERE mail = old'),
       await say(third, 'VARVE.COUNT WHERE mail = new')

@@ -38,13 +38,13 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
         if (node === second) expect((await finalize()).stderr).toContain('3 runs an older varve')
         expect(cluster.nodes.map(formatOf)).not.toContain(3)
       }
-      await expect.poll(finalize, patiently).toMatchObject({ code: 0, stdout: 'the cluster has version 5\n' })
+      await expect.poll(finalize, patiently).toMatchObject({ code: 0, stdout: 'the cluster has version 6\n' })
       await expectCollectionsServed(cluster.nodes)
       await more()
 
       expect(await cluster.end(third, 'SIGTERM')).toBe(0)
       const before = hashesOf(third)
-      await expect(cluster.restart(third, released)).rejects.toThrow(/version 5|format 3/)
+      await expect(cluster.restart(third, released)).rejects.toThrow(/version 6|format 3/)
       expect(hashesOf(third)).toEqual(before)
       await cluster.restart(third)
       await more()

@@ -9,12 +9,8 @@ import type { MemberInfo } from '../../transport/identity.ts'
 import { changePayloadOf } from '../log/entries.ts'
 import type { StoredMembership } from '../log/log.ts'
 
-/**
- * The highest cluster version that this varve supports. Version 2 adds member lists and files of format 2,
- * version 3 collections and the user records of version 2, version 4 the record of a shard, and version 5 eviction and
- * the expiry of hash fields.
- */
-export const ownVersion = 5
+/** The highest cluster version that this varve supports. docs/start/versions.md lists what each one turns on. */
+export const ownVersion = 6
 
 export interface ListedMember extends MemberInfo {
   /** Without it, the member votes, or will vote once it has caught up. */

@@ -10,7 +10,7 @@ function situationOf({ voters = [1, 2, 3], offline = 0, version = 2 } = {}): rul
   const memberList = memberListOf(
     storedOf({ ...emptyMembership, voters }, { version, members: voters.map((id) => nodeOf(id)) })
   )
-  return { leader: 1, voters, memberList, nowMs: 0, isOnline: (id) => id !== offline, versionOf: () => 5 }
+  return { leader: 1, voters, memberList, nowMs: 0, isOnline: (id) => id !== offline, versionOf: () => 6 }
 }
 
 const request = { name: '4', as: 'voter', token: 'secret', validMs: 10 } as const
@@ -62,8 +62,8 @@ test('finalizing needs the newer varve on all members, except on offline ones if
   const old = situationOf({ version: 1, offline: 3 })
   expect(() => rules.finalize({ ...old, versionOf: () => 1 }, true)).toThrow('Member 2 runs an older varve')
   expect(() => rules.finalize(old, false)).toThrow('Member 3 is offline')
-  expect(rules.finalize(old, true).memberList.version).toBe(5)
+  expect(rules.finalize(old, true).memberList.version).toBe(6)
   const second = situationOf({ version: 2 })
   expect(() => rules.finalize({ ...second, versionOf: () => 2 }, true)).toThrow('Member 2 runs an older varve')
-  expect(rules.finalize(second, false).memberList.version).toBe(5)
+  expect(rules.finalize(second, false).memberList.version).toBe(6)
 })

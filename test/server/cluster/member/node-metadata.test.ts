@@ -32,7 +32,7 @@ test('a damaged file is refused with an error that names it', async () => {
   await NodeMetadata.open(path, mint)
   const file = join(path, 'cluster.json')
   const whole = readFileSync(file, 'utf8')
-  for (const text of ['', 'nonsense', whole.slice(0, -4), whole.replace('1', '6'), '{"formatVersion":1}']) {
+  for (const text of ['', 'nonsense', whole.slice(0, -4), whole.replace('1', '7'), '{"formatVersion":1}']) {
     writeFileSync(file, text)
     await expect(NodeMetadata.open(path, mint)).rejects.toThrow(file)
   }

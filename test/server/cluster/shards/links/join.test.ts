@@ -25,7 +25,7 @@ test('a cluster becomes the first shard with its keys, and unsharded again', asy
     owned: map.ranges,
     map
   })
-  expect(readFileSync(join(a.serving.dataDir, 'cluster.json'), 'utf8')).toContain('"formatVersion":5')
+  expect(readFileSync(join(a.serving.dataDir, 'cluster.json'), 'utf8')).toContain('"formatVersion":6')
   expect(await ask('GET x')).toBe('$1 1')
   expect(await ask('HELLO')).toContain('mode $7 cluster')
   expect(await ask('SENTINEL MASTERS')).toContain('in a sharded cluster')
