@@ -56,7 +56,7 @@ export const longOnly = `long/
   system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/drill
   system/cluster/embedded system/cluster/growing system/cluster/indexes system/cluster/members system/cluster/noise
   system/cluster/start system/cluster/tls system/cluster/transactions system/cluster/wait-faults system/cluster/waits
-  system/deploy/backups system/deploy/deploy
+  system/deploy/backups system/deploy/deploy system/deploy/kubernetes
   system/library/buckets system/library/cache-size system/library/campaigns/archive-clocks
   system/library/campaigns/archive-healing system/library/campaigns/archive-writers
   system/library/campaigns/busy-crashes system/library/campaigns/collection-models

@@ -5,7 +5,7 @@ server:
   cluster_port: 19000
 replication:
   port: 9100
-# The list is the same for all members: each member ignores its own address.
+# The list is the same for all members: each member ignores its own address. Members that are added later need no entry.
 peers:
   - { host: "varve-1.varve-members", port: 9100 }
   - { host: "varve-2.varve-members", port: 9100 }

@@ -5,6 +5,7 @@ metadata:
   name: varve
   labels: { app.kubernetes.io/name: varve }
 spec:
+  # To change this number, follow docs/deploy/kubernetes.md. The cluster has to admit or remove each member.
   replicas: 3
   serviceName: varve-members
   # A member becomes ready only after it has connected to other members, so all pods have to start at the same time.
@@ -46,6 +47,8 @@ spec:
           command: ["varve", "serve", "-f", "/etc/varve/config.yaml"]
           envFrom:
             - secretRef: { name: varve-archive, optional: true }
+            # It exists only while a member is added, and has the join token.
+            - secretRef: { name: varve-join, optional: true }
           env:
             - name: VARVE_NODE_ID
               valueFrom:

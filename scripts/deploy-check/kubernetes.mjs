@@ -16,7 +16,8 @@ const faultsOf = ({ status, stderr }) => (status === 0 ? [] : [stderr.trim()])
 /** Runs the commands of docs/deploy/kubernetes.md that create objects, in a namespace with the strictest pod security. */
 function deploy(plane, namespace) {
   const flag = namespace === 'default' ? '' : `-n ${namespace} `
-  const page = readFileSync(inRoot('docs', 'deploy', 'kubernetes.md'), 'utf8')
+  // The procedures need running pods. test/system/deploy/kubernetes.test.ts rehearses them.
+  const [page] = readFileSync(inRoot('docs', 'deploy', 'kubernetes.md'), 'utf8').split('\n## Procedures\n')
   const documented = [...page.matchAll(new RegExp(`^kubectl (${flag}(?:create|apply) .*)$`, 'gm'))].map(([, line]) => [
     ...line.split(' ').map((word) => (word.startsWith('deploy/') ? inRoot(word) : word)),
     ...strictly
