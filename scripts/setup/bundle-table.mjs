@@ -112,7 +112,7 @@ const rules = [
   ['cli-redis', /^server\/cli\/(import\/redis\/|source-options$)/],
   ['cli-$1', /^server\/cli\/(bench|doctor|export|import|indexes|shell)\b/],
   ['cli-commands', /^server\/cli\//],
-  ['shard-links', /^server\/cluster\/shards\/(links\/|indexes\/|sharding$|directory-marks$)/],
+  ['shard-links', /^server\/cluster\/shards\/(links\/|addresses\/|indexes\/|sharding$|directory-marks$)/],
   ['shard-control', /^server\/cluster\/shards\/(controller|etcd)\//],
   ['shard-copies', /^server\/cluster\/shards\/copies\//],
   ['shard-moves', /^server\/cluster\/shards\/moves\//],

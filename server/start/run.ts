@@ -20,7 +20,7 @@ import type { AdminServer } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
-import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import { clusterPortsOf, listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
@@ -155,7 +155,9 @@ async function shardingOf(
   const { openSharding } = await import('../cluster/shards/sharding.ts')
   const isOverQuota = (): boolean => components.server?.view.activity.quota.isExceeded === true
   const onLoss = (message: string): void => fail(failure('MEMBER_FAILED', message, undefined))
-  return openSharding({ node, config: config.shards, log, isOverQuota, onLoss })
+  const certificates = () => components.server?.certificates
+  const [clusterPort] = clusterPortsOf(config, node.view.members)
+  return openSharding({ node, config: config.shards, clusterPort, certificates, log, isOverQuota, onLoss })
 }
 
 /** The directory of another store must stay as it is. All other errors are left to the code that opens it. */

@@ -221,6 +221,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...cluster('transport')
   ],
   'server/cluster/shards/indexes': [...internal('base'), ...base('topology'), ...core('store'), ...cluster('member')],
+  'server/cluster/shards/addresses': [
+    ...internal('base'),
+    ...base('protocol net topology'),
+    ...core('logging'),
+    ...server('client')
+  ],
   'server/cluster/shards/etcd': [...internal('base'), ...base('net config')],
   'server/cluster/shards/controller': [
     ...internal('base'),
@@ -232,7 +238,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...internal('base'),
     ...base('net topology config'),
     ...core('logging'),
-    ...cluster('member shards/moves shards/links shards/indexes shards/controller')
+    ...cluster('member shards/moves shards/links shards/indexes shards/addresses shards/controller')
   ],
 
   'server/http': ['lib', ...base('net topology'), ...core('backup auth services')],

@@ -71,7 +71,9 @@ export async function connectTo(shard: Shard, server: Target): Promise<ShardWire
       fault ??= connectionExit(error, target)
     }
   }
-  const cause = fault?.message ?? 'It has not told its addresses yet: start it, and check that it reaches etcd.'
+  const cause =
+    fault?.message ??
+    'It has not told its addresses yet, or other servers answer there: start it, and check that it reaches etcd.'
   throw exit(fault?.exitCode ?? exitCodes.connection, `The shard "${shard.name}" cannot be used. ${cause}`)
 }
 

@@ -1,6 +1,7 @@
 // Sharding: the links, the moves and the control of one member. Every member has it, because its cluster can become a
 // shard while it runs.
 
+import type { SecureContextOptions } from 'node:tls'
 import type { ShardsConfig } from '../../base/config/config.ts'
 import { systemClock as clock } from '../../base/net/clock.ts'
 import { FenceAge, figuresOf } from '../../base/topology/shards/figures.ts'
@@ -9,6 +10,8 @@ import { formerShardKey, shardRecordKey } from '../../base/topology/shards/recor
 import type { ServedShards } from '../../base/topology/shards/view.ts'
 import type { Log } from '../../core/logging/log.ts'
 import type { ClusterNode } from '../member/node.ts'
+import { Displacements } from './addresses/displacements.ts'
+import { probeIdentity } from './addresses/identity-probe.ts'
 import { Control } from './controller/control.ts'
 import { LossCheck } from './controller/loss-check.ts'
 import { notedLoss, noteLoss, openDirectory } from './directory-marks.ts'
@@ -20,6 +23,8 @@ import { Moves } from './moves/moves.ts'
 export interface ShardingOptions {
   readonly node: ClusterNode
   readonly config: ShardsConfig
+  readonly clusterPort: number | undefined
+  readonly certificates: () => SecureContextOptions | undefined
   readonly log: Log
   readonly isOverQuota: () => boolean
   /** The member has to stop, because its group has taken the place of a shard without having its data. */
@@ -34,7 +39,8 @@ export interface Sharding {
   close(): Promise<void>
 }
 
-async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<LossCheck | undefined> {
+async function checkForLoss(options: ShardingOptions): Promise<LossCheck | undefined> {
+  const { node, config, clusterPort, onLoss } = options
   const { store, shardChannel } = node
   const isShard = (): boolean => store.shard.ownership !== undefined
   if (config.etcd.endpoints.length === 0 || isShard()) return undefined
@@ -54,7 +60,7 @@ async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<
     await store.refresh()
     return (await store.database.systemBytes.get(Buffer.from(shardRecordKey))) !== undefined
   }
-  const check = new LossCheck({ store, config, clock, hadKeys, wasShard, hasRecord, onLoss: end })
+  const check = new LossCheck({ store, config, clusterPort, clock, hadKeys, wasShard, hasRecord, onLoss: end })
   shardChannel.onDialled = ({ memberId }) => check.called(memberId)
   const stop = store.shard.onChange(() => {
     stop()
@@ -75,14 +81,28 @@ export async function openSharding(options: ShardingOptions): Promise<Sharding> 
   const shards = Object.assign(links, { moves })
   const control = new Control({ store, shards, config, clock, log })
   const controlled = Object.assign(shards, { control })
+  const displacements = new Displacements({
+    links,
+    probe: (address, signal) => probeIdentity(address, { certificates: options.certificates(), signal }),
+    clock,
+    log
+  })
   const fence = new FenceAge()
   const fenceMs = (): number => fence.measure(store.shard.record, clock.monotonicMs())
   const stopMeasuring = store.shard.onChange(fenceMs)
   return {
-    shards: Object.assign(controlled, { figures: () => figuresOf(controlled, store.shard.record, fenceMs()) }),
+    shards: Object.assign(controlled, {
+      figures: () => figuresOf(controlled, store.shard.record, fenceMs()),
+      isDisplaced: (memberId: string) => displacements.has(memberId),
+      belongsTo: (mapId: string, shardId: string) => {
+        lossCheck?.probed()
+        return links.map?.id === mapId && links.ownId === shardId
+      }
+    }),
     ready: Promise.all([lossCheck?.ready, links.ready]),
     close: async () => {
       lossCheck?.close()
+      displacements.close()
       stopMeasuring()
       control.close()
       copier.close()

@@ -1,6 +1,7 @@
 // A shard whose members all start with empty directories.
 import { cpSync, rmSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { namesIn, patient } from '../../server/cluster/shards/support/queries.ts'
 import { type ServedMember, ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
@@ -37,6 +38,13 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     expect((await shardsAt(a, 'status')).stdout).toMatch(/ ok\n.* outdated\n.*b does not serve its slots 8192-16383/s)
     await wipe(b)
     await expect(endOf(b)).rejects.toThrow(/address of the shard b.*varve shards rejoin.*etcdctl del/)
+    const { config } = b
+    const [port = 0] = await steadyPorts(1)
+    await wipe(b)
+    b.config = { ...config, replication: { port }, peers: [{ host: '127.0.0.1', port }] }
+    await expect(endOf(b)).rejects.toThrow('address of the shard b')
+    await wipe(b)
+    b.config = config
     await etcd.stop()
     await expect(endOf(b)).rejects.toThrow(/that other shards call.*varve shards rejoin/)
     await etcd.start()

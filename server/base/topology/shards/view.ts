@@ -55,6 +55,10 @@ export interface ShardsView extends ShardLinks {
   readonly control: ShardControl
   /** Undefined if the group is no shard. */
   figures(): ShardFigures | undefined
+  /** Whether another server answers at the address of this member of any shard. Clients must not be sent there. */
+  isDisplaced(memberId: string): boolean
+  /** Answers a member that checks who has this address. */
+  belongsTo(mapId: string, shardId: string): boolean
 }
 
 /** What the links need of the server that has the clients. */

@@ -1,8 +1,10 @@
 // LossCheck: finds out whether a member without a record has the address of a shard. That happens when all members of the
 // shard start with empty directories, and their new group would serve every slot to the clients of the shard.
 //
-// It asks etcd at the start, and when a shard calls. A call proves little, because it cannot be authenticated without a
-// map, and etcd may list a cluster that is gone. So the evidence that is needed depends on the group at the start:
+// Any address of a member counts: that for replication, and those for clients.
+//
+// It asks etcd at the start, and when a shard calls or probes. A call proves little, because it cannot be authenticated
+// without a map, and etcd may list a cluster that is gone. So the evidence that is needed depends on the group at the start:
 //
 //   without keys   etcd lists the address; or a shard calls, and etcd has never answered
 //   with keys      etcd lists the address in a cluster that has a controller
@@ -11,7 +13,7 @@
 // it beside other shards at its address, or a call names it. A group that has been a shard is exempt,
 // because old disks of its former cluster and of etcd know it too.
 import { mergeMaps, type ShardMap, type ShardMember } from '../../../base/topology/shards/map.ts'
-import { memberOf } from '../../../base/topology/view.ts'
+import { endpointOf, memberOf } from '../../../base/topology/view.ts'
 import { blameOf } from '../etcd/errors.ts'
 import { Etcd, type EtcdEntry } from '../etcd/etcd.ts'
 import { refusedRetryMs } from '../etcd/mirror.ts'
@@ -20,6 +22,7 @@ import type { ControlContext } from './context.ts'
 import { clusterOfShardKey, controllerKey, ifGone, mapIn } from './layout.ts'
 
 export interface LossContext extends Pick<ControlContext, 'store' | 'config' | 'clock'> {
+  readonly clusterPort: number | undefined
   readonly hadKeys: boolean
   readonly wasShard: boolean
   /** A linearizable read, because a follower may only be behind. It rejects without a leader. */
@@ -72,6 +75,11 @@ export class LossCheck {
     this.#wasCalled = true
   }
 
+  /** A client has asked whether this member belongs to a shard. Anybody can ask that, so it is no evidence. */
+  probed(): void {
+    this.#rounds.wake(retryMs)
+  }
+
   close(): void {
     this.#rounds.close()
     this.#etcd.close()
@@ -107,28 +115,38 @@ export class LossCheck {
   }
 
   #isListedIn(entries: readonly EtcdEntry[]): boolean {
-    const view = this.#context.store.cluster
-    const own = view && memberOf(view, view.ownId)
-    const isOwn = ({ id, peer }: ShardMember): boolean => id === own?.id && String(peer) === String(own.peer)
+    const ownId = this.#context.store.cluster?.ownId
+    const isOwn = (member: ShardMember): boolean => member.id === ownId && this.#hasAddressOf(member)
     return mapsIn(entries).some(({ shards }) => shards.length > 1 && shards.some(({ members }) => members.some(isOwn)))
+  }
+
+  #hasAddressOf(listed: ShardMember): boolean {
+    const { store, clusterPort } = this.#context
+    const own = store.cluster && memberOf(store.cluster, store.cluster.ownId)
+    const addresses = own === undefined ? [] : addressesOf({ ...own, peer: own.peer ?? [], clusterPort })
+    return addressesOf(listed).some((address) => addresses.includes(address))
   }
 
   #lossIn(entries: readonly EtcdEntry[]): string | undefined {
     const { store, config, hadKeys } = this.#context
     const view = store.cluster
     if (view === undefined) return undefined
-    const addresses = memberOf(view, view.ownId)?.peer ?? []
     for (const { id, shards } of mapsIn(entries)) {
       if (hadKeys && !entries.some(({ key }) => key === controllerKey(id))) continue
       for (const { name, members } of shards) {
         // etcd may still list a group that has stopped being a shard.
         if (members.some((member) => memberOf(view, member.id) !== undefined)) continue
-        if (members.some(({ peer }) => peer.some((address) => addresses.includes(address))))
+        if (members.some((member) => this.#hasAddressOf(member)))
           return lossMessage(`the shard ${name}`, ifGone(config.etcd.prefix, id))
       }
     }
     return undefined
   }
+}
+
+function addressesOf(member: Pick<ShardMember, 'host' | 'port' | 'clusterPort' | 'peer'>): string[] {
+  const { host, port, clusterPort = port, peer } = member
+  return [...peer, endpointOf({ host, port }), endpointOf({ host, port: clusterPort })]
 }
 
 /** The clusters in etcd, without their removed shards. */

@@ -3,7 +3,7 @@
 // compares with its own leader, and with all leaders while it has none.
 //
 //   request  { digest, map }, where the map is missing, has only the part of the caller, or is whole
-//   answer   { digest, map, unreachable, health }
+//   answer   { digest, map, unreachable, failing, health }
 
 import { isDeepStrictEqual } from 'node:util'
 import { type Fields, noop } from '../../../../lib/internal/base.ts'
@@ -32,6 +32,8 @@ export class Announcer {
   readonly #calls: ShardCalls
   readonly #contacts = new Map<string, Contact>()
   #unreachable = new Set<unknown>()
+  /** The shards whose last comparison has failed. A follower has both sets from its leader. */
+  #failing = new Set<unknown>()
   #announced: ShardMap | undefined
   #hasWarned = false
   #isClosed = false
@@ -46,6 +48,11 @@ export class Announcer {
 
   isReachable(shardId: string): boolean {
     return !this.#unreachable.has(shardId)
+  }
+
+  /** Unlike `isReachable`, this is false after a single failure. */
+  isAnswering(shardId: string): boolean {
+    return !this.#failing.has(shardId) && this.isReachable(shardId)
   }
 
   /** On a leader, announces the changes of its members and slots. */
@@ -72,6 +79,7 @@ export class Announcer {
       if (own !== undefined && this.#live.shard(id) !== undefined) continue
       this.#contacts.delete(id)
       this.#unreachable.delete(id)
+      this.#failing.delete(id)
     }
     if (own === undefined || this.#live.muted !== undefined) return
     this.update()
@@ -134,15 +142,19 @@ export class Announcer {
       contact.owed = undefined
       try {
         const fields = { digest: live.digest, map: owed && (owed === 'whole' ? live.map : this.#ownPart()) }
-        const { digest, map, unreachable, health } = (await this.#calls.call(shard.id, 'map', { fields })).fields
+        const answer = await this.#calls.call(shard.id, 'map', { fields })
+        const { digest, map, unreachable, failing = unreachable, health } = answer.fields
         if (map !== undefined) live.learn(parseMap(map))
         if (map !== undefined && digest !== live.digest && owed !== 'whole') contact.owed = 'whole'
         if (Array.isArray(unreachable)) this.#unreachable = new Set(unreachable)
+        if (Array.isArray(failing)) this.#failing = new Set(failing)
+        this.#failing.delete(shard.id)
         this.health.learn(shard.id, health)
         contact.failingSinceMs = undefined
         if (this.#unreachable.delete(shard.id))
           this.#context.log.info({ shard: shard.name }, 'a shard is reachable again')
       } catch (error) {
+        this.#failing.add(shard.id)
         contact.failingSinceMs ??= startMs
         if (this.#context.clock.monotonicMs() - contact.failingSinceMs >= unreachableMs)
           this.#lost(shard, error as Error)
@@ -163,7 +175,7 @@ export class Announcer {
     return {
       ...(digest !== live.digest && { digest: live.digest, map: live.map }),
       health: this.health.answerTo(from),
-      ...(from === live.ownId && { unreachable: [...this.#unreachable] })
+      ...(from === live.ownId && { unreachable: [...this.#unreachable], failing: [...this.#failing] })
     }
   }
 }

@@ -2,7 +2,7 @@
 
 import { fieldsOf, putFlags } from '../../../../lib/internal/base.ts'
 import type { KnownHealth } from '../../../base/topology/shards/health.ts'
-import type { ShardMap, ShardMember } from '../../../base/topology/shards/map.ts'
+import type { Shard, ShardMap, ShardMember } from '../../../base/topology/shards/map.ts'
 import { formerShardKey } from '../../../base/topology/shards/record.ts'
 import type { Joined } from '../../../base/topology/shards/status.ts'
 import type { Claim, ShardClients, ShardLinks } from '../../../base/topology/shards/view.ts'
@@ -107,6 +107,14 @@ export class Links implements ShardLinks {
 
   isReachable(shardId: string): boolean {
     return this.#announcer.isReachable(shardId)
+  }
+
+  /** The members of a shard that may have stopped. A removed or muted member calls no shard, so it doubts all others. */
+  outOfContact({ id, members }: Shard): readonly ShardMember[] {
+    const { ownId, own, muted } = this.#live
+    if (id === ownId) return this.#members().filter(({ isOnline }) => !isOnline)
+    const isAnswering = own !== undefined && muted === undefined && this.#announcer.isAnswering(id)
+    return isAnswering ? members.filter(({ isOnline }) => !isOnline) : members
   }
 
   health(): KnownHealth | undefined {

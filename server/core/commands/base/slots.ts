@@ -50,13 +50,15 @@ export function redirectTo(slot: number, { server }: Caller, ownership = server.
   if (ownership === undefined) return noOwner
   if (ownership.refusal !== undefined) return errorReply(ownership.refusal, 'CLUSTERDOWN')
   const { shardId, map } = ownership.record
-  const live = server.cluster?.shards?.map ?? map
+  const shards = server.cluster?.shards
+  const live = shards?.map ?? map
   const [recorded, learnt] = [rangeOf(map.ranges, slot), rangeOf(live.ranges, slot)]
   const range = (learnt?.epoch ?? -1) > (recorded?.epoch ?? -1) ? learnt : recorded
   // The slot has arrived after the state that was read.
   if (range?.shardId === shardId) return range === recorded ? noOwner : tryAgain
   const shard = shardOf(live, range?.shardId) ?? shardOf(map, range?.shardId)
-  const member = shard?.members.find(({ id }) => id === shard.leaderId) ?? shard?.members[0]
+  const members = shard?.members.filter(({ id }) => !shards?.isDisplaced(id))
+  const member = members?.find(({ id }) => id === shard?.leaderId) ?? members?.[0]
   if (member === undefined) return noOwner
   return errorReply(`${slot} ${endpointOf({ host: member.host, port: member.clusterPort ?? member.port })}`, 'MOVED')
 }

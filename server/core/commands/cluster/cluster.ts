@@ -60,13 +60,16 @@ interface ShownShard {
 
 /**
  * Returns the shards in the terms of Redis Cluster. An unsharded cluster is one shard with all slots. A member
- * describes its own group from its own view, and the other shards from the map. Its own shard comes first.
+ * describes its own group from its own view, and the other shards from the map. Its own shard comes first. Displaced
+ * members are left out.
  */
 function layoutOf(cluster: ServedCluster): readonly [ShownShard, ...ShownShard[]] {
   const { shards } = cluster
   if (shards?.map === undefined || shards.ownId === undefined) return [ownShard(cluster, allSlots)]
   const { map, ownId } = shards
-  const others = map.shards.filter(({ id }) => id !== ownId)
+  const others = map.shards
+    .filter(({ id }) => id !== ownId)
+    .map((shard) => ({ ...shard, members: shard.members.filter(({ id }) => !shards.isDisplaced(id)) }))
   return [
     ownShard(cluster, slotsOfShard(map, ownId)),
     ...others.map((shard) => otherShard(shard, slotsOfShard(map, shard.id), shards.isReachable(shard.id)))
@@ -75,7 +78,8 @@ function layoutOf(cluster: ServedCluster): readonly [ShownShard, ...ShownShard[]
 
 function ownShard(cluster: ServedCluster, slots: Slots): ShownShard {
   const { view, ports } = cluster
-  const [{ members }, master, replicas] = [view, lastLeaderOf(view), replicasOf(cluster)]
+  const [master, replicas] = [lastLeaderOf(view), replicasOf(cluster)]
+  const members = view.members.filter(({ id }) => !cluster.shards?.isDisplaced(id))
   const nodes = members.map((member) => ({
     id: nodeIdOf(member.id),
     host: member.host,

@@ -2,7 +2,8 @@
 // JSON, most with the types of topology/shards/status.ts. A request that may succeed later is refused with TRYAGAIN.
 import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
-import { errorReply, missing, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import type { Shard } from '../../../base/topology/shards/map.ts'
 import { parseMap } from '../../../base/topology/shards/map-parser.ts'
 import { isRefusal, type JoinRequest, refusal, type ShardChange } from '../../../base/topology/shards/status.ts'
 import type { Claim, ShardsView } from '../../../base/topology/shards/view.ts'
@@ -20,6 +21,7 @@ const notShardable = errorReply(
 )
 
 const requestBytesMax = 2 ** 20
+const idBytesMax = 1_024
 
 export function refusalReply(error: unknown): Reply {
   if (!isRefusal(error)) throw error
@@ -191,6 +193,12 @@ function usersIn(json: string): User[] | undefined {
 /** GETUSERS and SETUSERS, with which `varve shards add` copies the users with the hashes of their passwords. */
 const shardUsers = [getUsers, setUsers]
 
+/** A description that lacks members gets the lowest stamp of its generation, so that no merge prefers it. */
+function withoutDisplaced(shard: Shard, shards: ShardsView): Shard {
+  const members = shard.members.filter(({ id }) => !shards.isDisplaced(id))
+  return members.length === shard.members.length ? shard : { ...shard, members, stamp: [shard.stamp[0], 0, 0] }
+}
+
 const map: Command = {
   name: 'VARVE.SHARDS MAP',
   arity: 2,
@@ -202,11 +210,26 @@ const map: Command = {
     const shards = server.cluster?.shards
     if (shards?.map === undefined) return missing
     const owned = server.store.shard?.record?.owned ?? []
-    return textValue(JSON.stringify({ ownId: shards.ownId, owned, map: shards.map }))
+    const shown = { ...shards.map, shards: shards.map.shards.map((shard) => withoutDisplaced(shard, shards)) }
+    return textValue(JSON.stringify({ ownId: shards.ownId, owned, map: shown }))
+  }
+}
+
+const belongs: Command = {
+  name: 'VARVE.SHARDS BELONGS',
+  arity: 4,
+  // The member that asks must not send a password to an unknown server. The reply only confirms random ids.
+  flags: ['fast', 'noauth'],
+  group: 'varve',
+  usage: '<cluster-id> <shard-id>',
+  summary: '1 if this server is a member of that shard, and else 0.',
+  serve: ({ server }, args) => {
+    const idAt = (index: number): string => argument(args, index).toString('utf8', 0, idBytesMax)
+    return integerReply(server.cluster?.shards?.belongsTo(idAt(0), idAt(1)) ? 1 : 0)
   }
 }
 
 export const varveShards = container(
   { name: 'VARVE.SHARDS', group: 'varve', summary: 'Describes and changes the shards of the cluster.' },
-  [map, shardCheck, ...shardChanges, ...shardUsers]
+  [map, belongs, shardCheck, ...shardChanges, ...shardUsers]
 )

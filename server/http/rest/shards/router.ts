@@ -50,6 +50,8 @@ function isRefusal(reply: ReplyValue, isScript = false): boolean {
 
 const notRun = new ReplyError('TRYAGAIN the command has not run, because its slot or leader has moved. Send it again.')
 
+const displaced = new ReplyError('CLUSTERDOWN other servers answer at all addresses of a shard')
+
 /** Replaces MOVED, which a client over HTTP cannot follow. */
 const withoutRedirection = (reply: ReplyValue, isRefused: boolean): ReplyValue =>
   isRefused && isError(reply) && reply.code === 'MOVED' ? notRun : reply
@@ -168,13 +170,15 @@ export class ShardRouter implements Runner, AllShards {
   }
 
   /**
-   * Runs the work on a connection to the leader of the shard, or to this member if there is no shard or leader. A
+   * Runs the work on a connection to the leader of the shard, or to this member if there is no shard or address. A
    * follower takes the commands of its own shard only if it forwards writes. Otherwise it would refuse the writes and
    * run later reads ahead of them.
    */
   #on<Result>(id: string | undefined, work: (ask: Ask) => Promise<Result>): Promise<Result | ReplyError> {
     const { cluster } = this.#server
-    const [leader] = this.#routes.membersOf(id)
+    const members = this.#routes.membersOf(id)
+    const leader = members.find((member) => !cluster?.shards?.isDisplaced(member.id))
+    if (leader === undefined && members.length > 0) return Promise.resolve(displaced)
     const isHere = id === cluster?.shards?.ownId && (this.#here.takesWrites || leader?.id === cluster?.view.ownId)
     return leader === undefined || isHere ? work(this.#here.ask) : this.#pool.use(leader, this.#borrower, work)
   }

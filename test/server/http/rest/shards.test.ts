@@ -47,6 +47,19 @@ test.each(['INCR a', 'EVAL x 1 a', 'EVAL_RO x 1 a', 'SPUBLISH a x'])(
   }
 )
 
+test('no command goes to a displaced member, or runs here in its place', async () => {
+  const used: string[] = []
+  const pool = { use: async ({ id }: ShardMember) => used.push(id) } as never
+  const shards = { ownId: 'a', isDisplaced: (id: string) => id !== 'b2' }
+  const server = { cluster: { shards }, monotonicMs: () => performance.now() * 1e6 } as never
+  const shardOf = (id: string) => ({ id, leaderId: `${id}1`, members: [{ id: `${id}1` }, { id: `${id}2` }] })
+  const map = { shards: ['b', 'c'].map(shardOf), ranges: [] } as never
+  const router = new ShardRouter(server, map, { ask: async () => [0], takesWrites: true }, pool, borrower())
+  await router.askShard('b', [Buffer.from('DBSIZE')])
+  expect(await router.askShard('c', [Buffer.from('DBSIZE')])).toMatchObject({ code: 'CLUSTERDOWN' })
+  expect(used).toEqual(['b2'])
+})
+
 test('a command waits for an election', async () => {
   const { router } = routerWith([new ReplyError('CLUSTERDOWN the leader is not known')], [1])
   expect(await router.pipeline(wordsOf('INCR a'))).toEqual([1])

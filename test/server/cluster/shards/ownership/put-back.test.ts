@@ -29,7 +29,7 @@ async function atFence([pop, push, read]: readonly [string, string, string] = li
         made.push({ shardId, answer, fail, deliver: () => handlers[0]?.(message, 'here') ?? Promise.reject(lost) })
       })
   }
-  const shards = { calls, map: recordAt('gone').map as ShardMap | undefined, start() {} }
+  const shards = { calls, map: recordAt('gone').map as ShardMap | undefined, start() {}, isDisplaced: () => false }
   const shard = await oneShard({}, { shards: shards as unknown as ServerOptions['shards'] })
   const { cluster, members, enter, ask, wait } = shard
   await enter('copying')
