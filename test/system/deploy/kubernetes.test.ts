@@ -51,9 +51,9 @@ async function operator() {
   return { directory, set, shell }
 }
 
-const canRun = skipUnless('partitions', canPart() && hasCommand('curl'), 'needs root, namespaces, iptables and curl')
+const needs = ['partitions', canPart() && hasCommand('curl'), 'needs root, namespaces, iptables and curl'] as const
 
-test.runIf(canRun)('a cluster grows, shrinks, and gets a new volume and a new password', async () => {
+test.runIf(skipUnless(...needs))('a cluster grows, shrinks, and gets a new volume and password', async () => {
   const { directory, set, shell } = await operator()
   const follow = (heading: string) => shell(blocksAfter(heading)[0])
   const voters = async (): Promise<Record<string, string>> => {

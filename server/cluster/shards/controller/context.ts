@@ -11,7 +11,7 @@ import type { Store } from '../../../core/store/store.ts'
 
 export interface ControlContext {
   readonly store: Store
-  readonly shards: Omit<ShardsView, 'control' | 'figures'>
+  readonly shards: Omit<ShardsView, 'control' | 'figures' | 'isDisplaced' | 'belongsTo'>
   readonly config: ShardsConfig
   readonly clock: Clock
   readonly log: Log
