@@ -47,6 +47,7 @@ test.each([
   ['```sh\nA=1 npx varve get # needs a key\n```', 'missing required argument'],
   ['```console\n$ echo a | varve shell --fly > b\nvarve output\n```', 'unknown option'],
   ['`npm start -- --fly`', 'unknown option'],
+  ['```sh\nadmin cluster fly\n```', 'unknown command'],
   ['`npm run fly`', 'no script fly'],
   ['`npm run bench --out=a`', 'precede "--"'],
   ['`npm run bench -- fly`', 'There is no bench fly'],

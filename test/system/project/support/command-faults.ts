@@ -14,7 +14,7 @@ type Fault = string | undefined
 
 /** Programs that are not part of the project. Of their lines, the syntax and the paths into the clone are checked. */
 const foreign = new Set([
-  ...'cat cd chmod cp echo export kill ls mkdir printf rm sleep source true umask wait'.split(' '),
+  ...'cat cd chmod cp echo export kill ls mkdir printf rm sleep source true umask wait { }'.split(' '),
   ...'git openssl redis-cli pnpm yarn bun deno'.split(' '),
   // manual.test.ts runs these against a server.
   ...['nc', 'curl'],
@@ -94,7 +94,10 @@ export async function faultOf({ words, isInline }: Documented): Promise<Fault> {
   if (program === 'node' || program === 'bash') return await programFault(args[0] ?? '', args.slice(1), isInline)
   if (inClone.test(program)) return await programFault(program.replace(/^\.\//, ''), args, isInline)
   // A container or a pod may run varve, too.
+  // The page on Kubernetes defines the function `admin` for that, whose "$@" stands for any command with a login.
+  if (program === 'admin') return args.length === 0 ? undefined : await varveFault(args, isInline)
   const inner = program === 'kubectl' && args[0] === 'exec' ? args.indexOf('varve', args.indexOf('--')) : -1
-  if (inner !== -1) return await varveFault(args.slice(inner + 1), isInline)
+  const passed = args.slice(inner + 1).map((word) => (word === '$@' ? 'status' : word))
+  if (inner !== -1) return await varveFault(passed, isInline)
   return foreign.has(program) || foreignOfNpm.has(program) ? undefined : `no check knows the program ${program}`
 }
