@@ -37,7 +37,7 @@ const forTransfers = [
   ...internal('base collections store tools'),
   ...base('protocol rdb files net topology config'),
   ...core('store auth lua commands execute'),
-  ...commands('base import'),
+  ...commands('base import hyperloglog'),
   ...cluster('shards/copies'),
   ...server('start'),
   ...cli('terminal local connection')

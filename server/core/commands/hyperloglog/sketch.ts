@@ -9,6 +9,7 @@
 // The same registers have many sparse forms. Runs are split and joined where Redis does it, so that the bytes are equal.
 import { errorReply } from '../../../base/protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
+import { CommandRefusal } from '../base/keyspace.ts'
 
 export const indexBits = 14
 export const registerCount = 2 ** indexBits
@@ -218,6 +219,16 @@ export class Sketch {
       if (isSame && length <= rankRunMax) this.#replace(at, 2, [codeOfRanks(rank, length)])
       else at += sizeOfRun(bytes[at] as number)
     }
+  }
+}
+
+/** Undefined if the string is no valid sketch. */
+export function registersOf(value: Buffer): Uint8Array | undefined {
+  try {
+    return new Sketch(value).registers()
+  } catch (error) {
+    if (error instanceof CommandRefusal) return undefined
+    throw error
   }
 }
 

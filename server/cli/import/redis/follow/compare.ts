@@ -5,14 +5,9 @@
 // reads the keys and the offset at the source in one step. The applier stops at that offset until the target has been
 // read.
 
-import { createHash } from 'node:crypto'
-import { stringify } from 'safe-stable-stringify'
-import { itemsOf, type StreamElement } from '../../../../../lib/internal/collections.ts'
 import { ReplyError, type ReplyValue } from '../../../../base/protocol/resp-replies.ts'
-import { jsonTypeName } from '../../../../base/rdb/json/read-document.ts'
 import { allSlots, maskOf, parseSlots } from '../../../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../../../base/topology/slots.ts'
-import { type Expiring, releasedTime } from '../../../../core/store/import-record.ts'
 import { printable } from '../../../connection/range.ts'
 import { itemsIn } from '../../../connection/replies.ts'
 import { temporaryExit } from '../../../connection/retry.ts'
@@ -23,12 +18,16 @@ import { infoIn } from '../live/nodes.ts'
 import type { Applier } from './apply.ts'
 import type { Attempt } from './attempt.ts'
 import type { Display } from './display.ts'
-import { elementsOf, valueOfDump } from './requests.ts'
+import { type Deviation, type Difference, differenceOf, isDeviation, type Row } from './meaning.ts'
 import type { TargetConnection, Writers } from './target.ts'
 
-type Difference = 'missing' | 'extra' | 'type' | 'expiry' | 'value'
-
 export type Extent = 'sample' | 'full'
+
+interface Example {
+  readonly database: number
+  readonly key: string
+  readonly difference: Difference | Deviation
+}
 
 interface Comparison {
   readonly extent: Extent
@@ -37,7 +36,10 @@ interface Comparison {
   largeKeys: number
   differences: number
   /** The first differences. */
-  readonly examples: { readonly database: number; readonly key: string; readonly difference: Difference }[]
+  readonly examples: Example[]
+  /** The number of keys that deviate as they may on a replica of Redis, and the first of them. */
+  deviations: number
+  readonly deviationExamples: Example[]
 }
 
 /** The size of the largest key whose value is compared. DUMP of a larger one would block the source for too long. */
@@ -54,7 +56,15 @@ export async function compare(
   writers: Writers,
   attempt: Attempt
 ): Promise<Comparison> {
-  const result: Comparison = { extent, keys: 0, largeKeys: 0, differences: 0, examples: [] }
+  const result: Comparison = {
+    extent,
+    keys: 0,
+    largeKeys: 0,
+    differences: 0,
+    examples: [],
+    deviations: 0,
+    deviationExamples: []
+  }
   const masters: { applier: Applier; source: SourceConnection; counts: ReadonlyMap<number, number> }[] = []
   const connections: SourceConnection[] = []
   try {
@@ -147,26 +157,39 @@ async function addKeys(result: Comparison, keys: readonly Buffer[], sides: Sides
       at++
       result.keys++
       if (isLarge) result.largeKeys++
-      if (difference !== undefined && result.differences++ < examplesMax)
-        result.examples.push({ database: sides.database, key: printable(key), difference })
+      if (difference === undefined) continue
+      const [count, examples] = isDeviation(difference)
+        ? [result.deviations++, result.deviationExamples]
+        : [result.differences++, result.examples]
+      if (count < examplesMax) examples.push({ database: sides.database, key: printable(key), difference })
     }
   }
 }
 
-const clauses: Readonly<Record<Difference, string>> = {
+const clauses: Readonly<Record<Difference | Deviation, string>> = {
   missing: 'is missing in the target',
   extra: 'is only in the target',
   type: 'has another type',
   expiry: 'has another expiry time',
-  value: 'has another value'
+  value: 'has another value',
+  rounding: 'has scores with other last digits',
+  padding: 'has zero bytes that the target lacks'
 }
 
+const lineOf = ({ key, database, difference }: Example): string =>
+  `  "${key}" in database ${database} ${clauses[difference]}.`
+
 export function showComparison(comparison: Comparison, display: Display): void {
-  const { extent, keys, largeKeys, differences, examples } = comparison
+  const { extent, keys, largeKeys, differences, examples, deviations, deviationExamples } = comparison
   const none = largeKeys === 0 ? 'no differences' : 'no differences in the parts that were read'
   const outcome = differences === 0 ? none : plural(differences, 'difference')
   const lines = [`Compared ${extent === 'full' ? 'all' : 'a sample of'} ${plural(keys, 'key')}: ${outcome}.`]
-  for (const one of examples) lines.push(`  "${one.key}" in database ${one.database} ${clauses[one.difference]}.`)
+  lines.push(...examples.map(lineOf))
+  if (deviations > 0)
+    lines.push(
+      `Accepted in ${plural(deviations, 'key')} what a replica of Redis may have too:`,
+      ...deviationExamples.map(lineOf)
+    )
   if (largeKeys > 0)
     lines.push(
       `Of ${plural(largeKeys, 'key')} over ${sizeText(dumpedBytesMax)}, only type, length and expiry were compared.`
@@ -176,7 +199,7 @@ export function showComparison(comparison: Comparison, display: Display): void {
 
 interface Verdict {
   readonly key: Buffer
-  readonly difference: Difference | undefined
+  readonly difference: Difference | Deviation | undefined
   readonly isLarge: boolean
 }
 
@@ -203,12 +226,6 @@ for i, key in ipairs(ARGV) do
   if bytes > ${pageBytes} then break end
 end
 return {redis.call('INFO', 'replication'), redis.call('TIME'), rows}`
-
-/**
- * The replies for one key: its type, its expiry time, and its payload or length. A row of the source also names the
- * command that has read the payload or length.
- */
-type Row = readonly ReplyValue[]
 
 /** Compares as many of the first keys as fit into one reply, and at least one. */
 async function compareKeys(keys: readonly Buffer[], sides: Sides): Promise<Verdict[]> {
@@ -248,86 +265,5 @@ async function readBoth(keys: readonly Buffer[], { attempt, applier, source, dat
   }
 }
 
-/** The command that reads the key at the target. Only known names pass, because they come from the source. */
+/** The command that has read the key at the source. Only known names pass, because the target has to run it too. */
 const readOf = (row: Row | undefined): string => /^((STR|[HLX])LEN|[SZ]CARD)$/.exec(String(row?.[3]))?.[0] ?? 'DUMP'
-
-type Content = Readonly<Record<'type' | 'expiry' | 'value', string | number>> | undefined
-
-/**
- * The comparable content of a key, or undefined if it is missing. A key that has expired by the clock of the source
- * counts as missing, because the source may not have sent its deletion yet.
- */
-function contentOf(
-  [type, time, read]: Row,
-  nowMs: number,
-  realTime: (ms: number, of: Expiring) => number,
-  isDocument: boolean
-): Content {
-  const expiry = realTime(Number(time), 'key')
-  if (expiry !== -1 && expiry <= nowMs) return undefined
-  if (isDocument && Buffer.isBuffer(read))
-    return { type: String(type).replace(jsonTypeName, 'string'), expiry, value: documentDigestOf(read) }
-  const value = Buffer.isBuffer(read) ? digestOf(read, nowMs, (ms) => realTime(ms, 'field')) : String(read)
-  return value === undefined ? undefined : { type: String(type), expiry, value }
-}
-
-export function differenceOf(sourceRow: Row, targetRow: Row, nowMs: number): Difference | undefined {
-  const isDocument = String(sourceRow[0]) === jsonTypeName
-  const source = contentOf(sourceRow, nowMs, (ms) => ms, isDocument)
-  const target = contentOf(targetRow, nowMs, releasedTime, isDocument)
-  if (source === undefined) return target && 'extra'
-  if (target === undefined) return 'missing'
-  return (['type', 'expiry', 'value'] as const).find((what) => source[what] !== target[what])
-}
-
-/** The length up to which a string is its own digest, because comparing it is faster than hashing it. */
-const plainBytesMax = 4_096
-
-/**
- * Returns a text that is equal for equal values, whose payloads may differ between servers. It is undefined for a hash
- * whose fields have all expired by `nowMs`. `realTime` converts the expiry times of fields.
- */
-function digestOf(payload: Buffer, nowMs: number, realTime: (timeMs: number) => number): string | undefined {
-  const value = valueOfDump(payload)
-  if (Buffer.isBuffer(value) && value.length <= plainBytesMax) return `=${value.toString('latin1')}`
-  const digest = createHash('sha256')
-  if (Buffer.isBuffer(value)) return digest.update(value).digest('hex')
-  const texts: string[] = []
-  for (const element of elementsOf(value)) {
-    // Redis does not replicate each consumer that has no pending entries.
-    if ('kind' in element && element.kind === 'consumer') continue
-    const expiresAt = 'expiresAt' in element && element.expiresAt !== undefined ? realTime(element.expiresAt) : Infinity
-    const items = itemsOf('kind' in element ? replicatedPart(element) : element)
-    if (expiresAt > nowMs) texts.push(`${items.map(textOf).join('')}${expiresAt};`)
-  }
-  if (texts.length === 0 && value.type === 'hash') return undefined
-  for (const text of value.type === 'list' ? texts : texts.sort()) digest.update(text, 'latin1')
-  return digest.digest('hex')
-}
-
-/**
- * `digestOf` for a JSON document. RedisJSON reorders members when it removes one, rewrites numbers, and may print an
- * array of floats with the digits of 32 bits. So none of that counts.
- */
-function documentDigestOf(payload: Buffer): string {
-  const rounded = (_: string, value: unknown): unknown =>
-    typeof value === 'number' && !Number.isSafeInteger(value) ? Math.fround(value) : value
-  try {
-    const json: unknown = JSON.parse(String(valueOfDump(payload)), rounded)
-    return createHash('sha256')
-      .update(String(stringify(json)))
-      .digest('hex')
-  } catch (error) {
-    if (error instanceof SyntaxError) return 'no JSON'
-    throw error
-  }
-}
-
-const textOf = (item: Buffer | number): string =>
-  typeof item === 'number' ? `${item},` : `${item.length}:${item.toString('latin1')}`
-
-/** Removes the statistics of consumer groups from an element, because even the replicas of Redis differ in them. */
-function replicatedPart(element: StreamElement): StreamElement {
-  if (element.kind === 'group') return { ...element, entriesRead: undefined }
-  return element.kind === 'pending' ? { ...element, deliveredAt: 0, deliveries: 0n } : element
-}
