@@ -25,21 +25,31 @@ export function writeLibrary(output: RdbOutput, code: Uint8Array): void {
   output.string(code)
 }
 
+/** Gives the fields of a hash other expiry times than the stored ones. None is before `earliestMs`. */
+export interface FieldConversion {
+  readonly earliestMs: number
+  convert(field: HashField): HashField
+}
+
 /** Writes the type and the value, and flushes the output. */
-export function* writeValue(output: RdbOutput, value: Uint8Array | Collection<unknown>): Steps<void> {
+export function* writeValue(
+  output: RdbOutput,
+  value: Uint8Array | Collection<unknown>,
+  conversion?: FieldConversion
+): Steps<void> {
   if (value instanceof Uint8Array) {
     output.byte(stringType)
     output.string(value)
   } else if (value instanceof StoredStream) {
     output.byte(streamTypes.withCounters)
     yield* writeStream(output, value)
-  } else yield* writeElements(output, value)
+  } else yield* writeElements(output, value, conversion)
   output.flush()
 }
 
-function* writeElements(output: RdbOutput, collection: Collection<unknown>): Steps<void> {
+function* writeElements(output: RdbOutput, collection: Collection<unknown>, conversion?: FieldConversion): Steps<void> {
   announce(collection.store, collection.size)
-  const write = begin(output, collection)
+  const write = begin(output, collection, conversion)
   const reader = collection.reader()
   for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
     let bytes = 0
@@ -52,11 +62,15 @@ function* writeElements(output: RdbOutput, collection: Collection<unknown>): Ste
 }
 
 /** Writes the type and the size, and returns the function that writes an element. */
-function begin(output: RdbOutput, collection: Collection<unknown>): (element: unknown) => void {
-  const earliestMs = earliestExpiryOf(collection)
+function begin(
+  output: RdbOutput,
+  collection: Collection<unknown>,
+  conversion?: FieldConversion
+): (element: unknown) => void {
+  const earliestMs = conversion?.earliestMs ?? earliestExpiryOf(collection)
   if (earliestMs !== undefined) {
     const write = beginRedisHash(output, (collection as StoredHash).withExpiries().size, earliestMs)
-    return (field) => write(field as HashField)
+    return (field) => write(conversion?.convert(field as HashField) ?? (field as HashField))
   }
   output.byte(plainTypes[collection.type as keyof typeof plainTypes])
   output.length(collection.size)
@@ -82,13 +96,17 @@ export class Encoding {
   readonly #chunks: Uint8Array[] = []
   #bytes = 0
 
-  constructor(collection: Collection<unknown>, framing: Framing = { isNew: false, matters: false }) {
+  constructor(
+    collection: Collection<unknown>,
+    framing: Framing = { isNew: false, matters: false },
+    conversion?: FieldConversion
+  ) {
     const output = new RdbOutput((chunk) => {
       this.#chunks.push(chunk)
       this.#bytes += chunk.length
     })
     this.framing = output.framing = framing
-    this.#steps = writeValue(output, collection)
+    this.#steps = writeValue(output, collection, conversion)
   }
 
   /** Returns the chunks of the next portion, none of which is empty. After an error it must not be called again. */

@@ -1,8 +1,10 @@
 // The commands for the expiry of hash fields, and HGETDEL, with the checks and error texts of Redis.
 // All take `FIELDS numfields field …`.
+
 import { announce, each, fieldExpiryMax, type StoredHash } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../../../base/protocol/description.ts'
 import { integerReply, type Reply, valueOrMissing } from '../../../base/protocol/reply.ts'
+import { trueTime } from '../../store/true-times.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { atLeast, integerAt, refuse } from '../base/arguments.ts'
 import { hashes, saveInSlices } from '../base/collections.ts'
@@ -120,6 +122,9 @@ function* eachField(
 const eventOf = (db: Keyspace, atMs: number | undefined): string =>
   atMs === undefined ? 'hpersist' : atMs <= db.workspace.nowMs ? 'hdel' : 'hexpire'
 
+const trueExpiryOf = (hash: StoredHash, field: Buffer): number | undefined =>
+  trueTime(hash.store, hash.expiryOf(field), 'field')
+
 /** GT and LT treat a field without an expiry time as one that expires last. */
 function holds(condition: string, atMs: number, beforeMs = Number.POSITIVE_INFINITY): boolean {
   if (condition === 'GT') return atMs > beforeMs
@@ -141,7 +146,12 @@ const expireCommand = (name: string, unit: ExpiryWord, time: string, summary: st
     const event = eventOf(db, atMs)
     const expire = (field: Buffer): Reply => {
       if (!hash.has(field)) return noField
-      if (condition !== undefined && !holds(condition, atMs, hash.expiryOf(field))) return integerReply(0)
+      // An import sends held times, and clients send true ones during its release.
+      if (
+        condition !== undefined &&
+        !holds(condition, trueTime(db.collections, atMs, 'field'), trueExpiryOf(hash, field))
+      )
+        return integerReply(0)
       hash.expire(field, atMs)
       return integerReply(event === 'hdel' ? 2 : 1)
     }
@@ -160,7 +170,7 @@ const ttlCommand = (name: string, summary: string, of: (atMs: number, nowMs: num
   run: (db, args) => {
     const hash = hashes.read(db, argument(args, 0))
     return eachField(db, hash, plainFieldsOf(args), (field) => {
-      const atMs = hash.expiryOf(field)
+      const atMs = trueExpiryOf(hash, field)
       if (atMs !== undefined) return integerReply(of(atMs, db.nowMs))
       return hash.has(field) ? noExpiry : noField
     })

@@ -10,6 +10,7 @@ import { slotsText } from '../../../base/topology/shards/slot-set.ts'
 import { canAccessRange, NotGranted } from '../../auth/access.ts'
 import { canRun } from '../../auth/command-rules.ts'
 import type { ChangeLog, ChangePage } from '../../store/change-log.ts'
+import { releasedTime } from '../../store/import-record.ts'
 import type { Range } from '../../store/store.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
@@ -70,7 +71,10 @@ async function run(caller: Caller, options: Options): Promise<Reply> {
   if (!options.withMoves && caller.server.store.shard?.ownership !== undefined) return onlyWith('WITHMOVES')
   const tokenOf = (sequence: number): Reply[] =>
     options.withTokens ? [valueReply(Buffer.from(log.tokenAt(sequence)))] : []
-  const items = page.changes.map((change) => arrayReply([...fieldsOf(change, options), ...tokenOf(change.sequence)]))
+  const isImporting = caller.server.activity.importGuard.phase !== undefined
+  const items = page.changes.map((change) =>
+    arrayReply([...fieldsOf(change, options, isImporting), ...tokenOf(change.sequence)])
+  )
   return arrayReply([integerReply(page.position), arrayReply(items), ...tokenOf(page.position)])
 }
 
@@ -95,7 +99,7 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
   }
 }
 
-function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Options): Reply[] {
+function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Options, isImporting: boolean): Reply[] {
   if (change.type === 'marker')
     return markerFieldsOf(JSON.parse(change.value.toString()), change.sequence, change.timeMs)
   // For a reader that knows only strings, the key has none.
@@ -104,7 +108,9 @@ function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Op
   if (change.type === 'deleteRange') items.push(valueReply(change.range.gte), valueReply(change.range.lt ?? noBytes))
   else items.push(valueReply(change.key))
   if (change.type === 'put') items.push(valueReply(change.value))
-  if (type !== 'del' && 'expiresAt' in change) items.push(integerReply(change.expiresAt ?? -1))
+  if (type === 'del' || !('expiresAt' in change)) return items
+  const { expiresAt = -1 } = change
+  items.push(integerReply(isImporting ? releasedTime(expiresAt, 'key') : expiresAt))
   return items
 }
 

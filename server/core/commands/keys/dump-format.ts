@@ -15,6 +15,7 @@ import { RdbOutput } from '../../../base/rdb/output.ts'
 import { opcodes } from '../../../base/rdb/read-file.ts'
 import { fillFrom, type RdbCollection, readPacedValue, redisHashType, typeIn } from '../../../base/rdb/read-value.ts'
 import { writeLibrary, writeValue, writtenVersions } from '../../../base/rdb/write-value.ts'
+import { conversionOf } from '../../store/true-times.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 
@@ -45,7 +46,7 @@ export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = 
     chunks.push(chunk)
     countWritten(chunk.length)
   }, countContent)
-  yield* writeValue(output, value)
+  yield* writeValue(output, value, value instanceof Uint8Array ? undefined : yield* conversionOf(value))
   return yield* withFooter(chunks, writtenVersions[chunks[0]?.[0] === redisHashType ? 'redis74' : 'redis70'])
 }
 

@@ -4,9 +4,9 @@
 
 import { allKeys } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missingArray, type Reply, valueReply } from '../../../base/protocol/reply.ts'
-import type { Entry } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
-import { eachKey } from '../base/keyspace.ts'
+import { shownExpiry } from '../base/expiry.ts'
+import { eachKey, type Keyspace } from '../base/keyspace.ts'
 
 export const entries: Command = {
   name: 'ENTRIES',
@@ -20,14 +20,15 @@ export const entries: Command = {
     const { nowMs } = db
     const items = db.array(1 + keys.length)
     items.add(integerReply(nowMs))
-    yield* eachKey(db, keys, (key) => items.add(entryReply(db.read(key), db.ownership?.epochOf(key))))
+    yield* eachKey(db, keys, (key) => items.add(entryReply(db, key)))
     return items.end()
   }
 }
 
-function entryReply(entry: Entry | undefined, epoch: number | undefined): Reply {
+function entryReply(db: Keyspace, key: Buffer): Reply {
+  const [entry, epoch] = [db.read(key), db.ownership?.epochOf(key)]
   if (entry === undefined) return missingArray
   const { value, sequence, expiresAt } = entry
-  const items = [valueReply(value), integerReply(sequence), integerReply(expiresAt ?? -1)]
+  const items = [valueReply(value), integerReply(sequence), integerReply(shownExpiry(db, expiresAt) ?? -1)]
   return arrayReply(epoch === undefined ? items : [...items, integerReply(epoch)])
 }

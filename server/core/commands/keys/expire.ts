@@ -6,7 +6,7 @@ import { type Arguments, argument, oneKey, shownText, wordOf } from '../../../ba
 import { errorReply, integerReply, type Reply } from '../../../base/protocol/reply.ts'
 import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { expireAt, expiryAfter, invalidExpiry, ownExpiryOf, timeOf } from '../base/expiry.ts'
+import { expireAt, expiryAfter, invalidExpiry, ownExpiryOf, shownExpiry, timeOf } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
@@ -65,7 +65,7 @@ function conditionsOf(args: Arguments): ReadonlySet<Condition> | Reply {
 function expireIf(db: Keyspace, key: Buffer, at: number, conditions: ReadonlySet<Condition>): Reply {
   const entry = db.getAny(key)
   if (entry === undefined) return integerReply(0)
-  const expiresAt = keyExpiryOf(entry)
+  const expiresAt = shownExpiry(db, keyExpiryOf(entry))
   const isRefused =
     (conditions.has('NX') && expiresAt !== undefined) ||
     (conditions.has('XX') && expiresAt === undefined) ||
@@ -134,7 +134,7 @@ function ttlCommand(name: string, summary: string, of: (expiresAt: number, nowMs
     run: (db, args) => {
       const entry = db.read(argument(args, 0), false)
       if (entry === undefined) return integerReply(-2)
-      const expiresAt = ownExpiryOf(db, argument(args, 0), entry)
+      const expiresAt = shownExpiry(db, ownExpiryOf(db, argument(args, 0), entry))
       return integerReply(expiresAt === undefined ? -1 : of(expiresAt, db.nowMs))
     }
   }

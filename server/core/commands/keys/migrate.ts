@@ -2,6 +2,7 @@
 // deleted only if it still has the entry that was sent. The server connects to an address that the client names, so the
 // command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
 // command may take longer than a follower waits.
+
 import { connect, type Socket } from 'node:net'
 import { collectionOf, deleteAllSubEntries, fetched, idOf, keyExpiryOf } from '../../../../lib/internal/collections.ts'
 import { bareHost } from '../../../base/net/addresses.ts'
@@ -12,6 +13,7 @@ import { encodeRequest, type RequestArgument } from '../../../base/protocol/resp
 import { PinnedDatabase } from '../../store/reading.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import { type DecisionView, type Entry, StoreError, systemDatabase } from '../../store/store.ts'
+import { trueTime } from '../../store/true-times.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { notANumber, syntaxError } from '../base/arguments.ts'
 import type { Caller } from '../base/caller.ts'
@@ -143,13 +145,12 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
       // A decision could see an entry that is not written yet, and has no sequence of its own.
       const dumped = await pastFence(caller, () => dumpOf(key, key === keys[0] ? keys : [key], caller))
       if (dumped === undefined) continue
-      const { entry, payload } = dumped
+      const { entry, expiresAt, payload } = dumped
       if (target === undefined) {
         target = new MigrateTarget(host, port, timeoutMs)
         if (login.length > 0) await target.call('AUTH', ...login)
         await target.call('SELECT', String(database))
       }
-      const expiresAt = keyExpiryOf(entry)
       const ttlMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - nowMs)
       const replace = words.has('REPLACE') ? ['REPLACE'] : []
       const refusal = await target
@@ -183,7 +184,7 @@ async function dumpOf(
   key: Buffer,
   checked: Arguments,
   caller: Caller
-): Promise<{ entry: Entry; payload: Buffer } | undefined> {
+): Promise<{ entry: Entry; expiresAt: number | undefined; payload: Buffer } | undefined> {
   const pinned = new PinnedDatabase(caller.server.store.reads, caller.database)
   try {
     checkKeys(checked, await pinned.ownership(), caller)
@@ -193,6 +194,7 @@ async function dumpOf(
       return (
         entry && {
           entry,
+          expiresAt: yield* fetched(store, () => trueTime(store, keyExpiryOf(entry), 'key')),
           payload: yield* encodeDump(collection ?? entry.value, valueBytesMax(caller))
         }
       )

@@ -47,12 +47,13 @@ import {
   valueReply
 } from '../../../base/protocol/reply.ts'
 import { redisNameOf } from '../../../base/protocol/type-names.ts'
-import { Encoding } from '../../../base/rdb/write-value.ts'
+import { Encoding, type FieldConversion } from '../../../base/rdb/write-value.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
 import type { PageLimits } from '../../store/store.ts'
+import { conversionOf, trueTime } from '../../store/true-times.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { syntaxError } from '../base/arguments.ts'
 import type { Caller } from '../base/caller.ts'
@@ -133,10 +134,8 @@ export const elements: Command = {
       const collection = yield* fetched(store, () => collectionOf(store, key, entry))
       if (collection === undefined) return entry === undefined ? missing : wrongType
       const { elements, cursor } = yield* portionOf(collection, from)
-      return arrayReply([
-        integerReply(cursor),
-        elementsReply(elements, form === 'FIELDTIMES' && collection.type === 'hash')
-      ])
+      const hasTimes = form === 'FIELDTIMES' && collection.type === 'hash'
+      return arrayReply([integerReply(cursor), elementsReply(elements, hasTimes, yield* conversionOf(collection))])
     }
     return withKey(caller, key, (pinned) => pinned.run(read))
   }
@@ -164,7 +163,7 @@ function encodedPortion(
       const entry = yield* fetched(store, () => store.getAny(key))
       const collection = yield* fetched(store, () => collectionOf(store, key, entry))
       if (collection === undefined) return entry === undefined ? missing : wrongType
-      encoding = new Encoding(collection, { isNew, matters: false })
+      encoding = new Encoding(collection, { isNew, matters: false }, yield* conversionOf(collection))
     } else if (last?.cursor === from && last.database === database && last.key.equals(key)) encoding = last.encoding
     else return invalidCursor
     const chunks = yield* encoding.next()
@@ -183,10 +182,10 @@ const timedField = ({ 0: name, 1: value, expiresAt = -1 }: HashField): Reply[] =
   integerReply(expiresAt)
 ]
 
-const elementsReply = (all: readonly AnyElement[], hasTimes: boolean): Reply =>
+const elementsReply = (all: readonly AnyElement[], hasTimes: boolean, conversion: FieldConversion | undefined): Reply =>
   arrayReply(
     hasTimes
-      ? (all as readonly HashField[]).flatMap(timedField)
+      ? (all as readonly HashField[]).flatMap((field) => timedField(conversion?.convert(field) ?? field))
       : all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item)))
   )
 
@@ -239,18 +238,20 @@ function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Opt
       const { type, size, id } = collection
       const counts =
         times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
-      const earliestMs = times ? earliestExpiryOf(collection) : undefined
+      const conversion = times ? yield* conversionOf(collection) : undefined
+      const earliestMs = times ? (conversion?.earliestMs ?? earliestExpiryOf(collection)) : undefined
       const hasTimes = earliestMs !== undefined
       if (hasTimes && !options.fieldTimes) return undefined
       if (hasTimes) counts.push(size, earliestMs)
       items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), ...counts.map(integerReply)]))
       if (isEncoded && !hasTimes && id === undefined) items.push(chunksReply(yield* new Encoding(collection).next()))
       else if (times && id === undefined)
-        items.push(elementsReply((yield* portionOf(collection, 0)).elements, hasTimes))
+        items.push(elementsReply((yield* portionOf(collection, 0)).elements, hasTimes, conversion))
       else if (values) items.push(missing)
       store.spend(id === undefined ? size : 1)
     }
-    if (times) items.push(integerReply((collection ?? entry)?.expiresAt ?? -1))
+    const { expiresAt = -1 } = collection ?? entry ?? {}
+    if (times) items.push(integerReply(yield* fetched(store, () => trueTime(store, expiresAt, 'key'))))
     bytes += key.length + (values ? value.length : 0)
     if (entry !== undefined) store.spend(1)
     if (store.isSliceOver) yield

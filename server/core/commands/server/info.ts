@@ -291,10 +291,11 @@ function threadUsage(): NodeJS.CpuUsage | undefined {
   }
 }
 
+/** Held times would distort the mean, so it is 0 during an import, as on a replica of Redis. */
 const keyspace = ({ activity }: ServerView): Fields =>
   activity.summaries.map(({ database, keys, expiring, meanTtlMs }) => [
     `db${database}`,
-    `keys=${keys},expires=${expiring},avg_ttl=${meanTtlMs},subexpiry=${Math.min(keys, activity.expiringHashes[database] ?? 0)}`
+    `keys=${keys},expires=${expiring},avg_ttl=${activity.importGuard.phase === undefined ? meanTtlMs : 0},subexpiry=${Math.min(keys, activity.expiringHashes[database] ?? 0)}`
   ])
 
 const sections: readonly Section[] = [

@@ -2,6 +2,7 @@
 // It is refused, because it would wait for later writes.
 //
 //   reply to SYNC = "$EOF:" mark CRLF · RDB · mark, after REPLCONF capa eof  |  "$" length CRLF · RDB
+
 import { setImmediate } from 'node:timers/promises'
 import { type DataFormat, keyAfter, noBytes, type Pair, type Steps } from '../../../../lib/internal/base.ts'
 import { collectionOf, earliestExpiryOf, fetched } from '../../../../lib/internal/collections.ts'
@@ -18,6 +19,7 @@ import { storedLibraries } from '../../lua/function-store.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
 import { databaseIndexes } from '../../store/store.ts'
+import { conversionOf, trueTime } from '../../store/true-times.ts'
 import type { Caller } from '../base/caller.ts'
 import type { ChunkOutput, Command } from '../base/command.ts'
 import { checkAllSlots, lacksSlots } from '../base/slots.ts'
@@ -103,11 +105,13 @@ function* writeKeys(
     const entry = yield* fetched(store, () => store.get(key))
     if (entry === undefined) continue
     const collection = yield* fetched(store, () => collectionOf(store, key, entry))
-    if (collection === undefined) file.string(key, entry.value, entry.expiresAt)
+    const expiresAt = yield* fetched(store, () => trueTime(store, (collection ?? entry).expiresAt, 'key'))
+    if (collection === undefined) file.string(key, entry.value, expiresAt)
     else {
-      for (let encoding = new Encoding(collection), count = 0; !encoding.isDone; ) {
+      const encoding = new Encoding(collection, undefined, yield* conversionOf(collection))
+      for (let count = 0; !encoding.isDone; ) {
         for (const chunk of yield* encoding.next()) {
-          if (count++ === 0) file.collection(key, chunk, collection.expiresAt)
+          if (count++ === 0) file.collection(key, chunk, expiresAt)
           else file.append(chunk)
         }
         if (!encoding.isDone) yield flush()

@@ -1,4 +1,5 @@
 // What the reads of the view of keys share: their context, and the summary of a key.
+
 import type { Entry, Source, Steps } from '../../../../lib/internal/base.ts'
 import {
   type CollectionStore,
@@ -11,6 +12,7 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { type Glob, globOf } from '../../../base/protocol/glob.ts'
 import { type RedisType, redisNameOf } from '../../../base/protocol/type-names.ts'
+import { trueTime } from '../../../core/store/true-times.ts'
 import { HttpError } from '../../answer.ts'
 import type { Fields } from '../request.ts'
 import type { Rights } from './key-spaces.ts'
@@ -51,7 +53,9 @@ export function* summaryOf(
   return {
     type,
     size: rights.mayRun(sizeCommands[type]) ? size : undefined,
-    expiresAt: rights.mayRun('PTTL') ? keyExpiryOf(entry) : undefined
+    expiresAt: rights.mayRun('PTTL')
+      ? yield* fetched(store, () => trueTime(store, keyExpiryOf(entry), 'key'))
+      : undefined
   }
 }
 

@@ -5,6 +5,7 @@
 //
 // `find` is a pattern for names, or for the values of a list; in a stream it is the id at which to begin. `reverse` turns
 // the order of lists, sorted sets and streams. Like a listing, a call does bounded work and returns `next` if there is more.
+
 import type { Steps } from '../../../../lib/internal/base.ts'
 import {
   type AnyCollection,
@@ -23,6 +24,7 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { beginningOf, scoreText } from '../../../base/protocol/printable.ts'
 import { canAccessKey, NotGranted } from '../../../core/auth/access.ts'
+import { conversionOf } from '../../../core/store/true-times.ts'
 import { HttpError } from '../../answer.ts'
 import { bytesIn, countIn, type Fields } from '../request.ts'
 import { checkMayRun } from './key-spaces.ts'
@@ -79,13 +81,12 @@ function* rowsOf(collection: AnyCollection, fields: Fields, rights: Reading['rig
   const exact = glob !== undefined && !/[*?[]/.test(pattern.toString('latin1').replace(/\\./gs, '')) && glob.prefix
   if (collection instanceof StoredHash) {
     const showsTimes = rights.mayRun('HPEXPIRETIME')
-    const add = ({ 0: name, 1: value, expiresAt }: HashField) =>
-      rows.matches(name) &&
-      rows.add({
-        name: rows.cell(name),
-        value: rows.cell(value),
-        ...(showsTimes && expiresAt !== undefined && { expiresAt })
-      })
+    const conversion = yield* conversionOf(collection)
+    const add = (field: HashField) => {
+      const { 0: name, 1: value, expiresAt } = conversion?.convert(field) ?? field
+      const time = showsTimes && expiresAt !== undefined && { expiresAt }
+      return rows.matches(name) && rows.add({ name: rows.cell(name), value: rows.cell(value), ...time })
+    }
     if (!exact) return yield* scanned(collection.withExpiries(), from, rows, add)
     const value = yield* fetched(store, () => collection.get(exact))
     if (value !== undefined) add(fieldOf(exact, value, yield* fetched(store, () => collection.expiryOf(exact))))
