@@ -90,6 +90,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has missed a scheduled backup."
           description: "Its log has the reason. Run varve backup to try again."
+      # A running import stores a batch twice a second, also if its source is idle.
+      - alert: VarveImportForgotten
+        expr: varve_import_open == 1 unless changes(varve_import_batches_total[5m]) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has an open import from Redis, which has stopped."
+          description: "Its keys do not expire. Run varve import <url> with --follow, --finish or --detach."
       - alert: VarveArchiveBehind
         expr: varve_archive_lag_seconds > 60
         for: 1m

@@ -85,7 +85,7 @@ const rules = [
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
 
-  ['common', /^server\/(core\/store\/(store|space-numbers|decisions)|start\/(errors|mode))$/],
+  ['common', /^server\/(core\/store\/(store|space-numbers|decisions|import-record|open-import)|start\/(errors|mode))$/],
   [
     'common',
     /^server\/base\/(config\/(redis-parameters|version)|net\/(addresses|keep-alive|loopback|pem|tls-causes))$/

@@ -1,5 +1,6 @@
 // `varve backup` lets a server make a backup, and `varve backup <dir> <dest>` makes one in this process. `varve backups
 // <dest>` lists backups, and the moments of an archive.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
 import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
@@ -9,6 +10,7 @@ import { below, folderOfShard } from '../cluster/shards/copies/folders.ts'
 import type { BackupStatus } from '../core/backup/backups.ts'
 import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { betweenHandovers } from './connection/handovers.ts'
+import { importPhasesOf } from './connection/open-import.ts'
 import { textIn } from './connection/replies.ts'
 import { type ShardWire, withServerOrShards } from './connection/shards.ts'
 import type { Wire } from './connection/wire.ts'
@@ -16,6 +18,7 @@ import { makeBases } from './copies/archive-base.ts'
 import { placesIn, unlessMissing } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './local/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag } from './local/copying.ts'
+import { importPhaseAt, warnOfImport } from './local/open-import.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
 import { isBucketUrl } from './terminal/paths.ts'
@@ -96,6 +99,7 @@ async function backUpDirectory(dir: string, place: string, flags: BackupFlags): 
     return db.backup(dest, { ...options, ...bucket, incremental: full !== true })
   })
   if (made === undefined) return
+  warnOfImport([await importPhaseAt(dir)], 'copy')
   const pruned =
     keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...bucket, keep }))
   if (json) return printJson({ ...made, ...(pruned === undefined ? {} : { removed: pruned.removed }) })
@@ -106,6 +110,7 @@ async function backUpDirectory(dir: string, place: string, flags: BackupFlags): 
 }
 
 async function backUpServer(wire: Wire, { full, json }: BackupFlags): Promise<void> {
+  warnOfImport(await importPhasesOf([{ wire }]), 'copy')
   for (const made of await backUpAll([{ wire, where: 'on the server' }], full === true)) {
     if (json) printJson(made)
     else print(summaryOf(made, `${made.dir} on the server`))
@@ -120,6 +125,7 @@ async function backUpShards(shards: readonly ShardWire[], { full, json }: Backup
     wire,
     where: `on ${endpointText(target)} (shard ${shard.name})`
   }))
+  warnOfImport(await importPhasesOf(shards), 'copy')
   let attempts = 0
   const { taken, slots } = await betweenHandovers(shards, { attempts: attemptsMax }, () => {
     if (++attempts > 1) say('Slots have moved meanwhile, so each shard makes another backup.')

@@ -1,7 +1,9 @@
 // `varve checkpoint <dir> <target>`: makes a second data directory with the same content; tables are hard links where
 // possible.
+
 import { Command } from 'commander'
 import { copyingFromServed, type JsonFlag } from './local/copying.ts'
+import { importPhaseAt, warnOfImport } from './local/open-import.ts'
 import { examples, plural, print, printJson } from './terminal/output.ts'
 
 export const checkpointCommand = (): Command =>
@@ -16,6 +18,7 @@ export const checkpointCommand = (): Command =>
     .action(async (dir: string, target: string, { json }: JsonFlag) => {
       const made = await copyingFromServed('checkpoint', dir, (db, options) => db.checkpoint(target, options))
       if (made === undefined) return
+      warnOfImport([await importPhaseAt(target)], 'copy')
       if (json) printJson(made)
       else print(`${target}: ${plural(made.tables, 'table')}, ${made.bytes} bytes, up to sequence ${made.sequence}`)
     })

@@ -1,9 +1,13 @@
 // `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines, CSV or RDB.
+
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
+import type { ImportPhase } from '../core/store/import-record.ts'
+import { importPhaseIn } from '../core/store/open-import.ts'
 import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { type TypeReport, typeSentences } from './connection/collections.ts'
 import { filledDatabases } from './connection/databases.ts'
+import { importPhasesOf } from './connection/open-import.ts'
 import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './connection/range.ts'
 import { withServerOrShards } from './connection/shards.ts'
 import type { Wire } from './connection/wire.ts'
@@ -14,7 +18,9 @@ import { type Chunks, writeExport } from './export/output.ts'
 import type { RdbContent, RdbNotes } from './export/rdb.ts'
 import { withDatasetOfShards } from './export/shards.ts'
 import { type Pages, pagesOfServer, pagesOfSpace } from './export/sources.ts'
+import { withTrueTimes } from './export/true-times.ts'
 import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from './local/directory.ts'
+import { warnOfImport } from './local/open-import.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, plural, printJson, say } from './terminal/output.ts'
 import { Progress, perSecond } from './terminal/progress.ts'
@@ -98,16 +104,28 @@ function report(done: Done): void {
   if (skippedCollections > 0) say(`Skipped ${plural(skippedCollections, 'collection')}.`)
 }
 
+type Phases = readonly (ImportPhase | undefined)[]
+
+/** REQUIRES: the phases were read before the snapshot was taken, because the import may end at any time. */
+const conversionFor = (phases: Phases): ((pages: Pages) => Pages) =>
+  warnOfImport(phases, 'export') ? withTrueTimes : (pages) => pages
+
 function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
   const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
   const pin = (wire: Wire) => datasetOfServer(wire, choice, true)
+  const useWith = (phases: Phases) => {
+    const convert = conversionFor(phases)
+    return (dataset: Dataset) => use({ ...dataset, open: (database) => dataset.open(database).then(convert) })
+  }
   return flags.dir === undefined
     ? withServerOrShards(
         flags,
-        async (wire) => use(await datasetOfServer(wire, choice)),
-        (shards) => withDatasetOfShards(shards, choice.range, pin, use)
+        async (wire) => useWith(await importPhasesOf([{ wire }]))(await datasetOfServer(wire, choice)),
+        async (shards) => withDatasetOfShards(shards, choice.range, pin, useWith(await importPhasesOf(shards)))
       )
-    : withDirectory(flags.dir, true, async (db) => use(await datasetOfDirectory(db, choice)))
+    : withDirectory(flags.dir, true, async (db) =>
+        useWith([await importPhaseIn(db)])(await datasetOfDirectory(db, choice))
+      )
 }
 
 async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done>): Promise<Done> {
@@ -118,7 +136,8 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
       flags,
       async (wire) => {
         if (flags.db === undefined) nameOthers(await filledDatabases(wire))
-        return await use(await pagesOfServer(wire, range))
+        const convert = conversionFor(await importPhasesOf([{ wire }]))
+        return await use(convert(await pagesOfServer(wire, range)))
       },
       async (shards) => {
         if (flags.db === undefined)
@@ -133,14 +152,18 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
             open: async () => pages
           }
         }
-        return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))
+        const convert = conversionFor(await importPhasesOf(shards))
+        return await withDatasetOfShards(shards, range, pin, async ({ open }) =>
+          use(convert(await open(flags.db ?? 0)))
+        )
       }
     )
   }
   return await withDirectory(dir, true, async (db) => {
     await checkSpaces(db, { space, database: flags.db })
     if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
-    return await use(await pagesOfSpace(db, await spaceOf(db, space, flags.db)))
+    const convert = conversionFor([await importPhaseIn(db)])
+    return await use(convert(await pagesOfSpace(db, await spaceOf(db, space, flags.db))))
   })
 }
 

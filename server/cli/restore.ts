@@ -1,12 +1,15 @@
 // `varve restore <dest> <dir>`: makes a data directory from a backup, or from a moment of an archive.
+
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { Restored, RestoreOptions } from '../../lib/index.ts'
 import { copyAdvice, recordAt } from '../cluster/shards/copies/directory.ts'
+import type { ImportPhase } from '../core/store/import-record.ts'
 import { parseCount } from './backup.ts'
 import { setAt } from './copies/places.ts'
 import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { copying, type JsonFlag } from './local/copying.ts'
+import { importPhaseAt, warnOfImport } from './local/open-import.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { parseMoment } from './terminal/moment.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
@@ -62,6 +65,9 @@ export const restoreCommand = (): Command =>
         return lib.restore(dest, dir, { ...options, ...bucket, ...momentOf(flags) })
       })
       if (restored === undefined) return
+      const phases: (ImportPhase | undefined)[] = []
+      for (const one of 'shards' in restored ? restored.shards : [{ dir }]) phases.push(await importPhaseAt(one.dir))
+      warnOfImport(phases, 'copy')
       if (flags.json) return printJson(restored)
       if ('shards' in restored) return printShards(restored.shards, flags)
       print(`${dir}: ${summaryOf(restored)}`)

@@ -1,7 +1,9 @@
 // `varve status`: prints the state of a server.
+
 import { Command } from 'commander'
 import { shardOf, slotsOfShard } from '../base/topology/shards/map.ts'
 import { sizeOf } from '../base/topology/shards/slot-set.ts'
+import { openImportNote, phaseNamed } from '../core/store/open-import.ts'
 import { countedKeysMax } from '../core/store/store.ts'
 import { addClientFlags, type ClientFlags, withClient } from './connection/address.ts'
 import { pairsIn, textIn } from './connection/replies.ts'
@@ -63,6 +65,9 @@ async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
   if (size !== undefined) fields.push({ name: 'sizeBytes', value: +size, line: `Size: ${sizeText(+size)}` })
   const health = healthOf(named, hasLeader)
   if (health !== undefined) fields.push({ name: 'health', value: health, line: `Health: ${health}` })
+  const phase = phaseNamed(named('import_phase'))
+  if (phase !== undefined)
+    fields.push({ name: 'importPhase', value: phase, line: `Import: ${phase}. ${openImportNote(phase)}` })
   if (uptime !== undefined) fields.push({ name: 'uptimeSeconds', value: +uptime, line: `Uptime: ${timeText(+uptime)}` })
   return fields
 }
@@ -75,7 +80,8 @@ function healthOf(named: (name: string) => string | undefined, hasLeader: boolea
   if (!hasLeader) return 'no leader'
   if (named('member_stale') === '1') return 'stale'
   const shards = named('shards_state') ?? 'ok'
-  return shards === 'ok' ? engine : shards
+  if (shards !== 'ok') return shards
+  return engine === 'ok' && phaseNamed(named('import_phase')) !== undefined ? 'import open' : engine
 }
 
 /** INFO lists no databases if they are empty, but also if the user may not read all keys. No prefix grants the empty key. */

@@ -11,6 +11,7 @@ import type { ClusterMember } from '../base/topology/view.ts'
 import type { Log } from '../core/logging/log.ts'
 import { scriptLogger } from '../core/logging/script-messages.ts'
 import { slowCommandLogger } from '../core/logging/slow-commands.ts'
+import { openImportNote } from '../core/store/open-import.ts'
 import type { AdminServer, RestRoute } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { MetricSources } from '../http/metrics/all.ts'
@@ -72,8 +73,8 @@ export async function listen(
     })
     if (server.quota.policy !== 'noeviction' && server.quota.awaitsUpgrade)
       log.warn('storage.eviction has no effect yet. Upgrade all members, then run: varve cluster upgrade finalize')
-    if (server.hasOpenImport)
-      log.warn('An import from Redis is open, so its keys do not expire. End it with: varve import <url> --finish')
+    const { phase } = server.importState
+    if (phase !== undefined) log.warn(openImportNote(phase))
     return server
   } catch (error) {
     const { clusterPort } = error as { clusterPort?: number }

@@ -251,8 +251,8 @@ export class Server {
     return this.#activity.quota
   }
 
-  get hasOpenImport(): boolean {
-    return this.#activity.importGuard.phase !== undefined
+  get importState(): Pick<Activity['importGuard'], 'phase' | 'batches'> {
+    return this.#activity.importGuard
   }
 
   get statistics(): Statistics {

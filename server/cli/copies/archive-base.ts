@@ -1,12 +1,15 @@
 // `varve backup --archive`: lets the writer of an archive make a base backup at once.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ArchiveStats, Backup } from '../../../lib/index.ts'
 import type { BaseOutcome } from '../../core/backup/base-requests.ts'
 import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { importPhasesOf } from '../connection/open-import.ts'
 import { textIn } from '../connection/replies.ts'
 import { withServerOrShards } from '../connection/shards.ts'
 import type { Target, Wire } from '../connection/wire.ts'
 import { databaseExit } from '../local/database-errors.ts'
+import { importPhaseAt, warnOfImport } from '../local/open-import.ts'
 import { isShared, openBeside } from '../local/sharing.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { Progress } from '../terminal/progress.ts'
@@ -33,8 +36,12 @@ export async function makeBases(
     if (dir !== undefined) return await atOwner(dir, isFull, onStats)
     return await withServerOrShards<MadeBase | { shards: MadeBase[] }>(
       flags,
-      (wire) => atLeader(wire, () => targetOf(flags), isFull, onStats),
+      async (wire) => {
+        warnOfImport(await importPhasesOf([{ wire }]), 'copy')
+        return atLeader(wire, () => targetOf(flags), isFull, onStats)
+      },
       async (wires) => {
+        warnOfImport(await importPhasesOf(wires), 'copy')
         const shards = []
         for (const { shard, target, wire } of wires)
           shards.push({ name: shard.name, ...(await atLeader(wire, async () => target, isFull, onStats)) })
@@ -55,6 +62,7 @@ async function atOwner(dir: string, isFull: boolean, onStats: OnStats): Promise<
   }
   try {
     await using db = await openBeside(dir, { createIfMissing: false })
+    warnOfImport([await importPhaseAt(dir)], 'copy')
     const timer = setInterval(() => onStats(db.stats().archive), pollMs)
     const made = await db.backupToArchive({ incremental: !isFull }).finally(() => clearInterval(timer))
     return { ...made, url: db.stats().archive?.url ?? '' }

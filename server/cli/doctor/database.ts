@@ -6,10 +6,11 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { inspectManifest, inspectTable, inspectWal } from '../../../lib/internal/tools.ts'
 import { lockedText } from '../local/database-errors.ts'
+import { importPhaseAt } from '../local/open-import.ts'
 import { isShared } from '../local/sharing.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { sizeText } from '../terminal/output.ts'
-import { bad, type Finding, warning, well } from './finding.ts'
+import { bad, type Finding, importFindings, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
   if (!existsSync(join(directory, 'CURRENT'))) return [await absenceFinding(directory)]
@@ -23,7 +24,12 @@ export async function databaseFindings(directory: string): Promise<readonly Find
   ])
   const isBad = files.some(({ state }) => state === 'bad')
   const advice = 'copy the directory first; then varve verify lists the damaged files, and varve repair saves the rest'
-  return [lock, ...files, ...(isBad ? [warning('what to do', advice)] : [])]
+  return [
+    lock,
+    ...files,
+    ...importFindings(await importPhaseAt(directory)),
+    ...(isBad ? [warning('what to do', advice)] : [])
+  ]
 }
 
 async function absenceFinding(directory: string): Promise<Finding> {

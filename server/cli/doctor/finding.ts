@@ -1,4 +1,6 @@
 // Finding: the result of one check of `varve doctor`.
+import type { ImportPhase } from '../../core/store/import-record.ts'
+import { openImportNote } from '../../core/store/open-import.ts'
 
 export interface Finding {
   readonly name: string
@@ -16,3 +18,6 @@ export interface Finding {
 export const well = (name: string, text: string): Finding => ({ name, state: 'ok', text })
 export const warning = (name: string, text: string): Finding => ({ name, state: 'warning', text })
 export const bad = (name: string, text: string): Finding => ({ name, state: 'bad', text })
+
+export const importFindings = (phase: ImportPhase | undefined): Finding[] =>
+  phase === undefined ? [] : [warning('import', openImportNote(phase))]

@@ -18,6 +18,7 @@ const movingExpiry: ReadonlySet<string> = new Set(['RENAME', 'RENAMENX', 'COPY',
 export class ImportGuard {
   readonly #store: Store
   #phase: ImportPhase | undefined
+  #batch = 0
   /** While this is false, the record is not read. */
   #mayBeOpen = true
 
@@ -31,6 +32,11 @@ export class ImportGuard {
   get phase(): ImportPhase | undefined {
     if (this.#mayBeOpen) this.#read()
     return this.#phase
+  }
+
+  /** The number of batches that the present process of an import has stored. It grows while that runs, also without writes. */
+  get batches(): number {
+    return this.phase === undefined ? 0 : this.#batch
   }
 
   /** An import may have begun. */
@@ -48,6 +54,7 @@ export class ImportGuard {
     try {
       const record = this.#store.databases.importRecord()
       this.#phase = record && phaseOf(record)
+      this.#batch = record?.batch ?? 0
       this.#mayBeOpen = record !== undefined
     } catch {
       // A store that cannot be read keeps its last phase, and reports its own errors.

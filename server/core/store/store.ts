@@ -272,7 +272,7 @@ export interface StoredDatabases {
   /** Whether the database may have the key. It may wait for the disk. */
   holds(database: number, key: Key): boolean
   /** See import-record.ts. It may wait for the disk. */
-  importRecord(): { readonly state: string } | undefined
+  importRecord(): { readonly state: string; readonly batch: number } | undefined
   /** Stops background work that keeps ending the process. */
   readonly attempts: Attempts
   /** An evictor with one bound for all numbered databases. */

@@ -5,6 +5,7 @@ import { type Access, readsAllKeys } from '../../core/auth/access.ts'
 import { canRun, hasRole, standIn } from '../../core/auth/command-rules.ts'
 import type { ServedCluster, ServerView } from '../../core/commands/base/caller.ts'
 import { isOnline, lagOfMember } from '../../core/commands/cluster/replicas.ts'
+import { openImportNote } from '../../core/store/open-import.ts'
 import { excerpt } from './keys.ts'
 
 const slowRequestsMax = 10
@@ -22,6 +23,7 @@ export function overviewOf(server: ServerView, access: Access): object {
     errors: failed + rejected,
     durations: [...durations]
   }))
+  const { phase } = server.activity.importGuard
   return {
     nodeId,
     version,
@@ -32,6 +34,7 @@ export function overviewOf(server: ServerView, access: Access): object {
     cluster: cluster && { term: cluster.view.term, members: membersOf(cluster, access) },
     backups: canRun(access, backupStatus) ? backups?.status : { newestMs: backups?.status.newestMs },
     archive: archiveOf(server, access),
+    openImport: phase && openImportNote(phase),
     // Requests contain the keys and values of all users.
     slow: canRun(access, slowLogGet) && readsAllKeys(access) ? slowRequestsOf(server) : undefined
   }

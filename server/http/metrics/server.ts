@@ -7,7 +7,7 @@ export interface ServerFigures {
   readonly activeConnections: number
   readonly blockedConnections?: number
   readonly isStopping: boolean
-  readonly hasOpenImport?: boolean
+  readonly importState?: { readonly phase: string | undefined; readonly batches: number }
   readonly statistics?: StatisticsView
   readonly quota?: { readonly usedBytes: number; readonly bytesMax: number }
   /** Undefined if the server is not a member of a cluster. */
@@ -42,7 +42,7 @@ interface TallyView {
 
 export function exposeServer(
   to: Exposition,
-  { activeConnections, blockedConnections = 0, statistics, quota, hasOpenImport }: ServerFigures
+  { activeConnections, blockedConnections = 0, statistics, quota, importState }: ServerFigures
 ): void {
   to.gauge('varve_connections', 'Open connections.', activeConnections)
   to.gauge('varve_blocked_connections', 'Connections that wait in a blocking command.', blockedConnections)
@@ -50,8 +50,11 @@ export function exposeServer(
     to.gauge('varve_data_bytes', 'The size of the data that counts for maxmemory.', quota.usedBytes)
     to.gauge('varve_data_limit_bytes', 'The value of maxmemory; 0 means no limit.', quota.bytesMax)
   }
-  if (hasOpenImport !== undefined)
-    to.gauge('varve_import_open', 'Whether an import with --follow has not ended.', Number(hasOpenImport))
+  if (importState !== undefined) {
+    const { phase, batches } = importState
+    to.gauge('varve_import_open', 'Whether an import with --follow has not ended.', Number(phase !== undefined))
+    to.counter('varve_import_batches_total', 'Batches of the open import, which sends some while it runs.', batches)
+  }
   if (statistics === undefined) return
   const { counts, tallies, errors } = statistics
   to.counter('varve_connections_received_total', 'Connections that came.', counts.connectionsReceived)

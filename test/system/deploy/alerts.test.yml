@@ -131,6 +131,25 @@ tests:
               description: "Check the bucket, the credentials and their rights."
       - { eval_time: 22m, alertname: VarveArchiveBehind, exp_alerts: [] }
 
+  - name: an import that stops after an hour, one that runs, and a server without one
+    interval: 1m
+    input_series:
+      - { series: 'varve_import_open{job="varve", instance="varve1:9080"}', values: "1x120" }
+      - { series: 'varve_import_batches_total{job="varve", instance="varve1:9080"}', values: "0+120x60 7200x59" }
+      - { series: 'varve_import_open{job="varve", instance="varve2:9080"}', values: "1x120" }
+      - { series: 'varve_import_batches_total{job="varve", instance="varve2:9080"}', values: "0+120x120" }
+      - { series: 'varve_import_open{job="varve", instance="varve3:9080"}', values: "0x120" }
+      - { series: 'varve_import_batches_total{job="varve", instance="varve3:9080"}', values: "0x120" }
+    alert_rule_test:
+      - { eval_time: 80m, alertname: VarveImportForgotten, exp_alerts: [] }
+      - eval_time: 100m
+        alertname: VarveImportForgotten
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve, instance: "varve1:9080" }
+            exp_annotations:
+              summary: "varve1:9080 has an open import from Redis, which has stopped."
+              description: "Its keys do not expire. Run varve import <url> with --follow, --finish or --detach."
+
   - name: a gap before the first scrape, and a second writer
     interval: 1m
     input_series:

@@ -223,6 +223,16 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', () => {
     await prometheus.resolves(['VarveBackupOverdue'])
   })
 
+  test('fire while an import is open and does not run', async () => {
+    const place = await startAlone()
+    const prometheus = await Prometheus.start([place.httpPort])
+    await using wire = await connect(place)
+    await prometheus.raises(['VarveImportForgotten'], () => wire.call('VARVE.IMPORT', 'CLAIM', 'stopped', ''))
+    await succeeds('varve status', place, '--detach')
+    await wire.call('VARVE.IMPORT', 'END', 'stopped')
+    await prometheus.resolves(['VarveImportForgotten'])
+  })
+
   test('fire while a certificate has ten days left', async () => {
     const directory = scratch()
     const { cert, key } = makeCertificates(directory, 90).first

@@ -1,8 +1,10 @@
 // Tests the overview of a server and the views of a directory in Chromium.
+
 import { join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { consoleOf } from '../../server/http/console/support/directory.ts'
 import { archiveVariables } from '../../server/support/archive.ts'
 import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
@@ -41,6 +43,19 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     })
 
     afterAll(() => browser.close())
+
+    test('tells of an open import until it has ended', async () => {
+      using work = temporaryDirectory()
+      await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', work.path])
+      await using wire = await Wire.connect({ host: '127.0.0.1', port: server.port })
+      await wire.call('VARVE.IMPORT', 'CLAIM', 'stopped', '')
+      await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
+      await shows('#tile-health', 'Import open')
+      await shows('#open-import', '--detach')
+      await wire.call('VARVE.IMPORT', 'END', 'stopped')
+      await shows('#tile-health', 'Healthy')
+      await shows('#open-import', /^$/)
+    })
 
     test('draws the history of a server, and does not call it healthy while it hangs or is gone', async () => {
       using work = temporaryDirectory()

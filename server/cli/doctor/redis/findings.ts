@@ -5,16 +5,30 @@ import { valueBytesForMemory } from '../../../base/protocol/long-arguments.ts'
 import { redisRelease, redisVersionNumber } from '../../../base/protocol/redis-version.ts'
 import { redisTypes } from '../../../base/protocol/type-names.ts'
 import { supportOf } from '../../../core/commands/table.ts'
+import { phaseNamed } from '../../../core/store/open-import.ts'
 import { databaseIndexes, keyBytesMax } from '../../../core/store/store.ts'
 import { nodesOf, productOf } from '../../import/redis/live/nodes.ts'
 import type { Source } from '../../import/redis/live/source.ts'
 import { plural, sizeText } from '../../terminal/output.ts'
-import { bad, type Finding, warning, well } from '../finding.ts'
+import { bad, type Finding, importFindings, warning, well } from '../finding.ts'
 import { type Inventory, inventoryOf, type Tally } from './inventory.ts'
 
 export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {
   const inventory = await inventoryOf(await nodesOf(source, isSingle), sampleKeys)
-  const checks = [version, commands, types, limits, databases, modules, search, eviction, topology, settings, gaps]
+  const checks = [
+    version,
+    openImport,
+    commands,
+    types,
+    limits,
+    databases,
+    modules,
+    search,
+    eviction,
+    topology,
+    settings,
+    gaps
+  ]
   return checks.flatMap((check) => check(inventory))
 }
 
@@ -33,6 +47,10 @@ function version({ nodes: [node] }: Inventory): Finding[] {
   const advice = 'Statistics do not show newer options, such as XADD IDMP or SET IFDEQ: run your tests against varve'
   return [warning('server', `${productOf(info)}; varve has the commands of ${redisRelease}. ${advice}`)]
 }
+
+/** Only a server of varve has this field. */
+const openImport = ({ nodes }: Inventory): Finding[] =>
+  importFindings(nodes.map(({ info }) => phaseNamed(info.get('import_phase'))).find(Boolean))
 
 /** Operators, replicas and monitors send these, and applications do not. */
 const administration =

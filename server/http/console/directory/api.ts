@@ -1,6 +1,8 @@
 // DirectoryApi: answers the calls of the console's page for a directory. They are `state`, `history`, `list` and `value`
 // of ../api.ts, and `index`. Its state has no figures of a process, because the directory does not know them.
+
 import { VarveError } from '../../../../lib/index.ts'
+import { importPhaseIn, openImportNote } from '../../../core/store/open-import.ts'
 import { HttpError } from '../../answer.ts'
 import type { Fields } from '../request.ts'
 import { DirectoryData } from './data.ts'
@@ -42,7 +44,9 @@ export class DirectoryApi {
     }
   }
 
-  #state(): object {
+  async #state(): Promise<object> {
+    // `fault` reports a directory that cannot be read.
+    const phase = await importPhaseIn(this.#follower.inspector.database).catch(() => undefined)
     const { path, inspector, spaces, counts, history, fault, readMs, freeBytes } = this.#follower
     const ids = new Map(spaces.map(({ id, storedName }) => [storedName, id]))
     const indexes = inspector
@@ -52,6 +56,7 @@ export class DirectoryApi {
       title: path,
       visitor,
       problem: fault && `The directory cannot be read, so the page shows an earlier state. ${fault}`,
+      openImport: phase && openImportNote(phase),
       directory: { isMember: inspector.member !== undefined, fault, readMs, indexes },
       spaces: spaces.map(({ id, name, entries }) => ({ id, name, ...counts.of(entries) })),
       keyCount: counts.totalOf(spaces.map(({ entries }) => entries)),

@@ -78,6 +78,7 @@ async function refresh() {
   if (!document.hidden) timer = setTimeout(refresh, pollMs)
   if (answer instanceof Error) return fail(answer)
   showProblem(answer.problem === undefined ? undefined : new Error(answer.problem))
+  setText('open-import', answer.openImport ?? '')
   update(answer)
 }
 

@@ -11,12 +11,14 @@ const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 /** A count of keys from the server. */
 export const keysText = ({ keys, isExact }) => (keys === undefined ? '…' : `${isExact ? '' : '≈ '}${count(keys)}`)
 
-function healthOf({ tree: { health }, faults: [fault], archive, shard }) {
+function healthOf({ tree: { health }, faults: [fault], archive, shard, openImport }) {
   if (health === 'ok' && fault === undefined && archiveFault(archive) !== undefined)
     return { name: 'Health', text: 'Not archived', line: archiveFault(archive), tone: 'bad' }
   const [shardFault] = shardFaults(shard)
   if (health === 'ok' && fault === undefined && shardFault !== undefined)
     return { name: 'Health', text: 'Check the shards', line: shardFault, tone: 'bad' }
+  if (health === 'ok' && fault === undefined && openImport !== undefined)
+    return { name: 'Health', text: 'Import open', line: 'Keys do not expire', tone: 'bad' }
   const text = health === 'ok' && fault !== undefined ? 'Not ready' : healthTexts[health]
   const line = health === 'slowed' ? 'Compactions do not keep up' : 'All checks pass'
   return { name: 'Health', text, line: capital(fault ?? line), tone: text === healthTexts.ok ? 'good' : 'bad' }

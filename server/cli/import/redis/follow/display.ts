@@ -1,5 +1,8 @@
 // Display: what a following import prints. With --json each event is one line with an object.
+
 import { plural, print, printJson, sizeText } from '../../../../cli/terminal/output.ts'
+import type { ImportPhase } from '../../../../core/store/import-record.ts'
+import { openImportNote } from '../../../../core/store/open-import.ts'
 
 type EventName =
   | 'copying'
@@ -10,6 +13,7 @@ type EventName =
   | 'ready'
   | 'releasing'
   | 'finished'
+  | 'interrupted'
   | 'replaced'
   | 'warning'
 
@@ -28,6 +32,8 @@ const repeatMs = 10_000
 const eraseLine = '\r\x1b[K'
 
 export class Display {
+  /** The last phase that the target has shown or stored. Undefined until it has an import. */
+  phase: ImportPhase | undefined
   readonly #isJson: boolean
   readonly #waits = new Set<string>()
   #waitsEndMs = 0
@@ -53,6 +59,10 @@ export class Display {
     if (this.#isJson) printJson({ event: 'status', ...status })
     else if (this.#hasOpenLine) process.stdout.write(`${eraseLine}${line}`)
     else if (this.#statuses++ % statusesPerLine === 0) print(line)
+  }
+
+  readonly interrupted = (): void => {
+    if (this.phase !== undefined) this.notice('interrupted', `Stopped. ${openImportNote(this.phase)}`)
   }
 
   endLine(): void {

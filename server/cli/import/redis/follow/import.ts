@@ -59,9 +59,12 @@ export async function follow(url: string, flags: Flags): Promise<void> {
     throw exit(exitCodes.usage, `--follow imports all databases: leave /${source.database} out of the URL.`)
   const run = async (server: Target, connect: (target: Target) => Promise<Wire>): Promise<void> => {
     const [{ path: directory, remove }, display] = [downloadDirectory(), new Display(flags.json === true)]
+    // The temporary directory turns Ctrl-C and the other signals into an exit.
+    process.once('exit', display.interrupted)
     try {
       await new FollowingImport(server, flags, { masters: new Masters(source), display, directory, connect }).run()
     } finally {
+      process.off('exit', display.interrupted)
       display.endLine()
       remove()
     }

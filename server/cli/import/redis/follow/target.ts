@@ -11,7 +11,7 @@ import { parseSlots, sizeOf } from '../../../../base/topology/shards/slot-set.ts
 import type { ShardsStatus } from '../../../../base/topology/shards/status.ts'
 import { slotCount, slotOf } from '../../../../base/topology/slots.ts'
 import { commands } from '../../../../core/commands/table.ts'
-import { type ImportPhase, type ImportRecord, importErrors } from '../../../../core/store/import-record.ts'
+import { type ImportPhase, type ImportRecord, importErrors, phaseOf } from '../../../../core/store/import-record.ts'
 import { databaseIndexes } from '../../../../core/store/store.ts'
 import { itemsIn, textIn } from '../../../connection/replies.ts'
 import { isTemporary } from '../../../connection/retry.ts'
@@ -111,6 +111,7 @@ export class TargetConnection {
 
   async record(): Promise<ImportRecord | undefined> {
     const text = textIn(await this.call('VARVE.IMPORT', 'STATE'))
+    if (text !== undefined) this.notePhase(phaseOf(JSON.parse(text) as ImportRecord))
     return text === undefined ? undefined : (JSON.parse(text) as ImportRecord)
   }
 
@@ -119,6 +120,10 @@ export class TargetConnection {
       if ((await mapAt(wire)) === undefined) return false
       return (JSON.parse(String(await wire.call('VARVE.SHARDS', 'STATUS'))) as ShardsStatus).operation !== undefined
     })
+  }
+
+  notePhase(phase: ImportPhase): void {
+    this.#context.display.phase = phase
   }
 
   async filledDatabases(): Promise<number[]> {
@@ -270,6 +275,7 @@ export class Writer {
           const { bytes, state } = this.#batches.shift() as Batch
           this.#queuedBytes -= bytes
           this.stored = state
+          this.connection.notePhase(this.stored.phase)
         }
       })
     }
