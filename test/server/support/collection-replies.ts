@@ -39,23 +39,29 @@ function isPermutation(redis: string, varve: string, width: number): boolean {
 }
 
 /** The elements of a whole collection, or only their members. */
-function elementsIn(whole: Exchange, hasValues: boolean): Set<string> {
+function elementsIn(whole: Exchange, hasValues: boolean): string[] {
   const { values } = partsOf(whole.redis)
-  if (whole.words[0] === 'SMEMBERS') return new Set(values)
-  return new Set(hasValues ? elementsOf(values, 2) : values.filter((_, i) => i % 2 === 0))
+  if (whole.words[0] === 'SMEMBERS') return values
+  return hasValues ? elementsOf(values, 2) : values.filter((_, i) => i % 2 === 0)
+}
+
+/** Two members that are long numbers can be equal once they are respelled like scores, so elements are counted. */
+function countsOf(elements: readonly string[]): Map<string, number> {
+  const counts = new Map<string, number>()
+  for (const element of elements) counts.set(element, (counts.get(element) ?? 0) + 1)
+  return counts
 }
 
 /** As many elements as Redis returns, all from the collection, and distinct unless the count is negative. */
 function isSample({ words, redis, varve }: Exchange, whole: Exchange): boolean {
   const [theirs, ours] = [partsOf(redis), partsOf(varve)]
   const hasValues = words.length === 4
-  const all = elementsIn(whole, hasValues)
-  const elements = elementsOf(ours.values, hasValues ? 2 : 1)
+  const all = countsOf(elementsIn(whole, hasValues))
+  const chosen = countsOf(elementsOf(ours.values, hasValues ? 2 : 1))
   return (
     areSame(theirs.heads, ours.heads) &&
     theirs.values.length === ours.values.length &&
-    elements.every((element) => all.has(element)) &&
-    (Number(words[2]) < 0 || new Set(elements).size === elements.length)
+    [...chosen].every(([element, count]) => (Number(words[2]) < 0 ? 1 : count) <= (all.get(element) ?? 0))
   )
 }
 
@@ -63,7 +69,7 @@ function isSample({ words, redis, varve }: Exchange, whole: Exchange): boolean {
 function isScanStep({ words, redis, varve }: Exchange, whole: Exchange): boolean {
   const width = words[0] === 'SSCAN' || words.includes('NOVALUES', 3) ? 1 : 2
   const [[theirCursor = '', ...theirs], [ourCursor = '', ...ours]] = [partsOf(redis).values, partsOf(varve).values]
-  const all = elementsIn(whole, false)
+  const all = new Set(elementsIn(whole, false))
   const isWhole = (cursor: string): boolean => words[2] === '0' && textOf(cursor) === '0'
   const includes = (these: string[], those: string[]): boolean => {
     const elements = new Set(elementsOf(these, width))

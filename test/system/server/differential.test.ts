@@ -19,7 +19,7 @@ import { bulkRequests } from './bulk-requests.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
-import { bulkCommands, comparable, StreamRound, withConsumer } from './stream-rounds.ts'
+import { bulkCommands, comparable, isRefusedOnlyByRedis, StreamRound, withConsumer } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 20_000, long: 5_000_000, instrumented: 10_000 })
@@ -204,8 +204,7 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
         ...requestOf(...words)
       ])
       const ofRedis = await pair.redis.ask(requests)
-      // Like Redis 7.0, varve accepts an id of XSETID below one that was deleted.
-      const kept = [...commands.entries()].filter(([at]) => !ofRedis[at]?.includes('current max_deleted_entry_id'))
+      const kept = [...commands.entries()].filter(([at, words]) => !isRefusedOnlyByRedis(words, ofRedis[at] as string))
       const ofVarve = await pair.varve.ask(kept.map(([at]) => requests[at] as Request))
       for (const [index, [at, words]] of kept.entries()) {
         const [theirs, ours] = [ofRedis[at], ofVarve[index]].map((reply) => comparable(words, reply as string))

@@ -84,6 +84,7 @@ export class GeoRound {
       words.splice(2 + random.below(words.length - 1), random.below(2), ...odd)
     }
     if (isCut(words) && !words.includes('WITHDIST')) return this.next()
+    if (mayHaveMirrors(words) && !words.includes('WITHCOORD')) return this.next()
     if (!words.includes('stored')) return [words]
     return [words, ['ZRANGE', 'stored', '0', '-1', 'WITHSCORES'], ['OBJECT', 'ENCODING', 'stored']]
   }
@@ -147,6 +148,10 @@ export class GeoRound {
 /** Redis then sorts only a part of the members, and leaves those with equal distances in an arbitrary order. */
 const isCut = (words: Words): boolean => words.includes('COUNT') && !words.includes('ANY')
 
+/** Members can lie equally far east and west of another. The rounding of the C library then decides their order. */
+const mayHaveMirrors = (words: Words): boolean =>
+  /MEMBER.* (ASC|DESC)\b/i.test(words.join(' ')) && !isCut(words) && !words.includes('stored')
+
 /** Whether two replies differ only in the last digits of distances, which the C library of Redis rounds worse at times. */
 function areClose(theirs: string, ours: string): boolean {
   const [a = [], b = []] = [theirs, ours].map((reply) => reply.split(/\r\n(?:\$\d+\r\n|,)?/))
@@ -155,15 +160,23 @@ function areClose(theirs: string, ours: string): boolean {
   return a.length === b.length && a.every(isClose)
 }
 
-export const areAlike = (words: Words, theirs: string, ours: string): boolean =>
-  words[1] === 'stored' && words[0]?.startsWith('Z') === true
-    ? areClose(theirs, ours)
-    : withoutTies(words, theirs) === withoutTies(words, ours)
+export function areAlike(words: Words, theirs: string, ours: string): boolean {
+  if (words[1] === 'stored' && words[0]?.startsWith('Z') === true) return areClose(theirs, ours)
+  if (mayHaveMirrors(words)) return withoutMirrors(theirs) === withoutMirrors(ours)
+  return isCut(words) && withoutTies(theirs) === withoutTies(ours)
+}
+
+const partsOf = (reply: string): string[] => reply.split(/(?=\*\d\r\n\$\d+\r\nm)/)
+
+/** Keeps the order of the latitudes, and sorts the members. */
+function withoutMirrors(reply: string): string {
+  const [head = '', ...items] = partsOf(reply)
+  return [head, ...items.map((item) => item.split('\r\n').at(-2)), ...items.toSorted()].join(' ')
+}
 
 /** Leaves only the distance of the members that share it with another. */
-function withoutTies(words: Words, reply: string): string {
-  if (!isCut(words)) return reply
-  const [head = '', ...items] = reply.split(/(?=\*\d\r\n\$\d+\r\nm)/)
+function withoutTies(reply: string): string {
+  const [head = '', ...items] = partsOf(reply)
   const distances = items.map((item) => item.split('\r\n')[4])
   const isTied = (i: number): boolean =>
     distances[i] === distances[i - 1] || distances[i] === (distances[i + 1] ?? distances[i])

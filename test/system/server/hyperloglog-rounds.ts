@@ -70,6 +70,9 @@ export class HyperLogLogRound {
       ['PFMERGE', 'bad', 'h0'],
       ['PFDEBUG', this.#random.pick(['TODENSE', 'DECODE']), 'bad']
     ]
-    return [['SET', 'bad', damaged(this.#random).toString('latin1')], this.#random.pick(commands), ['GET', 'bad']]
+    const [value, command] = [damaged(this.#random), this.#random.pick(commands)]
+    // If a value ends within a run of two bytes, PFADD of Redis reads the byte after the value, and varve refuses it.
+    if (command[0] === 'PFADD' && (value.at(-1) ?? 0) >> 6 === 1) return []
+    return [['SET', 'bad', value.toString('latin1')], command, ['GET', 'bad']]
   }
 }

@@ -277,3 +277,11 @@ export function comparable(words: Words, reply: string): string {
       .replace(/:(\d{13})(?=\r)/g, (_, time) => ages(Date.now() - Number(time)))
   )
 }
+
+/**
+ * Like Redis 7.0, varve accepts an id of XSETID below one that was deleted. It also accepts any repetition of the
+ * options of XGROUP, whose number of words Redis limits.
+ */
+export const isRefusedOnlyByRedis = (words: readonly string[], reply: string): boolean =>
+  reply.includes('current max_deleted_entry_id') ||
+  (words[0] === 'XGROUP' && words.length > (words[1] === 'CREATE' ? 8 : 7) && reply.includes('wrong number'))
