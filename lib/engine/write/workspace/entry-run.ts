@@ -2,7 +2,6 @@
 // operations of a batch (batch.ts), outside of the heap. Unlike members, they lie in several spaces and may expire.
 import { copyAll } from '../../../base/copy.ts'
 import { tableHash } from '../../../base/hash.ts'
-import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import {
   type EncodedOperations,
   kindPut,
@@ -16,9 +15,10 @@ import {
   fields,
   firstBytes,
   firstSlots,
+  grownBuffer,
   grownSlots,
-  growth,
   hashField,
+  partOf,
   positionField,
   probesMax,
   runMax
@@ -55,7 +55,7 @@ export class EntryRun implements EncodedOperations {
   }
 
   get encoded(): Buffer {
-    return this.#view(0, this.bytes)
+    return partOf(this.#buffer, 0, this.bytes)
   }
 
   /** Returns false, without an effect, if the write does not fit. REQUIRES: its key is not too long for a batch. */
@@ -66,7 +66,7 @@ export class EntryRun implements EncodedOperations {
     const hash = tableHash(key, 0, key.length, space)
     const slot = this.#slotOf(hash, space, key, probesMax)
     if (slot < 0) return false
-    while (endMax > this.#buffer.length) this.#growBuffer()
+    while (endMax > this.#buffer.length) this.#buffer = grownBuffer(this.#buffer)
     this.#slots[slot + hashField] = hash
     this.#slots[slot + positionField] = this.bytes + 1
     const buffer = this.#buffer
@@ -96,11 +96,11 @@ export class EntryRun implements EncodedOperations {
     const buffer = this.#buffer
     const keyEnd = this.#varintAt(at + 1) + this.#at
     const space = this.#varintAt(this.#at) + this.#spaceOffset
-    const key = this.#view(this.#at, keyEnd)
+    const key = partOf(this.#buffer, this.#at, keyEnd)
     if (buffer[at] === kindTombstone) return { space, key, value: undefined, expiresAt: undefined, next: keyEnd }
     const expiresAt = buffer[at] === kindPut ? undefined : this.#expiryAt(keyEnd)
     const next = this.#varintAt(expiresAt === undefined ? keyEnd : keyEnd + expiryBytes) + this.#at
-    return { space, key, value: this.#view(this.#at, next), expiresAt, next }
+    return { space, key, value: partOf(this.#buffer, this.#at, next), expiresAt, next }
   }
 
   /** Returns a run whose entries expire so much later. REQUIRES: nothing is added to either run afterwards. */
@@ -153,15 +153,5 @@ export class EntryRun implements EncodedOperations {
     this.#hasExpiry = true
     this.#buffer.writeUInt32LE(expiresAt >>> 0, at)
     return this.#buffer.writeUInt32LE(Math.floor(expiresAt / 2 ** 32), at + 4)
-  }
-
-  #view(start: number, end: number): Buffer {
-    return new SlabBuffer(this.#buffer.buffer, start, end - start)
-  }
-
-  #growBuffer(): void {
-    const grown = Buffer.allocUnsafeSlow(growth * this.#buffer.length)
-    grown.set(this.encoded)
-    this.#buffer = grown
   }
 }

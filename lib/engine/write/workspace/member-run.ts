@@ -1,16 +1,16 @@
 // MemberRun: consecutive puts and deletes of the members of one collection (structures/members.ts), as one object. It
 // holds them as the operations of a batch (batch.ts). So storing them is one copy, and however many they are, the garbage
 // collector has nothing to move. The key of a member contains a hash, by which an open-addressing table finds its write.
-import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import { type EncodedOperations, encodeSystemWrite, kindPut, systemWriteBytes } from '../../../bytes/operations.ts'
 import { hashIn, subEntryPrefixBytes } from '../../../collections/structures/sub-entries.ts'
 import {
   fields,
   firstBytes,
   firstSlots,
+  grownBuffer,
   grownSlots,
-  growth,
   hashField,
+  partOf,
   positionField,
   probesMax,
   runMax
@@ -36,7 +36,7 @@ export class MemberRun implements EncodedOperations {
   }
 
   get encoded(): Buffer {
-    return this.#view(0, this.bytes)
+    return partOf(this.#buffer, 0, this.bytes)
   }
 
   /** Adds a put, or without a value a delete. Returns false, without an effect, if it does not fit. */
@@ -49,7 +49,7 @@ export class MemberRun implements EncodedOperations {
     const hash = hashIn(key)
     const slot = this.#slotOf(hash, key, probesMax)
     if (slot < 0) return false
-    if (endMax > this.#buffer.length) this.#growBuffer()
+    if (endMax > this.#buffer.length) this.#buffer = grownBuffer(this.#buffer)
     this.#slots[slot + hashField] = hash
     this.#slots[slot + positionField] = this.bytes + 1
     this.bytes = encodeSystemWrite(this.#buffer, this.bytes, key, value)
@@ -68,10 +68,10 @@ export class MemberRun implements EncodedOperations {
   /** The operation at a position, which is 0 for the first, and the position of the next one. A delete has no value. */
   operationAt(at: number): { readonly key: Buffer; readonly value: Buffer | undefined; readonly next: number } {
     const keyEnd = this.#endOf(at + 1)
-    const key = this.#view(this.#startOf(at + 1) + 1, keyEnd)
+    const key = partOf(this.#buffer, this.#startOf(at + 1) + 1, keyEnd)
     if (this.#buffer[at] !== kindPut) return { key, value: undefined, next: keyEnd }
     const next = this.#endOf(keyEnd)
-    return { key, value: this.#view(this.#startOf(keyEnd), next), next }
+    return { key, value: partOf(this.#buffer, this.#startOf(keyEnd), next), next }
   }
 
   /** The slot that has the key, or else the free one for it; -1 if neither is among so many. */
@@ -109,15 +109,5 @@ export class MemberRun implements EncodedOperations {
   #endOf(at: number): number {
     const first = this.#buffer[at] as number
     return first < 128 ? at + 1 + first : at + 2 + (first & 127) + 128 * (this.#buffer[at + 1] as number)
-  }
-
-  #view(start: number, end: number): Buffer {
-    return new SlabBuffer(this.#buffer.buffer, start, end - start)
-  }
-
-  #growBuffer(): void {
-    const grown = Buffer.allocUnsafeSlow(growth * this.#buffer.length)
-    grown.set(this.encoded)
-    this.#buffer = grown
   }
 }

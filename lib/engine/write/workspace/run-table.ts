@@ -1,10 +1,12 @@
-// The limits of a run (member-run.ts, entry-run.ts), and the open-addressing table by which it finds the write of a key.
+// The limits of a run (member-run.ts, entry-run.ts), its buffer, and the open-addressing table by which it finds the write
+// of a key.
+import { SlabBuffer } from '../../../base/slab-buffer.ts'
 
 /** Neither growing a run nor copying it into its batch takes more than a few milliseconds. */
 export const runMax = { count: 131_072, bytes: 4_194_304 } as const
 export const firstSlots = 1_024
 export const firstBytes = 16_384
-export const growth = 4
+const growth = 4
 /** Keys that were chosen for their equal hashes end a run, and so cannot make it slow. */
 export const probesMax = 128
 
@@ -24,4 +26,14 @@ export function grownSlots(old: Int32Array): Int32Array<ArrayBuffer> {
     slots[slot + positionField] = old[from + positionField] as number
   }
   return slots
+}
+
+/** A run's buffer has its memory to itself, so the positions in both are the same. */
+export const partOf = ({ buffer }: Buffer<ArrayBuffer>, start: number, end: number): Buffer =>
+  new SlabBuffer(buffer, start, end - start)
+
+export function grownBuffer(old: Buffer): Buffer<ArrayBuffer> {
+  const grown = Buffer.allocUnsafeSlow(growth * old.length)
+  grown.set(old)
+  return grown
 }

@@ -61,6 +61,7 @@ export interface WorkspaceOptions {
 export type KeyAccess = Pick<Workspace, 'get' | 'put' | 'del'>
 
 export class Workspace implements Source {
+  readonly writes: readonly Write[]
   /** Flags for all further puts that are not shrinking. `rollback` clears them. */
   addedFlags = 0
   /** For a server: the indexes agree with the writes below this position. */
@@ -86,16 +87,13 @@ export class Workspace implements Source {
   constructor(source: Source, options?: WorkspaceOptions) {
     this.#source = source
     this.#set = options?.writes ?? new WriteSet()
+    this.writes = this.#set.writes
     this.#checkRoom = options?.checkRoom
     this.#checkReserve = options?.checkReserve
   }
 
   get nowMs(): number {
     return this.#source.nowMs
-  }
-
-  get writes(): readonly Write[] {
-    return this.#set.writes
   }
 
   /** @see WriteSet.operations */
