@@ -270,7 +270,7 @@ export class Server {
   }
 
   /** The memory that all connections hold together. */
-  get memory(): Pick<Memory, 'inputBytes' | 'outputBytes' | 'evicted'> {
+  get memory(): Pick<Memory, 'inputBytes' | 'outputBytes'> {
     return this.#memory
   }
 

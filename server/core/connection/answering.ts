@@ -32,13 +32,14 @@ const growthMax = 8
 /** So many GETs leave a burst together, so that their keys are loaded from the disk at the same time. */
 const singlesMax = 32
 
-export interface AnsweringContext {
-  readonly holder: Holder & { readonly hasInput: boolean; setWaiting(isWaiting: boolean): void }
-  readonly writer: ReplyWriter
-  readonly limits: Limits
-  readonly memory: Memory
-  /** One of these is called when replies were not ready at once: with the replies, or with an internal error. */
-  readonly resume: (replies: Reply[]) => void
+/** The part of a connection that takes the replies. */
+export interface Asking extends Holder {
+  readonly caller: Caller
+  readonly hasInput: boolean
+  setWaiting(isWaiting: boolean): void
+  /** Continues after replies that were not ready at once. It takes them from `finish`, which may throw. */
+  readonly resume: (finish: () => Reply[]) => void
+  /** Ends the connection after an internal error. */
   readonly abandon: (error: unknown) => void
 }
 
@@ -59,7 +60,10 @@ export class Answering implements Output, Asker {
   /** Whether the last replies came from reads. The memory of their values has no other user, and can be freed early. */
   isRead = false
   readonly #caller: Caller
-  readonly #context: AnsweringContext
+  readonly #connection: Asking
+  readonly #writer: ReplyWriter
+  readonly #limits: Limits
+  readonly #memory: Memory
   /** The maximum number of reads in the next group. */
   #readsMax: number
   /** The next value is known to be long. */
@@ -71,10 +75,13 @@ export class Answering implements Output, Asker {
   #isLast = false
   #pending: Pending | undefined
 
-  constructor(caller: Caller, context: AnsweringContext) {
-    this.#caller = caller
-    this.#context = context
-    this.#readsMax = context.limits.firstLookupMax
+  constructor(connection: Asking, writer: ReplyWriter, limits: Limits, memory: Memory) {
+    this.#caller = connection.caller
+    this.#connection = connection
+    this.#writer = writer
+    this.#limits = limits
+    this.#memory = memory
+    this.#readsMax = limits.firstLookupMax
   }
 
   /** Whether the last values were long, or the next one is. */
@@ -83,7 +90,7 @@ export class Answering implements Output, Asker {
   }
 
   get hasRoom(): boolean {
-    return this.#context.memory.hasRoom
+    return this.#memory.hasRoom
   }
 
   /** Only the last requests of the input wait for other connections, so that the rest is served within the turn's time. */
@@ -109,22 +116,21 @@ export class Answering implements Output, Asker {
    * be no replies at all. Returns undefined if it will call `resume` with them.
    */
   next(requests: Requests): Reply[] | undefined {
-    const { holder, limits } = this.#context
     const { next } = requests
     const command = requests.takeBurst()
     this.isRead = false
     if (command !== undefined) {
-      this.#isLast = requests.isAtEnd && !holder.hasInput
+      this.#isLast = requests.isAtEnd && !this.#connection.hasInput
       return this.#startBurst(next as Burst, command, requests)
     }
     // During CLIENT PAUSE the connection checks each request before it is admitted.
     const isPause = this.#caller.server.activity.pause.mode !== undefined
-    const group = isPause ? requests.take(1, 1) : requests.take(this.#readsMax, limits.batchMax)
-    this.#isLast = requests.isAtEnd && !holder.hasInput
+    const group = isPause ? requests.take(1, 1) : requests.take(this.#readsMax, this.#limits.batchMax)
+    this.#isLast = requests.isAtEnd && !this.#connection.hasInput
     if (group[0]?.kind !== 'read') storeGatheredSets()
     const replies = dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
-    replies.then((late) => this.#resume(() => this.#finish(group, late, requests)), this.#context.abandon)
+    replies.then((late) => this.#connection.resume(() => this.#finish(group, late, requests)), this.#connection.abandon)
     return undefined
   }
 
@@ -133,29 +139,29 @@ export class Answering implements Output, Asker {
     const { whole, asked, hasWaited } = pending
     if (whole.name === 'GET') {
       // A value of another connection may have ended the common lookup.
-      const finish = () =>
+      this.#connection.resume(() =>
         this.#finishGets(pending, reply ?? answerGets(asked, this.#caller), hasWaited ? undefined : micros)
-      this.#resume(finish)
+      )
       return
     }
-    const finish = () => this.#resume(() => this.#finishBurst(pending, whole.count - whole.from, [reply as Reply]))
+    const finish = () =>
+      this.#connection.resume(() => this.#finishBurst(pending, whole.count - whole.from, [reply as Reply]))
     const backpressure = this.#caller.server.activity.quota.eviction?.backpressure()
     if (backpressure === undefined) finish()
-    else backpressure.then(finish, this.#context.abandon)
+    else backpressure.then(finish, this.#connection.abandon)
   }
 
   reject(error: unknown): void {
     const pending = this.#pending as Pending
     refusedBurst(pending.whole, error, this.#caller).then(
-      (replies) => this.#resume(() => this.#finishBurst(pending, replies.length, replies)),
-      this.#context.abandon
+      (replies) => this.#connection.resume(() => this.#finishBurst(pending, replies.length, replies)),
+      this.#connection.abandon
     )
   }
 
   async lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result> {
-    const { memory, holder } = this.#context
     this.#isLongNext = isLong
-    const admitted = memory.beginLookup(holder)
+    const admitted = this.#memory.beginLookup(this.#connection)
     if (admitted !== undefined) await admitted
     this.#isLookingUp = true
     try {
@@ -168,38 +174,26 @@ export class Answering implements Output, Asker {
   send(chunks: Reply[]): Promise<void> {
     // A client that takes its reply slowly must not keep others from reading.
     this.#endLookup()
-    return this.#context.writer.stream(chunks)
+    return this.#writer.stream(chunks)
   }
 
   async wait<Result>(ended: Promise<Result>): Promise<Result> {
-    const { holder, writer } = this.#context
     const ranMs = performance.now() - this.#beganMs
     this.#caller.tracking?.answered()
-    holder.setWaiting(true)
+    this.#connection.setWaiting(true)
     try {
-      await writer.stream([])
+      await this.#writer.stream([])
       return await ended
     } finally {
-      holder.setWaiting(false)
+      this.#connection.setWaiting(false)
       // The time of waiting does not count as the time of the request.
       this.#beganMs = performance.now() - ranMs
     }
   }
 
   #endLookup(): void {
-    if (this.#isLookingUp) this.#context.memory.endLookup()
+    if (this.#isLookingUp) this.#memory.endLookup()
     this.#isLookingUp = this.#isLongNext = false
-  }
-
-  #resume(finish: () => Reply[]): void {
-    let replies: Reply[]
-    try {
-      replies = finish()
-    } catch (error) {
-      this.#context.abandon(error)
-      return
-    }
-    this.#context.resume(replies)
   }
 
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
@@ -267,7 +261,7 @@ export class Answering implements Output, Asker {
 
   /** Sizes the next group by the average length of the last `count` values. */
   #adapt(count: number): void {
-    const { replyBytesMax, lookupMax } = this.#context.limits
+    const { replyBytesMax, lookupMax } = this.#limits
     const fitting = Math.floor((replyBytesMax * count) / Math.max(this.bytes, 1))
     // A group with fewer reads than allowed is a small sample of the client's values: it may shrink the next one, not
     // grow it.

@@ -4,18 +4,15 @@ import { lineFeed } from '../../base/protocol/line-ends.ts'
 const blockBytes = 16 * 2 ** 10
 
 export class ByteQueue {
+  /** The total size, which only the queue changes. */
+  bytes = 0
   readonly #chunks: Buffer[] = []
-  #bytes = 0
   /** The unused rest of the block that ends with the last chunk. */
   #room: Buffer | undefined
 
-  get bytes(): number {
-    return this.#bytes
-  }
-
   push(chunk: Buffer): void {
     this.#chunks.push(chunk)
-    this.#bytes += chunk.length
+    this.bytes += chunk.length
     this.#room = undefined
   }
 
@@ -27,7 +24,7 @@ export class ByteQueue {
       copied = chunk.copy(this.#room)
       this.#chunks[this.#chunks.length - 1] = Buffer.from(last.buffer, last.byteOffset, last.length + copied)
       this.#room = this.#room.subarray(copied)
-      this.#bytes += copied
+      this.bytes += copied
     }
     if (copied === chunk.length) return
     const block = Buffer.allocUnsafeSlow(Math.max(blockBytes, chunk.length - copied))
@@ -38,7 +35,7 @@ export class ByteQueue {
 
   clear(): void {
     this.#chunks.length = 0
-    this.#bytes = 0
+    this.bytes = 0
   }
 
   /**
@@ -50,7 +47,7 @@ export class ByteQueue {
     if (chunk === undefined) return undefined
     const lineEnd = lines ? chunk.indexOf(lineFeed) : -1
     const end = Math.min(lineEnd === -1 ? chunk.length : lineEnd + 1, bytesMax)
-    this.#bytes -= end
+    this.bytes -= end
     if (end === chunk.length) return this.#chunks.shift()
     this.#chunks[0] = chunk.subarray(end)
     return chunk.subarray(0, end)

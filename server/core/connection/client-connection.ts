@@ -15,15 +15,13 @@ import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
 import type { Identity } from '../auth/users.ts'
-import type { Link, ServerView } from '../commands/base/caller.ts'
-import { Caller } from '../commands/base/caller.ts'
+import { Caller, type Link, type ServerView } from '../commands/base/caller.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
-import { Answering } from './answering.ts'
+import { Answering, type Asking } from './answering.ts'
 import type { Limits } from './limits.ts'
 import type { Memory } from './memory.ts'
 import { isPaused } from './pausing.ts'
-import type { Writing } from './reply-writer.ts'
-import { ReplyWriter } from './reply-writer.ts'
+import { ReplyWriter, type Writing } from './reply-writer.ts'
 import { RequestReader } from './request-reader.ts'
 import type { Requests } from './requests.ts'
 import { type Stage, stages } from './stages.ts'
@@ -49,7 +47,7 @@ type Wait = Promise<undefined> | 'replies'
 /** With more undecoded input than this, other connections are served between two chunks. */
 const turnBytesMax = 128 * 2 ** 10
 
-export class ClientConnection implements Link, Writing, Servable {
+export class ClientConnection implements Link, Asking, Writing, Servable {
   readonly caller: Caller
   readonly address: string
   readonly localAddress: string
@@ -97,18 +95,10 @@ export class ClientConnection implements Link, Writing, Servable {
     this.#socket = socket
     this.#context = context
     this.#activeMs = this.caller.connectedMs
-    this.#reader = new RequestReader(this.caller, this, context)
-    this.#writer = new ReplyWriter(socket, this, context)
+    this.#reader = new RequestReader(this.caller, this, limits, memory)
+    this.#writer = new ReplyWriter(socket, this, limits, memory)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
-    const [resume, abandon] = [this.#resume, this.#abandon]
-    this.#answering = new Answering(this.caller, {
-      holder: this,
-      writer: this.#writer,
-      limits,
-      memory,
-      resume,
-      abandon
-    })
+    this.#answering = new Answering(this, this.#writer, limits, memory)
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
@@ -291,14 +281,15 @@ export class ClientConnection implements Link, Writing, Servable {
   // ── serving ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   serve(): void {
-    this.#resume(undefined)
+    this.resume()
   }
 
   #receive(chunk: Buffer): void {
     if (this.#stage === stages.ended) return
     this.#isActive = true
-    this.#context.server.statistics.counts.bytesReceived += chunk.length
-    this.#context.server.statistics.counts.socketReads++
+    const { counts } = this.#context.server.statistics
+    counts.bytesReceived += chunk.length
+    counts.socketReads++
     if (this.isWaiting || (this.#isServing && this.isBlocked)) {
       this.#reader.keep(chunk)
       this.regulate()
@@ -313,18 +304,18 @@ export class ClientConnection implements Link, Writing, Servable {
   }
 
   /** Takes the replies that serving has waited for, and goes on until it has to wait again or all input is answered. */
-  readonly #resume = (replies: Reply[] | undefined): void => {
+  readonly resume = (finish?: () => Reply[]): void => {
     try {
-      if (replies !== undefined) this.#take(replies)
+      if (finish !== undefined) this.#take(finish())
       const wait = this.#serveNow()
       if (wait === undefined) this.#served()
-      else if (wait !== 'replies') wait.then(this.#resume, this.#abandon)
+      else if (wait !== 'replies') wait.then(this.resume, this.abandon)
     } catch (error) {
-      this.#abandon(error)
+      this.abandon(error)
     }
   }
 
-  readonly #abandon = (error: unknown): void => {
+  readonly abandon = (error: unknown): void => {
     this.#context.onFault(error)
     this.#socket.destroy()
     this.#served()
@@ -336,9 +327,9 @@ export class ClientConnection implements Link, Writing, Servable {
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
       if (this.#stage === stages.closing) this.#end()
-      const isEncoded = this.#writer.isEmpty || this.hasEnded || this.#socket.destroyed
-      assert(isEncoded, 'input is decoded before all replies are encoded')
-      this.#requests = this.hasEnded ? undefined : this.#reader.next()
+      if (this.hasEnded) return undefined
+      assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
+      this.#requests = this.#reader.next()
       if (this.#requests === undefined) return undefined
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }

@@ -43,6 +43,9 @@ const delayTicksMax = 60
 const isStuck = (holder: Holder | undefined): boolean => holder === undefined || holder.quietTicks >= stuckTicks
 
 export class Memory {
+  /** The totals of all connections, which only this class changes. */
+  inputBytes = 0
+  outputBytes = 0
   readonly #limits: Limits
   readonly #holders: () => Iterable<Holder>
   /** Lookups that wait to begin, in order. */
@@ -56,15 +59,12 @@ export class Memory {
   /** The connections that wait to become `#overInput`, in order, and the ticks for which the present one has delayed any. */
   readonly #nextOverInput = new Set<Holder>()
   #delayTicks = 0
-  #inputBytes = 0
-  #outputBytes = 0
   #lookups = 0
   /**
    * The total of unsent replies above which connections are examined again. It avoids examining all of them at every
    * reply.
    */
   #relieveAbove: number
-  #evicted = 0
   readonly #onEvict: () => void
 
   constructor(limits: Limits, holders: () => Iterable<Holder>, onEvict: () => void = () => {}) {
@@ -74,28 +74,15 @@ export class Memory {
     this.#holders = holders
   }
 
-  get inputBytes(): number {
-    return this.#inputBytes
-  }
-
-  get outputBytes(): number {
-    return this.#outputBytes
-  }
-
-  /** The number of connections that were closed for the memory that they held. */
-  get evicted(): number {
-    return this.#evicted
-  }
-
   /** Sets the size of a connection's requests that have not run. */
   input(holder: Holder, bytes: number): void {
-    this.#inputBytes += bytes - holder.inputBytes
+    this.inputBytes += bytes - holder.inputBytes
     holder.inputBytes = bytes
     if (this.#hasInputRoom) this.#planResume()
   }
 
   get #hasInputRoom(): boolean {
-    return this.#inputBytes < this.#limits.inputBytesTotalMax
+    return this.inputBytes < this.#limits.inputBytesTotalMax
   }
 
   /** After a refusal, `regulate` is called later. `isWithinRequest`: all its input belongs to one unfinished request. */
@@ -125,12 +112,12 @@ export class Memory {
   /** Whether requests may run while the client takes no replies. A late client may be waiting for their effects. */
   mayRunAhead(holder: Holder, isLate: boolean): boolean {
     if (!this.#hasInputRoom && holder.inputBytes >= inputBytesMin) return this.hasRoom
-    return isLate && holder.outputBytes < lateBytesMax && 2 * this.#outputBytes < this.#limits.outputBytesTotalMax
+    return isLate && holder.outputBytes < lateBytesMax && 2 * this.outputBytes < this.#limits.outputBytesTotalMax
   }
 
   /** Whether long values may be read. */
   get hasRoom(): boolean {
-    return this.#outputBytes < this.#limits.outputBytesTotalMax
+    return this.outputBytes < this.#limits.outputBytesTotalMax
   }
 
   /** Admits an asynchronous lookup, at once (undefined) or when the promise resolves. `endLookup` has to follow. */
@@ -149,11 +136,11 @@ export class Memory {
   output(holder: Holder, bytes: number): void {
     // Writes of a connection that is already closed may still complete, so the size could become negative.
     const held = Math.max(0, holder.outputBytes + bytes)
-    this.#outputBytes += held - holder.outputBytes
+    this.outputBytes += held - holder.outputBytes
     holder.outputBytes = held
     if (held === 0 && this.#overOutput === holder) this.#overOutput = undefined
     if (bytes < 0 && this.#waiting.length > 0) this.#wakeAll()
-    else if (this.#outputBytes > this.#relieveAbove) this.#relieveOutput()
+    else if (this.outputBytes > this.#relieveAbove) this.#relieveOutput()
   }
 
   /** Removes a closed connection from the totals. */
@@ -219,15 +206,14 @@ export class Memory {
   #relieveOutput(): void {
     const { outputBytesTotalMax } = this.#limits
     const [longest, ...others] = largestFirst(this.#holders(), outputOf)
-    const isOver = (times: number) => this.#outputBytes - (longest?.outputBytes ?? 0) > times * outputBytesTotalMax
+    const isOver = (times: number) => this.outputBytes - (longest?.outputBytes ?? 0) > times * outputBytesTotalMax
     if (isOver(2)) {
       for (const holder of others) if (isOver(1) && holder.isBlocked) this.#evict(holder, 'limits.output')
     }
-    this.#relieveAbove = Math.max(2 * outputBytesTotalMax, this.#outputBytes + outputBytesTotalMax / 8)
+    this.#relieveAbove = Math.max(2 * outputBytesTotalMax, this.outputBytes + outputBytesTotalMax / 8)
   }
 
   #evict(holder: Holder, setting: string): void {
-    this.#evicted++
     this.#onEvict()
     this.forget(holder)
     holder.disconnect(`${setting} (maxmemory-clients)`)

@@ -1,11 +1,12 @@
+// ReplyWriter: the output side of a connection. It keeps replies and published messages in order, encodes them for its
+// outbox, and reports their memory to `Memory`. A message for an idle connection is sent at the end of the turn.
 import type { Connection } from '../../base/net/connection.ts'
 import { type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Store } from '../store/store.ts'
 import { earlyReplyBytesMax, type Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
-import { Outbox, type OutboxOwner } from './outbox.ts'
+import { longBytes, Outbox } from './outbox.ts'
 
 /** The part of a connection that the writer uses. */
 export interface Writing extends Holder {
@@ -15,20 +16,29 @@ export interface Writing extends Holder {
   readonly isServing: boolean
 }
 
-export interface WriterContext {
-  readonly limits: Limits
-  readonly memory: Memory
-}
-
+/** Replies longer than this are encoded and sent in chunks of about this size. */
+const chunkBytes = 128 * 2 ** 10
 /** The default of `stalledMs` for SYNC, whose snapshot keeps disk space. It equals Redis' repl-timeout. */
 const syncStalledMs = 60_000
 
-export class ReplyWriter implements OutboxOwner {
+export class ReplyWriter {
   readonly #socket: Connection
   readonly #connection: Writing
   readonly #limits: Limits
   readonly #memory: Memory
   readonly #outbox: Outbox
+  /** The replies and messages that are not encoded yet, and their approximate size. */
+  #replies: Reply[] = []
+  #bytes = 0
+  /** Long values among them whose memory has no other user. They are freed once they are encoded. */
+  #owned: Set<Uint8Array> | undefined
+  /** The rest of a long reply that is being sent in chunks. */
+  #chunks: Iterator<Buffer, void> | undefined
+  /** The encoded beginning of a long value, which can only be freed as a whole. */
+  #keptBytes = 0
+  /** The size of the messages that the client has not taken, at most. */
+  #pushedBytes = 0
+  #isFlushPlanned = false
   /** Bytes of replies sent before the login. */
   #earlyReplyBytes = 0
   #encodedBytes = 0
@@ -37,24 +47,12 @@ export class ReplyWriter implements OutboxOwner {
   /** While a reply is streamed, the messages that wait for its end. */
   #delayed: { readonly messages: Reply[]; bytes: number } | undefined
 
-  constructor(socket: Connection, connection: Writing, { limits, memory }: WriterContext) {
+  constructor(socket: Connection, connection: Writing, limits: Limits, memory: Memory) {
     this.#socket = socket
     this.#connection = connection
     this.#limits = limits
     this.#memory = memory
-    this.#outbox = new Outbox(socket, this)
-  }
-
-  get store(): Store {
-    return this.#connection.caller.server.store
-  }
-
-  get codec(): Codec | undefined {
-    return this.#connection.codec
-  }
-
-  get isServing(): boolean {
-    return this.#connection.isServing
+    this.#outbox = new Outbox(socket, connection.caller.server.store)
   }
 
   /** Whether the client has to take replies before more can be written. */
@@ -62,33 +60,33 @@ export class ReplyWriter implements OutboxOwner {
     return this.#wake !== undefined || this.#socket.writableNeedDrain
   }
 
+  /** The bytes that the system has not taken yet. A long value counts in full until all of it is encoded. */
   get unsentBytes(): number {
-    return this.#outbox.unsentBytes
+    return this.#bytes + this.#keptBytes + this.#outbox.bytes
   }
 
   /** The bytes that the system has taken so far. */
   get sentBytes(): number {
-    return this.#encodedBytes - this.#outbox.encodedBytes
+    return this.#encodedBytes - this.#outbox.bytes
   }
 
   get isEmpty(): boolean {
-    return this.#outbox.count === 0
+    return this.#replies.length === 0
   }
 
   /** A slice of replies is complete and has to be written before the next group of requests runs. */
   get hasSlice(): boolean {
-    return this.#outbox.bytes >= this.#limits.replyBytesMax || this.#outbox.count >= this.#limits.batchMax
+    return this.#bytes >= this.#limits.replyBytesMax || this.#replies.length >= this.#limits.batchMax
   }
 
   /** A long reply is being sent chunk by chunk. */
   get isInChunks(): boolean {
-    return this.#outbox.isInChunks
+    return this.#chunks !== undefined
   }
 
   /** `isOwned`: the memory of the values has no other user, so it can be freed once they are sent. */
   add(replies: Reply[], bytes: number, isOwned: boolean): void {
-    this.#memory.output(this.#connection, bytes)
-    this.#outbox.add(replies, bytes, isOwned)
+    this.#append(replies, bytes, isOwned)
     if (this.#delayed === undefined) return
     const { messages } = this.#delayed
     this.#delayed = undefined
@@ -98,10 +96,8 @@ export class ReplyWriter implements OutboxOwner {
   /** Sends the replies so far, and then the next chunks of one that `add` will complete. */
   async stream(chunks: Reply[]): Promise<void> {
     if (chunks.length > 0) {
-      const bytes = sizeOf(chunks)
       this.#delayed ??= { messages: [], bytes: 0 }
-      this.#memory.output(this.#connection, bytes)
-      this.#outbox.add(chunks, bytes, true)
+      this.#append(chunks, sizeOf(chunks), true)
     }
     for (let full = this.write(); full !== undefined; full = this.write()) {
       await full
@@ -117,7 +113,7 @@ export class ReplyWriter implements OutboxOwner {
       delayed.messages.push(message)
       delayed.bytes += bytes
     }
-    if ((delayed?.bytes ?? this.#outbox.push(message, bytes)) > (this.#limits.pushedBytesMax || Infinity)) {
+    if ((delayed?.bytes ?? this.#appendMessage(message, bytes)) > (this.#limits.pushedBytesMax || Infinity)) {
       this.#connection.caller.server.statistics.counts.subscribersCut++
       this.#connection.disconnect('limits.subscriber (client-output-buffer-limit)')
     } else if (delayed === undefined) this.#memory.output(this.#connection, bytes)
@@ -128,36 +124,50 @@ export class ReplyWriter implements OutboxOwner {
    * closed.
    */
   write(): Promise<undefined> | undefined {
-    if (!this.#outbox.flush() && !this.#socket.destroyed) return this.#whenDrained()
+    if (!this.flush() && !this.#socket.destroyed) return this.#whenDrained()
     this.#memory.output(this.#connection, -this.#connection.outputBytes)
     return undefined
   }
 
-  /** Encodes the replies that are ready, before the protocol version changes. */
-  flush(): void {
-    this.#outbox.flush()
+  /** Encodes and sends what is ready. Returns false if the socket is full; replies may then be left. */
+  flush(): boolean {
+    const replies = this.#replies
+    const owned = this.#owned
+    const { codec, caller } = this.#connection
+    if (this.#chunks !== undefined && !this.#sendChunks()) return false
+    if (replies.length === 0 || this.#socket.destroyed || codec === undefined) return !this.#outbox.hasBacklog
+    this.#replies = []
+    this.#owned = undefined
+    if (this.#bytes > chunkBytes) {
+      this.#chunks = codec.chunks(replies, chunkBytes, (part) => {
+        this.#keptBytes = part.kind === 'encoded' ? (part.keptBytes ?? 0) : 0
+        if (part.kind === 'value' && owned?.delete(part.value) === true) caller.server.store.discard(part.value)
+      })
+      return this.#sendChunks()
+    }
+    this.#bytes = 0
+    const bytes = codec.encode(replies)
+    if (owned !== undefined) for (const value of owned) caller.server.store.discard(value)
+    return this.#send(bytes)
   }
 
   /** Writes all that is left, even if the socket is full. */
   finish(): void {
+    while (!this.flush() && this.isInChunks);
     this.#outbox.finish()
   }
 
   /** The socket has room again. */
   drained(): void {
-    if (!this.#outbox.sendBacklog()) {
-      this.#account()
-      return
+    if (!this.#outbox.sendBacklog()) this.#account()
+    else if (this.#wake === undefined) {
+      this.#socket.setTimeout(0)
+      this.#flushIfIdle()
     }
-    if (this.#wake !== undefined) {
-      // A socket that takes every chunk at once drains within the same turn of the event loop. The next chunk of a long
-      // reply waits for the next turn, so that other connections are served between two chunks.
-      if (this.#outbox.isInChunks) setImmediate(this.#wake)
-      else this.#wake()
-      return
-    }
-    this.#socket.setTimeout(0)
-    if (!this.isServing) this.flushed(!this.#outbox.flush())
+    // A socket that takes every chunk at once drains within the same turn of the event loop. The next chunk of a long
+    // reply waits for the next turn, so that other connections are served between two chunks.
+    else if (this.isInChunks) setImmediate(this.#wake)
+    else this.#wake()
   }
 
   /** Ends the wait for room: the socket is closed, or further replies are to wait in memory. */
@@ -165,22 +175,70 @@ export class ReplyWriter implements OutboxOwner {
     this.#wake?.()
   }
 
-  /** Closes unauthenticated connections after 1 KiB of replies. */
-  maySend(bytes: number): boolean {
-    this.#encodedBytes += bytes
-    this.#connection.caller.server.statistics.counts.bytesSent += bytes
-    this.#connection.caller.server.statistics.counts.socketWrites++
-    if (this.#connection.caller.isAuthenticated) return true
-    this.#earlyReplyBytes += bytes
-    if (this.#earlyReplyBytes <= earlyReplyBytesMax) return true
-    this.#socket.destroy()
-    return false
+  #append(replies: Reply[], bytes: number, isOwned: boolean): void {
+    this.#memory.output(this.#connection, bytes)
+    if (isOwned && bytes > longBytes) for (const reply of replies) this.#own(reply)
+    if (this.#replies.length === 0) this.#replies = replies
+    else for (const reply of replies) this.#replies.push(reply)
+    this.#bytes += bytes
   }
 
-  /** Messages were written while the connection was idle. */
-  flushed(isFull: boolean): void {
+  #own(reply: Reply): void {
+    if (reply.kind === 'array') for (const item of reply.items) this.#own(item)
+    else if (reply.kind === 'value' && reply.value.length > longBytes)
+      this.#owned = (this.#owned ?? new Set<Uint8Array>()).add(reply.value)
+  }
+
+  /** Returns the size of the messages that the client has not taken. */
+  #appendMessage(message: Reply, bytes: number): number {
+    this.#pushedBytes = Math.min(this.#pushedBytes, this.unsentBytes) + bytes
+    this.#replies.push(message)
+    this.#bytes += bytes
+    if (!this.#connection.isServing && !this.#isFlushPlanned) {
+      this.#isFlushPlanned = true
+      process.nextTick(() => {
+        this.#isFlushPlanned = false
+        this.#flushIfIdle()
+      })
+    }
+    return this.#pushedBytes
+  }
+
+  #flushIfIdle(): void {
+    if (this.#connection.isServing) return
+    const isFull = !this.flush()
     if (isFull) this.#socket.setTimeout(this.#limits.stalledMs)
     this.#account(isFull ? this.unsentBytes : 0)
+  }
+
+  /** Returns true when all chunks are written and the socket has room for more. */
+  #sendChunks(): boolean {
+    while (this.#chunks !== undefined && !this.#socket.destroyed) {
+      const { value: bytes } = this.#chunks.next()
+      if (bytes === undefined) break
+      this.#bytes = Math.max(0, this.#bytes - bytes.length)
+      if (!this.#send(bytes)) return false
+    }
+    this.#chunks = undefined
+    this.#bytes = 0
+    return true
+  }
+
+  /** Returns false if the socket is full. Closes unauthenticated connections after 1 KiB of replies. */
+  #send(bytes: Buffer): boolean {
+    const { caller, isServing } = this.#connection
+    const { counts } = caller.server.statistics
+    this.#encodedBytes += bytes.length
+    counts.bytesSent += bytes.length
+    counts.socketWrites++
+    if (!caller.isAuthenticated) {
+      this.#earlyReplyBytes += bytes.length
+      if (this.#earlyReplyBytes > earlyReplyBytesMax) {
+        this.#socket.destroy()
+        return true
+      }
+    }
+    return this.#outbox.send(bytes, isServing)
   }
 
   #account(bytes: number = this.unsentBytes): void {

@@ -13,12 +13,11 @@ import { TextInput } from './text-input.ts'
 
 const star = 0x2a
 
-export interface ReaderContext {
-  readonly limits: Limits
-  readonly memory: Memory
-}
-
 export class RequestReader {
+  /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
+  codec: Codec | undefined
+  /** Requests decoded so far. */
+  requestCount = 0
   readonly #caller: Caller
   readonly #holder: Holder
   readonly #limits: Limits
@@ -28,11 +27,9 @@ export class RequestReader {
   #text: TextInput | undefined
   /** The input with which a connection changes from plain text to RESP. */
   #afterText: Buffer | undefined
-  #codec: Codec | undefined
   #chunkBytes = 0
-  #requestCount = 0
 
-  constructor(caller: Caller, holder: Holder, { limits, memory }: ReaderContext) {
+  constructor(caller: Caller, holder: Holder, limits: Limits, memory: Memory) {
     this.#caller = caller
     this.#holder = holder
     this.#limits = limits
@@ -52,16 +49,6 @@ export class RequestReader {
 
   get undecodedBytes(): number {
     return this.#inbox.bytes
-  }
-
-  /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
-  get codec(): Codec | undefined {
-    return this.#codec
-  }
-
-  /** Requests decoded so far. */
-  get requestCount(): number {
-    return this.#requestCount
   }
 
   push(chunk: Buffer): void {
@@ -91,9 +78,9 @@ export class RequestReader {
   }
 
   #decode(chunk: Buffer): Requests {
-    if (this.#codec === undefined && chunk[0] !== star) {
+    if (this.codec === undefined && chunk[0] !== star) {
       this.#text = new TextInput(this.#limits, chunk)
-      this.#codec = this.#text.codec
+      this.codec = this.#text.codec
     }
     const { decoder } = this
     decoder.limits = this.#caller.isAuthenticated ? this.#limits : earlyLimits
@@ -123,9 +110,9 @@ export class RequestReader {
   }
 
   #requestsOf(decoded: Decoded[], codec: Codec): Requests {
-    this.#codec = codec
+    this.codec = codec
     if (decoded.length > 0) this.#memory.requestArrived(this.#holder)
-    for (const item of decoded) this.#requestCount += item.kind === 'burst' ? item.count - item.from : 1
+    for (const item of decoded) this.requestCount += item.kind === 'burst' ? item.count - item.from : 1
     return new Requests(decoded, this.#caller, codec.name)
   }
 }

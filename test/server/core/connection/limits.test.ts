@@ -93,7 +93,7 @@ describe('memory', () => {
     expect(readers()).toEqual([false, true, true])
     first.quietTicks = 100
     memory.tick()
-    expect(memory.evicted).toBe(0)
+    expect(clients.filter(({ isGone }) => isGone)).toEqual([])
     second.quietTicks = 10
     memory.tick()
     expect(clients.map(({ isGone }) => isGone)).toEqual([false, true, false])
@@ -130,7 +130,7 @@ describe('memory', () => {
     const turn = memory.beginLookup(third)
     expect(turn).toBeInstanceOf(Promise)
     memory.tick()
-    expect(memory.evicted).toBe(0)
+    expect(clients.filter(({ isGone }) => isGone)).toEqual([])
     await new Promise(setImmediate)
     Object.assign(second, stuck)
     memory.tick()
