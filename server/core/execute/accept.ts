@@ -22,7 +22,17 @@ export function accept(
   observers: ActiveObservers = caller.server.observers.activeFor(caller)
 ): AdmittedRequest {
   if (decoded.kind !== 'request') return malformed(decoded)
-  return observed(admitted(decoded, caller, language), caller, observers)
+  const request = admitted(decoded, caller, language)
+  const { transaction } = caller
+  if (request.reply !== undefined) {
+    if (isRefusal(request.reply)) recordDenial(caller, request.reply.denial)
+    if (transaction !== undefined) transaction.isBroken = true
+    return request
+  }
+  caller.lastCommand = request.command
+  for (let i = 0; i < observers.admitted.length; i++) observers.admitted[i]?.admitted(request, caller)
+  if (transaction === undefined || request.command.flags.includes('no_multi')) return request
+  return { ...request, kind: 'answered', reply: enqueue(request, transaction, caller) }
 }
 
 /** Permissions, statistics and observers see the inner command of VARVE.ONCE. */
@@ -31,19 +41,6 @@ export function admitted(sent: CommandRequest, caller: Caller, language: 'resp' 
   return request.command.name === varveOnce.name && request.reply === undefined
     ? unwrapOnce(request, caller, sent.clientName)
     : request
-}
-
-function observed(request: AdmittedRequest, caller: Caller, { admitted }: ActiveObservers): AdmittedRequest {
-  const { transaction } = caller
-  if (request.reply !== undefined) {
-    if (isRefusal(request.reply)) recordDenial(caller, request.reply.denial)
-    if (transaction !== undefined) transaction.isBroken = true
-    return request
-  }
-  caller.lastCommand = request.command
-  for (let i = 0; i < admitted.length; i++) admitted[i]?.admitted(request, caller)
-  if (transaction === undefined || request.command.flags.includes('no_multi')) return request
-  return { ...request, kind: 'answered', reply: enqueue(request, transaction, caller) }
 }
 
 function malformed(decoded: Exclude<Single, { kind: 'request' }>): AdmittedRequest {

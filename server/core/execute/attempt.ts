@@ -15,7 +15,7 @@ import { needsOwnSaves } from '../store/signals.ts'
 import type { DecidingLimits } from '../store/store.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, type Runner, shortUnitsMax } from './execution.ts'
-import { declaredBy, type Fetched, fetchAll, fetchedMax, nothingFetched } from './fetch.ts'
+import { declaredBy, type Fetched, fetchAll, fetchedMax, fetchedMin, nothingFetched } from './fetch.ts'
 import { JobRun } from './job-run.ts'
 
 export const oneSlice: DecidingLimits = { units: 0, bytes: 0, share: 0 }
@@ -38,9 +38,40 @@ export function sharingJobs<Job extends Runner>(jobAt: (index: number) => Job | 
   return jobs
 }
 
-export class Attempt {
+/** What has become of a job. */
+export type Outcome = Pick<JobRun, 'replies' | 'failure' | 'units' | 'isSpent' | 'leavesWaiters'>
+
+export interface Attempted {
+  /** One for each of the first jobs, at least one. Each has replies or a failure. */
+  readonly outcomes: readonly Outcome[]
+  readonly units: number
+}
+
+/** Never throws. `onRun` follows each pass over a job. */
+export function attempt(
+  jobs: readonly Runner[],
+  workspace: Workspace,
+  limits: DecidingLimits,
+  onRun?: (run: JobRun) => void
+): Attempted {
+  const start = workspace.savepoint()
+  try {
+    return new Attempt(jobs, workspace, limits, start).run(onRun)
+  } catch (obstacle) {
+    workspace.rollback(start)
+    return failedWith(obstacle)
+  }
+}
+
+/** The first job has failed, and the others have not run. */
+export const failedWith = (obstacle: unknown): Attempted => ({
+  outcomes: [{ replies: [], failure: { obstacle }, units: 0, isSpent: false, leavesWaiters: false }],
+  units: 1
+})
+
+class Attempt {
   /** The work that it has done, also that which was rolled back. */
-  units = 0
+  #units = 0
   readonly #runs: JobRun[]
   readonly #execution: Execution
   readonly #limits: DecidingLimits
@@ -55,7 +86,7 @@ export class Attempt {
   /** The position of the last job in which a request has thrown. */
   #failedAt = -1
 
-  constructor(jobs: readonly Runner[], workspace: Workspace, limits: DecidingLimits) {
+  constructor(jobs: readonly Runner[], workspace: Workspace, limits: DecidingLimits, start: Savepoint) {
     const { first, caller } = jobs[0] as Runner
     const execution = new Execution(jobs[0] as Runner, workspace, 'short')
     const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexesByFunction === true
@@ -65,11 +96,10 @@ export class Attempt {
     this.#execution = execution
     this.#limits = limits
     this.#isAlone = isAlone
-    this.#savepoint = workspace.savepoint()
+    this.#savepoint = start
   }
 
-  /** Returns the runs of the first jobs, at least one. Each has replies or a failure. `onRun` follows each pass over a job. */
-  run(onRun?: (run: JobRun) => void): readonly JobRun[] {
+  run(onRun?: (run: JobRun) => void): Attempted {
     const runs = this.#runs
     const start = this.#savepoint
     for (let isSaved = false; !isSaved; ) {
@@ -96,7 +126,7 @@ export class Attempt {
       this.#execution.rollback(start)
       first.failure = { obstacle }
     }
-    return runs
+    return { outcomes: runs, units: this.#units }
   }
 
   #runJob(run: JobRun): void {
@@ -130,6 +160,7 @@ export class Attempt {
   #fetch(): Fetched {
     const runs = this.#runs
     const { job, fetched, replies } = runs[this.#at] as JobRun
+    if (runs.length === 1 && job.requests.length < fetchedMin) return nothingFetched
     const all = new Array<Fetched>(fetchedMax)
     let count = 0
     for (let at = this.#at, left = fetchedMax; left > 0 && at < runs.length; at++) {
@@ -166,7 +197,7 @@ export class Attempt {
     const { workspace } = this.#execution
     if (leavesWaiters || workspace.order !== undefined || workspace.bytes >= this.#limits.bytes) return true
     // Work that was rolled back must not keep the attempt from getting past the failure.
-    return this.units >= this.#limits.units && this.#at >= this.#failedAt
+    return this.#units >= this.#limits.units && this.#at >= this.#failedAt
   }
 
   /** Moves the savepoint behind the requests that have run. Throws `needsOwnSaves` if a collection cannot be saved. */
@@ -216,6 +247,6 @@ export class Attempt {
   #count(run: JobRun): void {
     const units = this.#execution.takeUnits()
     run.units += units
-    this.units += units + run.replies.length
+    this.#units += units + run.replies.length
   }
 }

@@ -9,52 +9,38 @@ import { messageOf } from '../../../lib/internal/base.ts'
 import { isRefusal } from '../../../lib/internal/indexes.ts'
 import { keysOf } from '../../base/protocol/description.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
-import { errorReply, type Reply, unanswered, unknownOutcome } from '../../base/protocol/reply.ts'
+import { type ErrorCode, errorReply, type Reply, unanswered, unknownOutcome } from '../../base/protocol/reply.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { NotGranted, readsAllKeys } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { SlotError } from '../commands/base/slots.ts'
-import { type Key, StoreError } from '../store/store.ts'
+import { StoreError } from '../store/store.ts'
 
-export function errorReplyTo({ command, args, requestId }: AdmittedRequest, error: unknown, caller: Caller): Reply {
+/** The first word of the reply to an error with this code, if it is not ERR. */
+const replyCodes = new Map<string, ErrorCode>([
+  ['NO_LEADER', 'NO_LEADER'],
+  ['BUSY', 'BUSY'],
+  ['TOO_LARGE', 'TOO_LARGE'],
+  ['VARVE_TOO_LARGE', 'TOO_LARGE'],
+  ['VARVE_HISTORY_GONE', 'HISTORY_GONE'],
+  ['VARVE_DISK_FULL', 'MISCONF'],
+  ['VARVE_POISONED', 'MISCONF']
+])
+
+export function errorReplyTo(request: AdmittedRequest, error: unknown, caller: Caller): Reply {
+  const { requestId } = request
+  const code = codeOf(error)
   // A full disk refuses the record of a session. The client then sends its writes without, so that deletes succeed.
-  if (requestId !== undefined && requestId.step === undefined && codeOf(error) === 'VARVE_DISK_FULL')
+  if (requestId !== undefined && requestId.step === undefined && code === 'VARVE_DISK_FULL')
     return errorReply('the disk has no room for the session', 'NOSESSION')
-  const key = requestId === undefined ? (keysOf(command, args)[0] ?? command.rangesIn?.(args)[0]?.gte) : undefined
-  const leader = error instanceof StoreError && error.code === 'NOT_LEADER' ? error.leader : undefined
-  // A follower refuses a write that is never forwarded as with `cluster.writes: reject`.
-  if (leader !== undefined && command.flags.includes('local')) return rejection(leader, caller, key)
-  return storeErrorReply(error, caller, key)
-}
-
-/** `key` is the first key of the request; it determines the slot in MOVED. */
-function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
   if (error instanceof SlotError) return error.reply
   if (error instanceof NotGranted) return errorReply(error.message, 'NOPERM')
+  if (code === 'OUTCOME_UNKNOWN') return unknownOutcome
+  if (code === 'NOT_LEADER') return notLeader(request, error instanceof StoreError ? error.leader : undefined, caller)
   const message = messageOf(error)
-  switch (codeOf(error)) {
-    case 'OUTCOME_UNKNOWN':
-      return unknownOutcome
-    case 'NOT_LEADER':
-      return notLeader(error instanceof StoreError ? error.leader : undefined, asker, key)
-    case 'NO_LEADER':
-      return errorReply(message, 'NO_LEADER')
-    case 'VARVE_DUPLICATE_KEY':
-      return errorReply(readsAllKeys(asker.access) ? message : withoutKeys(message), 'DUPLICATE')
-    case 'BUSY':
-      return errorReply(message, 'BUSY')
-    case 'VARVE_HISTORY_GONE':
-      return errorReply(message, 'HISTORY_GONE')
-    case 'TOO_LARGE':
-    case 'VARVE_TOO_LARGE':
-      return errorReply(message, 'TOO_LARGE')
-    case 'VARVE_DISK_FULL':
-    case 'VARVE_POISONED':
-      return errorReply(message, 'MISCONF')
-    default:
-      return errorReply(message)
-  }
+  if (code !== 'VARVE_DUPLICATE_KEY') return errorReply(message, replyCodes.get(code))
+  return errorReply(readsAllKeys(caller.access) ? message : withoutKeys(message), 'DUPLICATE')
 }
 
 export const isRefusedByIndex = (error: unknown): boolean => codeOf(error) === 'VARVE_DUPLICATE_KEY' || isRefusal(error)
@@ -65,16 +51,16 @@ function withoutKeys(message: string): string {
   return `Two entries cannot have the same key${at < 0 ? ' in a unique index.' : message.slice(at)}`
 }
 
-function notLeader(leader: string | undefined, asker: Caller, key?: Key): Reply {
+function notLeader({ command, args, requestId }: AdmittedRequest, leader: string | undefined, caller: Caller): Reply {
+  const { isClusterClient, link, knowsRedirect, server } = caller
   if (leader === undefined) return errorReply(noLeaderTexts.unknownAddress, 'NO_LEADER')
-  // dispatch.ts recognizes the writes to forward by this code.
-  if (asker.link.language === 'line' || asker.forwardsWrites) return errorReply(leader, 'NOT_LEADER')
-  return rejection(leader, asker, key)
-}
-
-function rejection(leader: string, { isClusterClient, link, knowsRedirect, server }: Caller, key?: Key): Reply {
+  // dispatch.ts recognizes the writes to forward by this code. One that is never forwarded is refused as with
+  // `cluster.writes: reject`.
+  if (!command.flags.includes('local') && (link.language === 'line' || caller.forwardsWrites))
+    return errorReply(leader, 'NOT_LEADER')
   // The clients of a shard have to follow MOVED, also on connections on which they have sent no CLUSTER command.
   if (isClusterClient || link.isOnClusterPort || (server.store.shard?.ownership !== undefined && !knowsRedirect)) {
+    const key = requestId === undefined ? (keysOf(command, args)[0] ?? command.rangesIn?.(args)[0]?.gte) : undefined
     // Clients note the address for the slot, so a request without a key names one of this shard.
     const slot = key === undefined ? (server.store.shard?.record?.owned[0]?.first ?? 0) : slotOf(key)
     return movedReply(server.cluster?.ports.movedTo ?? leader, slot)

@@ -296,9 +296,14 @@ export class Execution {
 
   /** Throws `tooLong` if a short attempt must end. */
   endSlice(): void {
+    if (!this.#nextSlice()) throw tooLong
+  }
+
+  /** Ends the slice, and returns whether another one may follow. */
+  #nextSlice(): boolean {
     this.#sliced += Math.max(sliceUnits, this.units)
     this.units = 0
-    if (this.#sliced >= this.#slicedMax) throw tooLong
+    return this.#sliced < this.#slicedMax
   }
 
   /**
@@ -324,18 +329,9 @@ export class Execution {
   finish<Result>(steps: Steps<Result>): Result {
     for (let step = steps.next(); ; ) {
       if (step.done === true) return step.value
-      let obstacle: unknown = step.value instanceof CacheMiss && !step.value.isLong ? step.value : tooLong
-      if (step.value === undefined) obstacle = this.#obstacleOfSlice()
-      step = obstacle === undefined ? steps.next() : steps.throw(obstacle)
-    }
-  }
-
-  #obstacleOfSlice(): unknown {
-    try {
-      this.endSlice()
-      return undefined
-    } catch (error) {
-      return error
+      const awaited = step.value
+      if (awaited === undefined && this.#nextSlice()) step = steps.next()
+      else step = steps.throw(awaited instanceof CacheMiss && !awaited.isLong ? awaited : tooLong)
     }
   }
 }

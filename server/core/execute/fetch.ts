@@ -13,7 +13,7 @@ import { systemDatabase } from '../store/store.ts'
 /** The number of requests that are fetched together. It bounds the lookups that are wasted when a job ends early. */
 export const fetchedMax = 64
 /** For fewer requests, single lookups take less time. */
-const fetchedMin = 3
+export const fetchedMin = 3
 /** A longer key is not worth a copy. */
 const keyBytesMax = 256
 

@@ -33,11 +33,11 @@ import { addsData } from '../services/quota.ts'
 import { Conflict } from '../store/isolation.ts'
 import { fenced, needsLock, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
 import { type Decided, type Deciding, type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
-import { Attempt, oneSlice, sharingJobs } from './attempt.ts'
+import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
 import { errorReplyTo } from './errors.ts'
 import type { Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
-import { type ReadJob, type ReadOutcome, readAlone, readInBatch } from './read-batch.ts'
+import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
 import { runScript } from './scripts.ts'
 import { checkConnected, inSlices, type Output, type SlicedExecution, type SlicedJob } from './sliced-execution.ts'
 
@@ -87,6 +87,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   readonly first: AdmittedRequest
   readonly output: Output | undefined
   readonly waiting: Waiting | undefined
+  readonly runScript = runScript as SlicedJob['runScript']
+  readonly runImported = runImported as SlicedJob['runImported']
   readonly draws: number[] = []
   readonly bytes: number = 0
   readonly sync: boolean = false
@@ -137,14 +139,6 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     }
   }
 
-  get runScript(): SlicedJob['runScript'] {
-    return runScript as SlicedJob['runScript']
-  }
-
-  get runImported(): SlicedJob['runImported'] {
-    return runImported as SlicedJob['runImported']
-  }
-
   get keys(): readonly Key[] {
     return keysIn(this.requests)
   }
@@ -179,16 +173,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   /** Makes a short attempt for this job alone. Throws what its first request has thrown. */
   attempt(workspace: Workspace): Reply[] {
-    return this.#take(new Attempt([this], workspace, oneSlice).run()[0] as ReadOutcome)
+    return this.#take(attempt([this], workspace, oneSlice).outcomes[0] as Outcome)
   }
 
   decide({ workspace }: DecisionView): Reply[] {
-    try {
-      return this.attempt(workspace)
-    } catch (obstacle) {
-      this.#load(obstacle, workspace)
-      throw obstacle
-    }
+    return this.attempt(workspace)
   }
 
   decideAll({ workspace, limits, decisionAt }: Deciding): Decided {
@@ -196,8 +185,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       const decision = decisionAt(distance)
       return decision instanceof Job ? decision : undefined
     })
-    const attempt = new Attempt(jobs, workspace, limits)
-    const outcomes = attempt.run().map((run, i) => {
+    const attempted = attempt(jobs, workspace, limits)
+    const outcomes = attempted.outcomes.map((run, i) => {
       const job = jobs[i] as Job
       job.#note(run)
       if (run.failure === undefined) return { result: run.replies }
@@ -205,16 +194,16 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       job.#load(run.failure.obstacle, workspace)
       return { error: run.failure.obstacle }
     })
-    return { outcomes, units: attempt.units }
+    return { outcomes, units: attempted.units }
   }
 
-  #note({ replies, units, leavesWaiters }: ReadOutcome): void {
+  #note({ replies, units, leavesWaiters }: Outcome): void {
     this.#begun = Math.max(1, replies.length)
     this.units = units + this.#begun
     this.leavesWaiters = leavesWaiters
   }
 
-  #take(outcome: ReadOutcome): Reply[] {
+  #take(outcome: Outcome): Reply[] {
     this.#note(outcome)
     if (outcome.failure !== undefined) throw outcome.failure.obstacle
     return outcome.replies
@@ -253,7 +242,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     })
   }
 
-  #takeRead(outcome: ReadOutcome): Replies {
+  #takeRead(outcome: Outcome): Replies {
     this.#state = 'queued'
     const replies = this.#take(outcome)
     // After a slice of work the replies wait for the next turn of the event loop, so that other clients are served.

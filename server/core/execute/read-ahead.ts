@@ -1,6 +1,6 @@
 // The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each
 // job would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are
-// read with it.
+// read with it. The fetch stage cannot do that: it knows only declared keys, and never waits for the disk.
 import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
 import {
   allSubEntriesOf,

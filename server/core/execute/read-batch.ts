@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import type { Reads } from '../store/store.ts'
-import { Attempt, sharingJobs } from './attempt.ts'
+import { type Attempted, attempt, failedWith, type Outcome, sharingJobs } from './attempt.ts'
 import { type Runner, shortUnitsMax } from './execution.ts'
 import { type Barrier, type Gathered, Gathering } from './gathering.ts'
 import type { JobRun } from './job-run.ts'
@@ -15,22 +15,19 @@ export interface ReadJob extends Runner {
   ranMs: number
 }
 
-/** What has become of a job. It has no replies if the store could not be read. */
-export type ReadOutcome = Pick<JobRun, 'replies' | 'failure' | 'units' | 'isSpent' | 'leavesWaiters'>
-
 interface Reading extends Gathered {
   readonly job: ReadJob
-  readonly resolve: (outcome: ReadOutcome) => void
+  readonly resolve: (outcome: Outcome) => void
 }
 
 const batches = new Gathering(runBatch)
 
 /** Rejects only if the barrier does. */
-export const readInBatch = (job: ReadJob, barrier: Barrier): Promise<ReadOutcome> =>
+export const readInBatch = (job: ReadJob, barrier: Barrier): Promise<Outcome> =>
   new Promise((resolve, reject) => batches.add({ job, resolve, reject }, job.caller.reads, barrier))
 
 /** Runs a job at once. A read barrier has to have passed. */
-export const readAlone = (job: ReadJob): ReadOutcome => read([job], job.caller.reads, 0).outcomes[0] as ReadOutcome
+export const readAlone = (job: ReadJob): Outcome => read([job], job.caller.reads, 0).outcomes[0] as Outcome
 
 /** After a few milliseconds of work, the other jobs wait for the next turn. That also bounds the memory of the replies. */
 function runBatch(all: readonly Reading[], reads: Reads, from = 0): void {
@@ -52,22 +49,13 @@ function runBatch(all: readonly Reading[], reads: Reads, from = 0): void {
 /** The work of an attempt besides that of its requests. */
 const attemptUnits = 3
 
-function read(
-  jobs: readonly ReadJob[],
-  reads: Reads,
-  units: number,
-  onRun?: (run: JobRun) => void
-): { readonly outcomes: readonly ReadOutcome[]; readonly units: number } {
+function read(jobs: readonly ReadJob[], reads: Reads, units: number, onRun?: (run: JobRun) => void): Attempted {
   try {
     const workspace = new Workspace(reads.latest(!(jobs[0] as ReadJob).hasRoom))
-    const attempt = new Attempt(jobs, workspace, { units, bytes: Number.POSITIVE_INFINITY, share: 0 })
-    const outcomes = attempt.run(onRun)
+    const attempted = attempt(jobs, workspace, { units, bytes: Number.POSITIVE_INFINITY, share: 0 }, onRun)
     workspace.written()
-    return { outcomes, units: attempt.units }
+    return attempted
   } catch (obstacle) {
-    return {
-      outcomes: [{ replies: [], failure: { obstacle }, units: 0, isSpent: false, leavesWaiters: false }],
-      units: 0
-    }
+    return failedWith(obstacle)
   }
 }

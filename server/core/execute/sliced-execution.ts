@@ -18,7 +18,7 @@ import { drainingMsMax } from '../commands/base/caller.ts'
 import { isHeavy, isQuery } from '../commands/base/command.ts'
 import { CommandRefusal, isSteps, type Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
-import { Conflict, type Isolation } from '../store/isolation.ts'
+import { Conflict, Isolation } from '../store/isolation.ts'
 import { onSnapshot } from '../store/reading.ts'
 import { fenced } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
@@ -99,11 +99,12 @@ export class SlicedExecution {
   async read(ahead: readonly Key[]): Promise<Reply[]> {
     const { caller, first, database } = this.#job
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
-    if (first.kind === 'write') await reads.barrier()
-    return onSnapshot(reads, async (source) => {
+    const run = async (source: Source): Promise<Reply[]> => {
       const [replies] = await Promise.all([this.#read(source, 'snapshot'), source.prefetch(database, ahead)])
       return replies
-    })
+    }
+    // A job that reads has passed its barrier before its short attempt.
+    return onSnapshot(reads, run, first.kind === 'write' ? reads.barrier() : undefined)
   }
 
   /** The mode `streaming`. */
@@ -134,62 +135,60 @@ export class SlicedExecution {
     const { store } = this.#job.caller.server
     const lock = new WriteLock()
     this.#supervision?.holds(lock)
-    let flushed: Snapshot | undefined
-    let isolation: Isolation | undefined
-    const workspaceOn = (source: Source): Workspace => {
-      if (isolation === undefined) isolation = store.library?.isolate(source)
-      else isolation.snapshot = source
-      return new Workspace(isolation ?? source)
+    try {
+      // This empty decision takes the lock. When it resolves, all earlier writes are stored.
+      const { isRefusable } = this.#job
+      const term = await store.decide({ keys: [], lock, isRefusable, decide: () => store.status().term })
+      const run = (source: Source) => this.#write(source, lock, term)
+      return await (store.library?.isolate(store.reads, run) ?? onSnapshot(store.reads, run))
+    } finally {
+      lock.release()
     }
+  }
+
+  async #write(source: Source, lock: WriteLock, term: number): Promise<Reply[]> {
+    const { store } = this.#job.caller.server
+    const execution = new Execution(this.#job, new Workspace(source), 'locked')
+    const isolation = source instanceof Isolation ? source : undefined
+    let flushed: Snapshot | undefined
     const checkIsolation = (): void => {
       if (isolation?.hasConflict === true) throw new Conflict(!this.#isPartlyStored)
     }
-    try {
-      // This empty decision takes the lock. When it resolves, all earlier writes are stored.
-      const term = await store.decide({
-        keys: [],
-        lock,
-        isRefusable: this.#job.isRefusable,
-        decide: () => store.status().term
-      })
-      const commit = ({ workspace }: Execution): Promise<void> => {
-        const decide = (): void => {
-          // The lock does not hold back the writes of another leader.
-          if (store.status().term !== term) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
-          checkIsolation()
-        }
-        checkCommitSize(workspace)
-        return store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide }, { sync: this.#job.sync })
-      }
-      return await onSnapshot(store.reads, async (source) => {
-        const execution = new Execution(this.#job, workspaceOn(source), 'locked')
-        // A command with a very large result calls this to store its writes so far, and continues on a new snapshot.
-        execution.flush = async () => {
-          // The store would free long values after the write, but the request goes on and may still need them.
-          execution.workspace.keepValues()
-          await commit(execution)
-          // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the
-          // background.
-          this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space < systemDatabase)
-          flushed?.close()
-          flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()
-          execution.workspace = workspaceOn(flushed)
-          execution.open.closeAll()
-          execution.firstWrite = 0
-        }
-        const replies = await this.#drive(execution).catch((error: unknown) => {
-          // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries
-          // in the new snapshot do not match the head that was read from the old one.
-          if (flushed !== undefined) checkIsolation()
-          throw error
-        })
-        await commit(execution)
-        return replies
-      })
-    } finally {
-      isolation?.end()
+    const decide = (): void => {
+      // The lock does not hold back the writes of another leader.
+      if (store.status().term !== term) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
+      checkIsolation()
+    }
+    const commit = (workspace: Workspace): Promise<void> => {
+      checkCommitSize(workspace)
+      return store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide }, { sync: this.#job.sync })
+    }
+    // A command with a very large result calls this to store its writes so far, and continues on a new snapshot.
+    execution.flush = async () => {
+      const { workspace } = execution
+      // The store would free long values after the write, but the request goes on and may still need them.
+      workspace.keepValues()
+      await commit(workspace)
+      // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the background.
+      this.#isPartlyStored ||= workspace.writes.some(({ space }) => space < systemDatabase)
       flushed?.close()
-      lock.release()
+      flushed = isolation === undefined ? await store.reads.pin() : store.reads.snapshot()
+      if (isolation !== undefined) isolation.snapshot = flushed
+      execution.workspace = new Workspace(isolation ?? flushed)
+      execution.open.closeAll()
+      execution.firstWrite = 0
+    }
+    try {
+      const replies = await this.#drive(execution).catch((error: unknown) => {
+        // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries in
+        // the new snapshot do not match the head that was read from the old one.
+        if (flushed !== undefined) checkIsolation()
+        throw error
+      })
+      await commit(execution.workspace)
+      return replies
+    } finally {
+      flushed?.close()
     }
   }
 

@@ -17,6 +17,12 @@ import { moveMarkerKey } from '../../base/topology/shards/moves.ts'
 
 export type { ChangePage }
 
+/**
+ * A sequence of this history, which only the log gives out. It may lie after the end of the log, as when a snapshot has
+ * replaced the tables of a member. The pages are then empty until the log has reached it.
+ */
+export type Position = number & { readonly isOfHistory: true }
+
 export interface ChangeLogContext {
   readonly history: History
   readonly dispatcher: Dispatcher
@@ -56,24 +62,23 @@ export class ChangeLog {
     return this.#context.history.end.sequence
   }
 
-  /** The sequence after which the log has every change of the database. */
-  async start(database: number): Promise<number> {
+  /**
+   * The sequence after which a reader continues. After START, the log has every change of the database. Rejects with
+   * VARVE_HISTORY_GONE if the point is of another history.
+   */
+  async positionOf(since: ResumePoint | 'START' | 'NOW', database: number, now: number): Promise<Position> {
     const { history, databases } = this.#context
+    if (since !== 'START') return (since === 'NOW' ? now : history.sequenceOf(since, now)) as Position
     const swap = await databases.swapSequenceOf(database)
-    return history.context.writer.whenFree(() => Math.max(swap, history.start))
-  }
-
-  /** The sequence after which a reader continues. Throws VARVE_HISTORY_GONE if the point is of another history. */
-  sequenceOf(point: ResumePoint, now: number): number {
-    return this.#context.history.sequenceOf(point, now)
+    return history.context.writer.whenFree(() => Math.max(swap, history.start) as Position)
   }
 
   tokenAt(sequence: number): string {
     return this.#context.history.tokenAt(sequence)
   }
 
-  /** Rejects with VARVE_HISTORY_GONE. REQUIRES: `since` is not after `now()`. */
-  async page(since: number, { database, range, countMax, withMoves }: ChangesRequest): Promise<ChangePage> {
+  /** Rejects with VARVE_HISTORY_GONE. */
+  async page(since: Position, { database, range, countMax, withMoves }: ChangesRequest): Promise<ChangePage> {
     const space = (): number | undefined => this.#context.databases.storedIdOf(database)
     const request = { since, space, bounds: boundsOf(range), countMax, markerKey: withMoves ? markerKey : undefined }
     const page = await this.#pages.read(request).catch((error: unknown) => {
@@ -94,10 +99,10 @@ export class ChangeLog {
    * Resolves when there may be a change for the request after an empty page, or else after `ms`. The result is the
    * `since` of the next page. Writes to other keys do not end the wait. Other work runs in between.
    */
-  async wait({ position, isLast }: ChangePage, request: ChangesRequest, ms: number): Promise<number> {
+  async wait({ position, isLast }: ChangePage, request: ChangesRequest, ms: number): Promise<Position> {
     const next = isLast && ms > 0 ? await this.#watch(position, request, ms) : position
     await new Promise(setImmediate)
-    return next
+    return next as Position
   }
 
   async #watch(since: number, request: ChangesRequest, ms: number): Promise<number> {
@@ -124,7 +129,7 @@ export class ChangeLog {
       let position = since
       // The dispatcher may have read further than the page.
       while (position < subscription.after) {
-        const page = await this.page(position, request)
+        const page = await this.page(position as Position, request)
         if (page.changes.length > 0) return position
         position = page.position
       }

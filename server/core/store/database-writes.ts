@@ -6,7 +6,7 @@ import { ServedIndexes } from '../../../lib/internal/store.ts'
 import { isHead, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { isLongArgument } from '../../base/protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
-import { Databases, type IdOf, spaceNameOf, spaceNames, swappedBy, writesAt } from './databases.ts'
+import { Databases, type IdOf, spaceNames, swappedBy, writesAt } from './databases.ts'
 import { changesCatalog } from './indexes/catalog.ts'
 import { StoreIndexes } from './indexes/store-indexes.ts'
 import type { LibraryWrites } from './library-writes.ts'
@@ -131,9 +131,7 @@ export class DatabaseWrites implements QueuedDatabase {
   /** A delete must not create a space: that would be a put, which a full disk refuses. */
   #idOf(idOfName: (name: string) => number): IdOf {
     return (position, isPut) =>
-      isPut || this.databases.storedIdAt(position) !== undefined
-        ? idOfName(position === 0 ? '' : spaceNameOf(position))
-        : undefined
+      isPut || this.databases.storedIdAt(position) !== undefined ? idOfName(spaceNames[position] as string) : undefined
   }
 
   #free(writes: readonly Write[]): void {

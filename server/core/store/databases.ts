@@ -48,9 +48,9 @@ type Summary = Omit<DatabaseSummary, 'database'>
 
 export const spaceNameOf = (position: number): string => `redis-db${position}`
 
-export const spaceNames: readonly string[] = databaseIndexes.map((position) =>
-  position === 0 ? '' : spaceNameOf(position)
-)
+const nameAt = (position: number): string => (position === 0 ? '' : spaceNameOf(position))
+
+export const spaceNames: readonly string[] = databaseIndexes.map(nameAt)
 
 const swapPrefix = 'swapped:'
 const swapKeyOf = (database: number): string => `${swapPrefix}${database}`
@@ -125,8 +125,7 @@ export class Databases {
   }
 
   nameOf(database: number): string {
-    const position = this.positionOf(database)
-    return position === 0 ? '' : spaceNameOf(position)
+    return nameAt(this.positionOf(database))
   }
 
   randomBytes(count: number): Uint8Array {
@@ -191,9 +190,9 @@ export class Databases {
   }
 
   storedIdAt(position: number): number | undefined {
+    const id = this.#spaces[position]?.storedId ?? this.spaceAt(position).storedId
     // The record of a new space is visible with its first write, but its object has the id only once that is durable.
-    const record = () => this.#engine.system.getSync(`space:${spaceNameOf(position)}`) as { id: number } | undefined
-    return this.spaceAt(position).storedId ?? record()?.id
+    return id ?? (this.#engine.system.getSync(`space:${spaceNameOf(position)}`) as { id: number } | undefined)?.id
   }
 
   /** The sequence of the last swap of the database; 0 if there was none. */

@@ -3,8 +3,6 @@
 import { CacheMiss, type Spans } from '../../../lib/internal/base.ts'
 import { type Workspace, type Write, writeBytes } from '../../../lib/internal/workspace.ts'
 import {
-  type Decided,
-  type Deciding,
   type Decision,
   type DecisionOutcome,
   type DecisionView,
@@ -35,17 +33,6 @@ export function runDecision(
   } catch (error) {
     workspace.rollback(savepoint)
     return error instanceof CacheMiss ? error : { error }
-  }
-}
-
-/** Runs a decision that has `decideAll`. If that throws, this decision fails, and the following ones have not run. */
-export function runDecisions(first: Decision, batch: Deciding): Decided {
-  const savepoint = batch.workspace.savepoint()
-  try {
-    return first.decideAll?.(batch) as Decided
-  } catch (error) {
-    batch.workspace.rollback(savepoint)
-    return { outcomes: [{ error }], units: 1 }
   }
 }
 

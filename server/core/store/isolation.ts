@@ -5,6 +5,8 @@
 // writes. If the two do not overlap at the commit, the request has the same result as if it had run at that moment.
 // Otherwise the commit throws a Conflict.
 //
+// Reads of the system database need no record, because a change of sub-entries also writes their head.
+//
 // To bound its memory it may report a false conflict, but it never misses a real one.
 
 import {
@@ -21,7 +23,7 @@ import {
 import { catalogKey } from '../../../lib/internal/indexes.ts'
 import { type LoggedOperation, systemSpace } from '../../../lib/internal/store.ts'
 import type { Change } from './changes.ts'
-import { indexSpaceOf } from './space-numbers.ts'
+import { indexSpaceOf, systemDatabase } from './space-numbers.ts'
 
 /** The limit for the size of the keys that a footprint lists. */
 const listedBytesMax = 4 * 2 ** 20
@@ -90,22 +92,14 @@ function footprintAt(footprints: Map<number, Footprint>, database: number): Foot
 }
 
 export class Isolation implements Source {
-  /** Stops the reports of the program's writes. */
-  readonly end: () => void
   /** A request that stores its result in several batches sets a new snapshot after each. Earlier reads still count. */
   snapshot: Source
-  readonly #ignored: number
   readonly #read = new Map<number, Footprint>()
   readonly #written = new Map<number, Footprint>()
   #isCatalogChanged = false
 
-  /**
-   * `ignored` is the system database. Its reads need no record, because a change of sub-entries also writes their head.
-   */
-  constructor(snapshot: Source, ignored: number, end: () => void) {
+  constructor(snapshot: Source) {
     this.snapshot = snapshot
-    this.#ignored = ignored
-    this.end = end
   }
 
   get nowMs(): number {
@@ -135,12 +129,12 @@ export class Isolation implements Source {
   }
 
   get(database: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {
-    if (database !== this.#ignored) footprintAt(this.#read, database).addKey(textOf(key))
+    if (database !== systemDatabase) footprintAt(this.#read, database).addKey(textOf(key))
     return this.snapshot.get(database, key, wantsValue)
   }
 
   page(database: number, range: PageRange, limits: PageLimits): Page {
-    if (database !== this.#ignored) footprintAt(this.#read, database).addRange(range)
+    if (database !== systemDatabase) footprintAt(this.#read, database).addRange(range)
     return this.snapshot.page(database, range, limits)
   }
 

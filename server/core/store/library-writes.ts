@@ -4,13 +4,12 @@
 // 2. The write lock does not hold back the program. A request that runs under it reads through an Isolation instead.
 // 3. The library maintains the indexes by function. One of them may refuse a write, and with it the whole batch, so each
 //    request has its own batch while there are any.
-import type { Source } from '../../../lib/internal/base.ts'
 import type { Waiters } from '../../../lib/internal/collections.ts'
 import { type LoggedOperation, SharedHandle, type WriteListener } from '../../../lib/internal/store.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNames, systemSpace } from './databases.ts'
 import { Isolation } from './isolation.ts'
-import { databaseIndexes, systemDatabase } from './store.ts'
+import { databaseIndexes, type Reads } from './store.ts'
 import { Watches } from './watches.ts'
 
 export class LibraryWrites implements WriteListener {
@@ -53,12 +52,16 @@ export class LibraryWrites implements WriteListener {
     return watches.needsPuts || allChanges.hasListeners || changes.hasListeners || this.#isolations.size > 0
   }
 
-  /** REQUIRES: the snapshot was made in this turn of the event loop. The isolation has to be ended. */
-  isolate(snapshot: Source): Isolation {
-    // A program that changes the sub-entries of a collection also writes its head.
-    const isolation: Isolation = new Isolation(snapshot, systemDatabase, () => this.#isolations.delete(isolation))
+  async isolate<Result>(reads: Reads, run: (isolation: Isolation) => Promise<Result>): Promise<Result> {
+    const snapshot = reads.snapshot()
+    const isolation = new Isolation(snapshot)
     this.#isolations.add(isolation)
-    return isolation
+    try {
+      return await run(isolation)
+    } finally {
+      this.#isolations.delete(isolation)
+      snapshot.close()
+    }
   }
 
   written(operations: readonly LoggedOperation[], isOwn: boolean): void {

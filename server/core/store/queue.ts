@@ -24,14 +24,13 @@ import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
-import { bytesOf, runDecision, runDecisions, View, writeDecision } from './decisions.ts'
+import { bytesOf, runDecision, View, writeDecision } from './decisions.ts'
 import type { Indexes } from './indexes/types.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
 import { needsRequests } from './signals.ts'
 import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
 import {
   type Decided,
-  type Deciding,
   type Decision,
   type DecisionOutcome,
   databaseIndexes,
@@ -111,6 +110,8 @@ const unitsMax = 4_000
 const prefetchedMax = 1_000
 
 export class DecisionQueue {
+  /** The size of all calls that have not been passed to the database, also of those that wait for the lock. */
+  bytes = 0
   readonly #database: QueuedDatabase
   readonly #atEnd: (call: () => void) => void
   readonly #isAlwaysSynced: boolean
@@ -123,10 +124,8 @@ export class DecisionQueue {
   #waiting: Waiting[] = []
   #carriedOver: Waiting[] = []
   /** The number and size of the writes in `#zeroCopy` and `#waiting`. */
-  #count = 0
-  #bytes = 0
-  /** The size of the decisions that have left `#waiting` without having run, and of the calls that wait for the lock. */
-  #heldBytes = 0
+  #batchCount = 0
+  #batchBytes = 0
   /** The batch has to be on disk before its calls resolve. */
   #sync = false
   /** Decisions are running or carried over, and nothing may overtake them. */
@@ -146,11 +145,6 @@ export class DecisionQueue {
       this.#isAlwaysSynced || database.ownership === undefined,
       'a burst would be written without a check of its slots'
     )
-  }
-
-  /** The size of all calls that have not been passed to the database. */
-  get bytes(): number {
-    return this.#bytes + this.#heldBytes
   }
 
   get isLocked(): boolean {
@@ -198,7 +192,7 @@ export class DecisionQueue {
   /** Rejects the carried-over decisions. They have not run. */
   rejectCarriedOver(error: unknown, count = this.#carriedOver.length): void {
     const rejected = this.#carriedOver.splice(0, count)
-    this.#heldBytes -= bytesIn(rejected)
+    this.bytes -= bytesIn(rejected)
     for (const { reject } of rejected) reject(error)
   }
 
@@ -213,9 +207,9 @@ export class DecisionQueue {
 
   /** Repeats a call when the lock is released. */
   #after<Result>(lock: WriteLock, bytes: number, isRefusable: boolean, call: () => Promise<Result>): Promise<Result> {
-    this.#heldBytes += bytes
+    this.bytes += bytes
     return lock.after((refusal) => {
-      this.#heldBytes -= bytes
+      this.bytes -= bytes
       if (refusal !== undefined) throw refusal
       return call()
     }, isRefusable)
@@ -229,11 +223,12 @@ export class DecisionQueue {
 
   /** Counts a new call, and schedules the batch: for the end of the turn, or earlier if it is full. */
   #added(count: number, bytes: number): void {
-    this.#count += count
-    this.#bytes += bytes
-    const isFull = this.#count >= countMax || this.#bytes >= bytesMax
+    this.#batchCount += count
+    this.#batchBytes += bytes
+    this.bytes += bytes
+    const isFull = this.#batchCount >= countMax || this.#batchBytes >= bytesMax
     // A very long value took several turns to arrive and takes time to write. Other clients are served in between.
-    if (isFull && this.#bytes < veryLongBytes) this.#run(true)
+    if (isFull && this.#batchBytes < veryLongBytes) this.#run(true)
     else if (isFull) setImmediate(() => this.#run(true))
     else if (!this.#isScheduled) {
       this.#isScheduled = true
@@ -251,8 +246,7 @@ export class DecisionQueue {
     if ((sync || this.#isAlwaysSynced) && this.#syncing > 0 && !isForced) return
     this.#zeroCopy = []
     this.#waiting = []
-    this.#count = this.#bytes = 0
-    this.#heldBytes += bytesIn(waiting)
+    this.#batchCount = this.#batchBytes = 0
     if (zeroCopy.length > 0) void this.#track(this.#writeZeroCopy(zeroCopy))
     if (waiting.length > 0) void this.#track(this.#decideAll(waiting, sync))
   }
@@ -261,6 +255,7 @@ export class DecisionQueue {
     const checkRoom = roomCheckOf(this.#database)
     let bytes = 0
     const zeroCopy = all.filter(({ puts, reject }) => {
+      this.bytes -= puts.source.length
       try {
         checkUnindexed(this.#database)
         checkServed(puts, this.#database.ownership?.())
@@ -315,7 +310,7 @@ export class DecisionQueue {
       // Reads that wait for the disk take an unknown time, so such a batch has one decision.
       ran = this.#runAll(source, waiting, fetches >= fetchesMax ? 0 : unitsMax)
       this.#carriedOver = waiting.splice(ran.outcomes.length)
-      this.#heldBytes -= bytesIn(waiting)
+      this.bytes -= bytesIn(waiting)
       blocks = !ran.isSpent && (ran.batch.order !== undefined || this.#carriedOver.length > 0)
       this.#isBlocked = blocks || ran.isSpent
       if (ran.isSpent) void this.#track(this.#resumeNextTurn(sync))
@@ -334,7 +329,7 @@ export class DecisionQueue {
         else waiting[i]?.resolve(outcome.result)
       }
     } catch (error) {
-      if (ran === undefined) this.#heldBytes -= bytesIn(waiting)
+      if (ran === undefined) this.bytes -= bytesIn(waiting)
       ran?.workspace.failed(error)
       for (const { reject } of waiting) reject(error)
     }
@@ -375,12 +370,12 @@ export class DecisionQueue {
     let fetched: Ran['fetched']
     let isSpent = false
     const decisionAt = (index: number) => waiting[outcomes.length + index]?.decision
-    if (!this.isLocked) this.#database.indexes?.beginBatch(workspace)
+    this.#database.indexes?.beginBatch(workspace, this.isLocked)
     this.#insertUrgent(waiting, 0)
     for (let decision = decisionAt(0); decision !== undefined; decision = decisionAt(0)) {
       const from = workspace.writes.length
       const limits = { units: unitsLeft, bytes: roomBytes, share: unitsLeft / (waiting.length - outcomes.length) }
-      const decided = this.#runNext(decision, { workspace, limits, decisionAt })
+      const decided = decision.decideAll?.({ workspace, limits, decisionAt }) ?? this.#runOne(decision, workspace)
       if (decided instanceof CacheMiss) {
         fetched = fetchFor(decided, workspace, waiting.slice(outcomes.length))
         break
@@ -405,11 +400,10 @@ export class DecisionQueue {
     return { workspace, outcomes, fetched, isSpent, batch }
   }
 
-  #runNext(decision: Decision, batch: Deciding): Decided | CacheMiss {
-    if (decision.decideAll !== undefined) return runDecisions(decision, batch)
+  #runOne(decision: Decision, workspace: Workspace): Decided | CacheMiss {
     const { indexes } = this.#database
     const before = indexes?.units ?? 0
-    const outcome = runDecision(batch.workspace, decision, indexes)
+    const outcome = runDecision(workspace, decision, indexes)
     if (outcome instanceof CacheMiss) return outcome
     return { outcomes: [outcome], units: (decision.units ?? decision.count ?? 1) + (indexes?.units ?? 0) - before }
   }

@@ -20,8 +20,13 @@ import type { Entry, Key, Pinned, Reads, Snapshot } from './store.ts'
 const recoveriesMax = 3
 const keysPerTurn = 1_000
 
-/** Runs a read on a snapshot, and again if it needs a newer one. REQUIRES: a barrier has passed. */
-export async function onSnapshot<Result>(reads: Reads, read: (source: Source) => Promise<Result>): Promise<Result> {
+/** Runs a read on a snapshot, and again if it needs a newer one. Without a barrier, it sees what is applied here. */
+export async function onSnapshot<Result>(
+  reads: Reads,
+  read: (source: Source) => Promise<Result>,
+  barrier?: Promise<unknown>
+): Promise<Result> {
+  if (barrier !== undefined) await barrier
   for (let recoveries = 0; ; recoveries++) {
     let source: Snapshot | undefined
     try {
@@ -70,9 +75,7 @@ export async function readEntries(
   database = 0,
   wantsValues = true
 ): Promise<(Entry | undefined)[]> {
-  const barrier = reads.barrier()
-  if (barrier !== undefined) await barrier
-  return onSnapshot(reads, (source) => entriesIn(source, keys, database, wantsValues))
+  return onSnapshot(reads, (source) => entriesIn(source, keys, database, wantsValues), reads.barrier())
 }
 
 /** @see BasicStore.getMany */

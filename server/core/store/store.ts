@@ -101,7 +101,10 @@ export interface Decision<Result = unknown> extends InDatabase {
   readonly keys: readonly Key[]
   /** Must be a pure function, because it may run again. An exception rejects this decision only and undoes its writes. */
   readonly decide: (view: DecisionView) => Result
-  /** In a queue it takes the place of `decide`, and may run the next decisions too. It maintains the indexes. @internal */
+  /**
+   * In a queue it takes the place of `decide`, and may run the next decisions too. It maintains the indexes, undoes the
+   * writes of those that fail, and never throws. @internal
+   */
   decideAll?(batch: Deciding): Decided
 }
 
@@ -289,7 +292,8 @@ export interface Library {
   spaceOf(database: number): string
   /** Whether a long write or a repeated transaction of the program would begin again if the key changed. */
   isBlocked(spaceName: string, key: Key): boolean
-  isolate(snapshot: Source): Isolation
+  /** Runs a request on a new snapshot, and records what the program writes until the request has ended. */
+  isolate<Result>(reads: Reads, run: (isolation: Isolation) => Promise<Result>): Promise<Result>
 }
 
 /** The record `shard` of a member (shard-state.ts). @internal */

@@ -1,7 +1,7 @@
 // WholeStrings: gives the readers of a source a paged string (lib/collections/structures/bitmaps/pages.ts) as a plain
 // entry. A long one is joined by a CacheMiss, in slices, and is kept for the repeated read.
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Entry, type PageRange, type Source } from '../../../lib/internal/base.ts'
+import { assert, CacheMiss, type Entry, type PageRange, type Source } from '../../../lib/internal/base.ts'
 import { allBitmapPagesOf, BitmapPageCheck, isPaged, positionOf, sizeOf } from '../../../lib/internal/collections.ts'
 import { systemDatabase } from './store.ts'
 
@@ -14,22 +14,23 @@ export const isLongPaged = (entry: Entry): boolean => isPaged(entry) && sizeOf(e
 
 export class WholeStrings {
   /** By their heads. */
-  readonly #kept = new Map<string, { readonly value: Buffer; isTaken: boolean }>()
+  readonly #kept = new Map<string, { readonly value: Buffer; readonly sequence: number; isTaken: boolean }>()
 
-  /**
-   * Returns any other entry as it is. REQUIRES: the source does not change between a CacheMiss and the repeated read.
-   */
+  /** Returns any other entry as it is. */
   of(source: Source, key: Uint8Array, entry: Entry): Entry {
     if (!isPaged(entry)) return entry
     const { value: head, sequence, expiresAt } = entry
     const name = head.toString('latin1')
     const kept = this.#kept.get(name)
     if (kept !== undefined) {
+      // Each change of a page writes the head.
+      assert(kept.sequence === sequence, 'a string has changed between its CacheMiss and the repeated read')
       kept.isTaken = true
       return { value: kept.value, sequence, expiresAt }
     }
     if (isLongPaged(entry)) {
-      const join = async () => this.#kept.set(name, { value: await joinInTurns(source, key, head), isTaken: false })
+      const join = async () =>
+        this.#kept.set(name, { value: await joinInTurns(source, key, head), sequence, isTaken: false })
       throw new CacheMiss(join, true)
     }
     const join = new Join(source, key, head)

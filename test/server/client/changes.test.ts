@@ -1,10 +1,12 @@
 // Tests the change feed of a stand-alone server: CHANGES on the wire, and `client.changes`.
+
 import { expect, test, vi } from 'vitest'
 import { restore } from '../../../lib/index.ts'
 import { type Effective, parseConfig } from '../../../server/base/config/load.ts'
 import { storedOptionsOf } from '../../../server/base/config/stored-options.ts'
 import { type Change, Client } from '../../../server/client/index.ts'
 import { changes as changesCommand } from '../../../server/core/commands/keys/changes.ts'
+import type { Position } from '../../../server/core/store/change-log.ts'
 import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/core/store/stand-alone.ts'
 import type { ServerOptions } from '../../../server/start/server.ts'
 import { scratch } from '../../support/directory.ts'
@@ -174,7 +176,7 @@ test('a feed has the first write of a database while that still waits for the di
   const { store } = await start({ durability: 'sync' })
   const written = store.databases.spaceOf(5).put(Buffer.from('k'), Buffer.from('v'))
   await store.changeLog.now()
-  const { changes } = await store.changeLog.page(0, { database: 5, range: {}, countMax: 10 })
+  const { changes } = await store.changeLog.page(0 as Position, { database: 5, range: {}, countMax: 10 })
   await written
   expect(changes).toHaveLength(1)
 })
@@ -266,7 +268,7 @@ test('a write does not wake the waiting requests for other keys', async () => {
 test('a request that waits does not pass a swap of its database', async () => {
   const { ask, store } = await start()
   const request = { database: 0, range: {}, countMax: 10 }
-  const page = await store.changeLog.page(0, request)
+  const page = await store.changeLog.page(0 as Position, request)
   await ask('SWAPDB 0 1')
   await expect(store.changeLog.wait(page, request, 1)).rejects.toThrow('SWAPDB')
 })

@@ -185,7 +185,7 @@ test('an isolation finds the writes that meet its keys and ranges', () => {
   const page = () => ({ entries: [], rest: undefined })
   const source = { nowMs: 0, get: () => undefined, page, prefetch: async () => {}, forget: () => {} }
   const conflicts = (change: Parameters<Isolation['written']>[0][0], extraReads = 0): boolean => {
-    const isolation = new Isolation(source, 16, () => {})
+    const isolation = new Isolation(source)
     isolation.written([change])
     for (let i = 0; i < extraReads; i++) isolation.get(0, bytes(`z${i}`.padEnd(1_000)), false)
     isolation.get(0, bytes('a'), true)

@@ -79,7 +79,7 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
   const { server, database } = caller
   const { since, range, blockMs, withMoves } = options
   const request = { database, range, withMoves, countMax: since === 'NOW' && blockMs === 0 ? 0 : options.countMax }
-  let position = since === 'NOW' ? now : since === 'START' ? await log.start(database) : log.sequenceOf(since, now)
+  let position = await log.positionOf(since, database, now)
   let checkedMs = server.monotonicMs()
   for (const endMs = checkedMs + blockMs; ; ) {
     const page = await log.page(position, request)

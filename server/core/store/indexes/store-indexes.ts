@@ -125,8 +125,10 @@ export class StoreIndexes implements Indexes {
     return catalog.byFunction(space).length > 0 || catalog.of(space).some(covers)
   }
 
-  beginBatch(workspace: Workspace): void {
-    if (this.#declaredIn.size === 0) return
+  beginBatch(workspace: Workspace, isLocked: boolean): void {
+    // The owner of the lock may have a declaration in its own workspace.
+    if (this.#declaredIn.size === 0 || isLocked) return
+    assert(workspace.writes.length === 0, 'a batch begins with writes that may be rolled back')
     try {
       const { records } = this.#catalogOf(workspace)
       for (const name of this.#declaredIn)

@@ -23,8 +23,8 @@ export interface Indexes {
   markUnmaintained(workspace: Workspace, isShard: boolean): void
   /** Whether an index may read the string at a key. */
   mayCoverValue(workspace: Workspace, database: number, key: Uint8Array): boolean
-  /** Notices that the last index of a space is gone. REQUIRES: the workspace shows all earlier writes, and the write lock is free. */
-  beginBatch(workspace: Workspace): void
+  /** Notices that the last index of a space is gone. `isLocked`: a sliced execution holds the write lock. */
+  beginBatch(workspace: Workspace, isLocked: boolean): void
   /** The indexes change their databases with the spaces. */
   beforeSwap(workspace: Workspace): void
   /** Returns steps if it is not done at once. If an index refuses a document, the caller has to roll the writes back. */

@@ -38,7 +38,6 @@ export const databasesOf = (reads: Reads): KeySpaces => ({
   all: databaseIndexes.map((index) => ({ id: String(index), name: `Database ${index}` })),
   async read(id, work) {
     const database = databaseOf(id)
-    await reads.barrier()
-    return onSnapshot(reads, (source) => work(ownedPart(source), database))
+    return onSnapshot(reads, (source) => work(ownedPart(source), database), reads.barrier())
   }
 })

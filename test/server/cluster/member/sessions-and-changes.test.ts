@@ -1,9 +1,11 @@
 // Tests client sessions and change feeds on members with real storage, through snapshots and changes of the leader.
+
 import { expect, test } from 'vitest'
 import type { ClusterView } from '../../../../server/base/topology/view.ts'
 import { Client } from '../../../../server/client/index.ts'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { idleMsMax } from '../../../../server/core/services/sessions/record.ts'
+import type { Position } from '../../../../server/core/store/change-log.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'
@@ -40,7 +42,7 @@ const small = { engine: { memtableBytes: 16 << 10 } }
 const put = (key: string, value = '') => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(value) }) as const
 const askAt = async (store: ClusterMember) => connectTo((await served({ store })).address)
 const changesAt = async ({ changeLog }: ClusterMember, database = 0) =>
-  (await changeLog.page(0, { database, range: {}, countMax: 100 })).changes
+  (await changeLog.page(0 as Position, { database, range: {}, countMax: 100 })).changes
 const linesAt = async (store: ClusterMember, database = 0) =>
   (await changesAt(store, database)).map((change) => `${change.type} ${'key' in change ? change.key : ''}`)
 
