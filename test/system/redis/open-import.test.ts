@@ -29,14 +29,19 @@ test.runIf(redis7.isThere())(
     await wire.request(['GEOADD', 'places', ...numbers.slice(0, 300).flatMap((i) => [i / 3, i / 5, i])])
     await wire.request('GEOSEARCHSTORE near places FROMLONLAT 30 30 BYRADIUS 9000 km STOREDIST'.split(' '))
     await wire.request('BITFIELD full OVERFLOW FAIL INCRBY u2 100 9'.split(' '))
+    await wire.request(['SADD', 'names', ...numbers.slice(0, 300).map((i) => `name${i}`)])
+    await wire.request('SORT names BY weight:* ALPHA STORE sorted'.split(' '))
     await wire.call('SET', 'forever', 1, 'PXAT', '9000000000000000000')
     const { code, stdout } = await run([...args, '--finish', '--json'])
     expect([code, JSON.parse(/.*"compared".*/.exec(stdout)?.[0] as string)]).toMatchObject([
       0,
       {
-        keys: 5,
+        keys: 7,
         differences: 0,
-        deviationExamples: expect.arrayContaining([{ database: 0, key: 'full', difference: 'padding' }])
+        deviationExamples: expect.arrayContaining([
+          { database: 0, key: 'full', difference: 'padding' },
+          { database: 0, key: 'sorted', difference: 'order' }
+        ])
       }
     ])
   }

@@ -28,6 +28,9 @@ const cases: readonly (readonly [string, string, string?])[] = [
   ['ZADD k 0 a', 'ZADD k 0 a 0 b', 'value'],
   ['SADD k a b', 'SADD k b a'],
   ['RPUSH k a b', 'RPUSH k b a', 'value'],
+  ['RPUSH k b a a; SORT k ALPHA STORE k', 'RPUSH k a a b'],
+  ['RPUSH k b a a; SORT k ALPHA STORE k', 'RPUSH k a b a', 'order'],
+  ['RPUSH k b a a; SORT k ALPHA STORE k', 'RPUSH k b b a', 'value'],
   ['HSET k a 1 b 2', 'HSET k b 2 a 1'],
   ['HSET k a 1', 'HSETEX k PXAT 4000000000000 FIELDS 1 a 1', 'value'],
   ['JSON.SET k $ {"a":1.0,"b":1e300}', 'SET k {"b":10e299,"a":1}'],
@@ -47,6 +50,8 @@ test('values are compared by their meaning', async () => {
     const row = await Promise.all(['TYPE', 'PEXPIRETIME', 'DUMP'].map((name) => wire.call(name, 'k')))
     return lines.startsWith('JSON') ? row.with(0, 'ReJSON-RL') : row
   }
-  for (const [source, target, verdict] of cases)
-    expect.soft(differenceOf(await rowAfter(source), await rowAfter(target), 0), `${source} | ${target}`).toBe(verdict)
+  for (const [source, target, verdict] of cases) {
+    const found = differenceOf(await rowAfter(source), await rowAfter(target), 0, source.includes('SORT'))
+    expect.soft(found, `${source} | ${target}`).toBe(verdict)
+  }
 })

@@ -65,7 +65,7 @@ export async function compare(
     deviations: 0,
     deviationExamples: []
   }
-  const masters: { applier: Applier; source: SourceConnection; counts: ReadonlyMap<number, number> }[] = []
+  const masters: (Pick<Sides, 'applier' | 'source' | 'hasSorted'> & { counts: ReadonlyMap<number, number> })[] = []
   const connections: SourceConnection[] = []
   try {
     for (const applier of appliers) {
@@ -73,7 +73,9 @@ export async function compare(
       connections.push(source)
       // The reads should not change what the source evicts. Redis 7.0 refuses this.
       await source.call('CLIENT', 'NO-TOUCH', 'ON')
-      masters.push({ applier, source, counts: keyCountsOf(infoIn(await ask(source, 'INFO', 'keyspace'))) })
+      const counts = keyCountsOf(infoIn(await ask(source, 'INFO', 'keyspace')))
+      const hasSorted = infoIn(await source.call('INFO', 'commandstats')).has('cmdstat_sort')
+      masters.push({ applier, source, counts, hasSorted })
     }
     const filled = await Promise.all(writers.all.map(({ connection }) => connection.filledDatabases()))
     for (const database of new Set([...masters.flatMap(({ counts }) => [...counts.keys()]), ...filled.flat()])) {
@@ -173,6 +175,7 @@ const clauses: Readonly<Record<Difference | Deviation, string>> = {
   expiry: 'has another expiry time',
   value: 'has another value',
   rounding: 'has scores with other last digits',
+  order: 'has the same elements in another order, as after SORT',
   padding: 'has zero bytes that the target lacks'
 }
 
@@ -187,7 +190,7 @@ export function showComparison(comparison: Comparison, display: Display): void {
   lines.push(...examples.map(lineOf))
   if (deviations > 0)
     lines.push(
-      `Accepted in ${plural(deviations, 'key')} what a replica of Redis may have too:`,
+      `Accepted ${plural(deviations, 'deviation')}, which a replica of Redis may have too:`,
       ...deviationExamples.map(lineOf)
     )
   if (largeKeys > 0)
@@ -208,6 +211,8 @@ interface Sides {
   readonly applier: Applier
   /** A connection to the master, on which `database` is selected. */
   readonly source: SourceConnection
+  /** Whether the statistics of the master have SORT. */
+  readonly hasSorted: boolean
   readonly database: number
   readonly writers: Writers
 }
@@ -232,7 +237,7 @@ async function compareKeys(keys: readonly Buffer[], sides: Sides): Promise<Verdi
   const { nowMs, rows, targetRows } = await readBoth(keys, sides)
   return rows.map((row, at) => ({
     key: keys[at] as Buffer,
-    difference: differenceOf(row, targetRows[at] as Row, nowMs),
+    difference: differenceOf(row, targetRows[at] as Row, nowMs, sides.hasSorted),
     isLarge: typeof row[2] === 'number'
   }))
 }

@@ -13,13 +13,14 @@ export type Difference = 'missing' | 'extra' | 'type' | 'expiry' | 'value'
 
 /**
  * What a client can see, but a replica of Redis may have too. A replica computes scores itself, and the last digits of
- * a distance or a sum depend on the platform. And Redis does not replicate a BITFIELD whose writes all fail, although
- * that creates or pads the string with zeros.
+ * a distance or a sum depend on the platform. It also repeats a SORT, which leaves elements of equal weight in the order
+ * of its own hash table. And Redis does not replicate a BITFIELD whose writes all fail, although that creates or pads the
+ * string with zeros.
  */
-export type Deviation = 'rounding' | 'padding'
+export type Deviation = 'rounding' | 'order' | 'padding'
 
 export const isDeviation = (found: Difference | Deviation): found is Deviation =>
-  found === 'rounding' || found === 'padding'
+  found === 'rounding' || found === 'order' || found === 'padding'
 
 /** The replies for one key: its type, its expiry time, and its payload or length. */
 export type Row = readonly ReplyValue[]
@@ -44,15 +45,26 @@ interface Side {
   readonly isDocument: boolean
 }
 
-export function differenceOf(sourceRow: Row, targetRow: Row, nowMs: number): Difference | Deviation | undefined {
+/** `hasSorted` says whether the source has run SORT. Nothing else explains another order of a list. */
+export function differenceOf(
+  sourceRow: Row,
+  targetRow: Row,
+  nowMs: number,
+  hasSorted = false
+): Difference | Deviation | undefined {
   const isDocument = String(sourceRow[0]) === jsonTypeName
   const source = contentOf(sourceRow, { nowMs, trueTime: (ms) => ms, isDocument })
   const target = contentOf(targetRow, { nowMs, trueTime: releasedTime, isDocument })
   if (source === undefined) return target && 'extra'
   if (target === undefined) return source.value.form === 'bytes' && isZeros(source.value.bytes) ? 'padding' : 'missing'
   if (source.type !== target.type) return 'type'
-  return source.expiry === target.expiry ? differenceOfValues(source.value, target.value) : 'expiry'
+  if (source.expiry !== target.expiry) return 'expiry'
+  const found = differenceOfValues(source.value, target.value)
+  if (found === undefined || source.type !== 'list' || !hasSorted) return found
+  return differenceOfValues(inOrder(source.value), inOrder(target.value)) ?? 'order'
 }
+
+const inOrder = (value: Value): Value => (value.form === 'texts' ? textsOf(value.texts.toSorted()) : value)
 
 /** Undefined if the key is missing. So is one that has expired, because the source may not have sent its deletion yet. */
 function contentOf([type, time, read]: Row, side: Side): Content | undefined {

@@ -111,8 +111,9 @@ export class TargetConnection {
 
   async record(): Promise<ImportRecord | undefined> {
     const text = textIn(await this.call('VARVE.IMPORT', 'STATE'))
-    if (text !== undefined) this.notePhase(phaseOf(JSON.parse(text) as ImportRecord))
-    return text === undefined ? undefined : (JSON.parse(text) as ImportRecord)
+    const record = text === undefined ? undefined : (JSON.parse(text) as ImportRecord)
+    if (record !== undefined) this.notePhase(phaseOf(record))
+    return record
   }
 
   isMovingSlots(): Promise<boolean> {
