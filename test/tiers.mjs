@@ -71,7 +71,7 @@ export const longOnly = `long/
   system/server/additions-like-redis system/server/collection-features system/server/console-overview
   system/shards/clients system/shards/command-line system/shards/copies system/shards/disk-snapshots
   system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
-  system/shards/socket system/shards/varve-client system/shards/without-etcd`
+  system/shards/open-import system/shards/socket system/shards/varve-client system/shards/without-etcd`
 
 /**
  * The parts of `npm run test:long`. Each may take 30 minutes on two cores. A file belongs to the first part that names

@@ -1,20 +1,26 @@
 // An import from Redis that was stopped and has not ended: operators are told, and clients get the true expiry times.
 import { readFileSync } from 'node:fs'
+import { createConnection } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { heldTime, type ImportPhase } from '../../../server/core/store/import-record.ts'
 import { serve } from '../../../server/start/index.ts'
+import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { ServedShards } from '../cluster/shards/support/served-shards.ts'
 import { bytes, callerOf } from '../http/console/support/calls.ts'
 import { serveConsole } from '../http/console/support/console.ts'
 import { consoleOf } from '../http/console/support/directory.ts'
+import { call } from '../http/rest/support.ts'
+import { served } from '../start/support.ts'
 import { run } from './support/in-process.ts'
 import { startServer } from './support/local-server.ts'
 import { leaveImportOpen, times, timesAt, trueTimes } from './support/open-import.ts'
 
 const note = /An import from Redis is open.*--(finish|detach)/
+const finding = /^WARN +import +An import from Redis is open/m
 const at = ({ port }: { readonly port: number }): string[] => ['--host', '127.0.0.1', '--port', String(port)]
 const detach = (...target: string[]) => run(['import', 'redis://127.0.0.1:1', '--detach', ...target])
 
@@ -46,7 +52,9 @@ async function exported(name: string, ...flags: string[]): Promise<string> {
   return path
 }
 
-test.each(['following', 'ending'] as const)('commands have the true times in the phase %s', async (phase) => {
+const phases: readonly ImportPhase[] = isLong ? ['following', 'ending'] : ['ending']
+
+test.each(phases)('commands have the true times in the phase %s', async (phase) => {
   const { wire, port } = await started(phase)
   expect(await timesAt(wire)).toEqual(trueTimes)
   const leftMs = times.key - Date.now()
@@ -103,9 +111,10 @@ test('a snapshot keeps its true times after the end, and without an import no ti
 
 test('each export of a server and of a directory has the true times', async () => {
   const path = scratch()
-  const check = async (...flags: string[]): Promise<void> => {
-    for (const name of ['all.jsonl', 'all.rdb'])
+  const check = async (inShortForm: string, ...flags: string[]): Promise<void> => {
+    for (const name of isLong ? ['all.jsonl', 'all.rdb'] : [inShortForm])
       expect(await timesAt(await imported(await exported(name, ...flags))), name).toEqual(trueTimes)
+    if (!isLong) return
     const csv = readFileSync(await exported('all.csv', '--skip-collections', ...flags), 'utf8')
     expect(csv).toContain(`past,1,${times.past}\nsession,ann,${times.key}\n`)
   }
@@ -113,19 +122,24 @@ test('each export of a server and of a directory has the true times', async () =
     await using server = await serve({ path, port: 0 })
     const target = { port: server.port as number }
     await leaveImportOpen(await connect(target), 'ending')
-    await check(...at(target))
+    await check('all.jsonl', ...at(target))
   }
-  await check('--dir', path)
+  await check('all.rdb', '--dir', path)
 })
 
-test('status, doctor and all copies tell of it, and a restored backup can end it', async () => {
+test('status, doctor and backup tell of it', async () => {
   const server = await started('following')
-  const [served, backups, restored] = [join(server.directory, 'served'), scratch(), scratch()]
   expect((await run(['status', ...at(server)])).stdout).toMatch(/^Health: import open\nImport: following\. .*--finish/m)
   const status = JSON.parse((await run(['status', '--json', ...at(server)])).stdout)
   expect(status).toMatchObject({ health: 'import open', importPhase: 'following' })
-  for (const place of [served, `redis://127.0.0.1:${server.port}`])
-    expect((await run(['doctor', place])).stdout).toMatch(/^WARN +import +An import from Redis is open/m)
+  expect((await run(['doctor', join(server.directory, 'served')])).stdout).toMatch(finding)
+  expect(await run(['backup', ...at(server)])).toMatchObject({ code: 0, stderr: expect.stringMatching(note) })
+})
+
+test('doctor of a server and all copies tell of it, and a restored backup can end it', { tags: 'long' }, async () => {
+  const server = await started('following')
+  const [backups, restored] = [scratch(), scratch()]
+  expect((await run(['doctor', `redis://127.0.0.1:${server.port}`])).stdout).toMatch(finding)
   for (const args of [
     ['backup', ...at(server)],
     ['restore', join(server.directory, 'served-backups'), restored],
@@ -152,6 +166,16 @@ test('the consoles and the metrics tell of it, and show the true times', async (
     const ofFields = new Set(rows.map((row: { expiresAt?: number }) => row.expiresAt))
     expect([expiresAt, ofFields]).toEqual([times.key, new Set([times.field, times.field + 1, undefined])])
   }
+})
+
+test('HTTP and inline commands have the true times', { tags: 'long' }, async () => {
+  const server = await served({ temporary: true, port: 0, rest: true })
+  const port = server.port as number
+  await leaveImportOpen(await connect({ port }))
+  expect(await call(server.rest, '/pexpiretime/session')).toBe(`200 {"result":${times.key}}`)
+  const socket = createConnection(port, '127.0.0.1')
+  socket.write('PEXPIRETIME session\r\nQUIT\r\n')
+  expect(await text(socket)).toBe(`:${times.key}\r\n+OK\r\n`)
 })
 
 test('with shards, a follower tells of it, and the export converts slots that have moved since', {

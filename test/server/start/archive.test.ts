@@ -110,6 +110,17 @@ test('backup --archive asks the owner of a shared directory', async () => {
   expect((await varve('backup', '--archive', db.path)).stderr).toContain('Only the writer of an archive')
 })
 
+test('backup --archive tells of an open import, in a server and in a shared directory', async () => {
+  const { server, redis } = await start()
+  await redis.call('VARVE.IMPORT', 'CLAIM', 'stopped', '')
+  const args = ['backup', '--archive', '--host', '127.0.0.1', '--port', String(server.port), '--user', 'default']
+  const warned = { code: 0, stderr: expect.stringContaining('An import from Redis is open') }
+  expect(await run(args, { env: { VARVE_PASSWORD: 'word' } })).toMatchObject(warned)
+  const db = await opened({ shared: true, archive: { url: 's3://bucket/others', ...s3.options } })
+  await db.system.put('import', JSON.parse(String(await redis.call('VARVE.IMPORT', 'STATE'))))
+  expect(await varve('backup', '--archive', db.path)).toMatchObject(warned)
+})
+
 test('keys that would have no effect are reported', async () => {
   await expect(start({ url: undefined })).rejects.toThrow('needs archive.url')
   expect((await start({ url: undefined, restore_if_missing: false })).log()).toContain('has no archive, despite')
