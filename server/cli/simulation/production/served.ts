@@ -16,7 +16,7 @@ import type { RequestWords } from '../transactions.ts'
 import type { PeersContext } from './peers.ts'
 import type { NodeSettings } from './settings.ts'
 
-export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish'> {
+export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish' | 'isDisplaced'> {
   close(): void
 }
 

@@ -189,6 +189,7 @@ export class ShardedCluster {
       },
       start: noop,
       publish: noop,
+      isDisplaced: () => false,
       close: () => {
         this.calls.ended(node)
         moves.close()
