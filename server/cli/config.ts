@@ -49,13 +49,13 @@ const showSubcommand = (): Command =>
       const kept = readSettings()
       const { host, port } = addressOf({})
       if (flags.json) {
-        printJson({ path, host, port, user: kept.user, kept: Object.keys(kept) })
+        printJson({ path: path ?? null, host, port, user: kept.user, kept: Object.keys(kept) })
         return
       }
       print(`host: ${host}${kept.host === undefined ? ' (default)' : ''}`)
       print(`port: ${port}${kept.port === undefined ? ' (default)' : ''}`)
       if (kept.user !== undefined) print(`user: ${kept.user}`)
-      print(`file: ${path}`)
+      print(`file: ${path ?? 'none, because this account has no home directory'}`)
     })
 
 function parseSetting(name: string, value: string): Settings {

@@ -15,11 +15,16 @@ export interface Settings {
 
 export const settingNames = ['host', 'port', 'user'] as const
 
-export const settingsPath = (): string => join(configHome(), 'varve', 'config.json')
+/** Undefined if the account has no home directory. */
+export function settingsPath(): string | undefined {
+  const home = configHome()
+  return home && join(home, 'varve', 'config.json')
+}
 
 /** Returns no settings if the file does not exist. Ends the program if the file is not valid. */
 export function readSettings(): Settings {
   const path = settingsPath()
+  if (path === undefined) return {}
   try {
     return checked(JSON.parse(readFileSync(path, 'utf8')) as unknown)
   } catch (error) {
@@ -31,6 +36,8 @@ export function readSettings(): Settings {
 /** Saves one setting and returns the path of the file, which is replaced atomically. */
 export function writeSetting(change: Settings): string {
   const path = settingsPath()
+  if (path === undefined)
+    throw exit(exitCodes.failed, 'This account has no home directory for the settings. Set HOME or XDG_CONFIG_HOME.')
   const settings = { ...readSettings(), ...change }
   try {
     mkdirSync(dirname(path), { recursive: true })

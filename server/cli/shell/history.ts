@@ -14,7 +14,8 @@ const ownerOnly = 0o600
 export function historyPath(env: NodeJS.ProcessEnv = process.env): string | undefined {
   const { VARVE_HISTORY_FILE: named } = env
   if (named !== undefined) return named === '' ? undefined : named
-  return join(stateHome(env), 'varve', 'history')
+  const home = stateHome(env)
+  return home && join(home, 'varve', 'history')
 }
 
 /** Returns the newest line first, as readline expects it. */
