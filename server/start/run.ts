@@ -20,7 +20,7 @@ import type { AdminServer } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
-import { clusterPortsOf, listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
@@ -156,7 +156,7 @@ async function shardingOf(
   const isOverQuota = (): boolean => components.server?.view.activity.quota.isExceeded === true
   const onLoss = (message: string): void => fail(failure('MEMBER_FAILED', message, undefined))
   const certificates = () => components.server?.certificates
-  const [clusterPort] = clusterPortsOf(config, node.view.members)
+  const { clusterPort } = config.server
   return openSharding({ node, config: config.shards, clusterPort, certificates, log, isOverQuota, onLoss })
 }
 

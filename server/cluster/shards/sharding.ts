@@ -8,6 +8,7 @@ import { FenceAge, figuresOf } from '../../base/topology/shards/figures.ts'
 import { moveMarkerKey } from '../../base/topology/shards/moves.ts'
 import { formerShardKey, shardRecordKey } from '../../base/topology/shards/record.ts'
 import type { ServedShards } from '../../base/topology/shards/view.ts'
+import { memberOf } from '../../base/topology/view.ts'
 import type { Log } from '../../core/logging/log.ts'
 import type { ClusterNode } from '../member/node.ts'
 import { Displacements } from './addresses/displacements.ts'
@@ -23,6 +24,7 @@ import { Moves } from './moves/moves.ts'
 export interface ShardingOptions {
   readonly node: ClusterNode
   readonly config: ShardsConfig
+  /** Only a configured one, because the default gives way to a server that has the port. */
   readonly clusterPort: number | undefined
   readonly certificates: () => SecureContextOptions | undefined
   readonly log: Log
@@ -83,6 +85,7 @@ export async function openSharding(options: ShardingOptions): Promise<Sharding> 
   const controlled = Object.assign(shards, { control })
   const displacements = new Displacements({
     links,
+    own: () => memberOf(view, view.ownId),
     probe: (address, signal) => probeIdentity(address, { certificates: options.certificates(), signal }),
     clock,
     log

@@ -3,14 +3,17 @@
 //
 // 1. Only a member that is out of contact is probed. One that is in contact holds its ports, and its address may lead
 //    elsewhere from here than from the clients, as behind a NAT.
-// 2. An address that does not answer displaces nobody.
+// 2. An address that does not answer displaces nobody. Nor does the loopback address of another machine or container, which
+//    is not probed.
 // 3. Each member finds this out for itself, and keeps it in memory. The map does not change, so a member that returns is
 //    still known.
 
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../../lib/internal/base.ts'
 import { endpointText } from '../../../base/net/addresses.ts'
+import { isLoopback } from '../../../base/net/loopback.ts'
 import type { Shard, ShardMap, ShardMember } from '../../../base/topology/shards/map.ts'
+import type { ClusterMember } from '../../../base/topology/view.ts'
 import type { Log } from '../../../core/logging/log.ts'
 import type { Finding, ProbedAddress } from './identity-probe.ts'
 
@@ -20,6 +23,7 @@ export interface DisplacementsContext {
     onChange(listener: () => void): () => void
     outOfContact(shard: Shard): readonly ShardMember[]
   }
+  readonly own: () => Pick<ClusterMember, 'id' | 'peer'> | undefined
   readonly probe: (address: ProbedAddress, signal: AbortSignal) => Promise<Finding>
   readonly clock: Clock
   readonly log: Pick<Log, 'error'>
@@ -34,6 +38,8 @@ interface Watch {
 const tickMs = 500
 const advice =
   'Stop that server, and start the member with its own directory. If the whole shard is lost, use "varve shards rejoin".'
+
+const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'))
 
 export class Displacements {
   readonly #context: DisplacementsContext
@@ -73,7 +79,7 @@ export class Displacements {
     const before = this.#watches
     this.#watches = new Map()
     for (const shard of shards) {
-      for (const { id, host, port: first, clusterPort = first, tls } of links.outOfContact(shard)) {
+      for (const { id, host, port: first, clusterPort = first, tls } of this.#suspects(shard)) {
         for (const port of new Set([first, clusterPort])) {
           const key = `${mapId} ${id} ${host} ${port}`
           const watch = before.get(key) ?? { memberId: id, isProbing: false, hasStranger: false }
@@ -85,6 +91,15 @@ export class Displacements {
     this.#update()
     this.#cancelTick = undefined
     this.#schedule()
+  }
+
+  #suspects(shard: Shard): readonly ShardMember[] {
+    const { links, own } = this.#context
+    const { id: ownId, peer: ownPeer = [] } = own() ?? {}
+    const isHere = (host: string): boolean => isLoopback(host) || ownPeer.map(hostOf).includes(host)
+    return links
+      .outOfContact(shard)
+      .filter(({ id, host, peer }) => id !== ownId && (!isLoopback(host) || peer.map(hostOf).some(isHere)))
   }
 
   async #probe(watch: Watch, shard: string, address: ProbedAddress): Promise<void> {

@@ -71,6 +71,8 @@ async function converse(socket: Socket, { mapId, shardId }: ProbedAddress): Prom
     if (socket.bytesRead > replyBytesMax) break
     const [reply] = parser.push(chunk)
     if (reply === undefined) continue
+    // A connection to a closed port of this machine can reach itself, and then returns the request.
+    if (Array.isArray(reply)) return 'unclear'
     if (!(reply instanceof ReplyError))
       return (asksForMap ? identityIn(reply) === `${mapId} ${shardId}` : reply === 1) ? 'shard' : 'stranger'
     // Redis looks a command up before it demands a login.

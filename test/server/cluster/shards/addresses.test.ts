@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
 import { mergeMaps } from '../../../../server/base/topology/shards/map.ts'
+import { Displacements } from '../../../../server/cluster/shards/addresses/displacements.ts'
 import { probeIdentity } from '../../../../server/cluster/shards/addresses/identity-probe.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -45,7 +46,9 @@ test.each([
   ['another shard with 0.4.0', [unknownSubcommand, mapReply('cluster', 'c')], 'stranger'],
   ['a fork with 0.4.0', [unknownSubcommand, mapReply('fork', 'b')], 'stranger'],
   ['0.4.0 without shards', [unknownSubcommand, '$-1'], 'stranger'],
-  ['0.4.0 with a password', [unknownSubcommand, noLogin], 'unclear'],
+  ['0.4.0 with a password', [noLogin, noLogin], 'unclear'],
+  ['a connection to itself', ['*1\r\n$12\r\nVARVE.SHARDS'], 'unclear'],
+  ['a server whose reply has no end', [`$${2 ** 29}\r\n${'x'.repeat(5 * 2 ** 20)}`], 'unclear'],
   ['a server without room for clients', ['-ERR max number of clients reached'], 'unclear'],
   ['a proxy without a server', [], 'unclear']
 ])('the probe of %s', async (_, replies, finding) => {
@@ -66,6 +69,56 @@ test('the probe needs neither a login nor the CA, and finds a server with other 
     probeIdentity({ ...own, ...change }, { certificates, signal: new AbortController().signal })
   )
   expect(await Promise.all(probes)).toEqual(['shard', 'stranger', 'stranger', 'stranger'])
+})
+
+test('a probe of a silent server ends when the member stops', async () => {
+  const stopping = new AbortController()
+  let connections = 0
+  const server = createServer((socket) => {
+    connections++
+    socket.on('error', () => {}).on('data', () => stopping.abort())
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as { port: number }
+  const address = { host: '127.0.0.1', port, tls: false, mapId: 'cluster', shardId: 'b' }
+  expect(await probeIdentity(address, { certificates: undefined, signal: stopping.signal })).toBe('unclear')
+  await once(server.close(), 'close')
+  expect(connections).toBe(1)
+})
+
+test('a member probes an address once at a time, and neither itself nor the loopback address of another machine', () => {
+  const members = [
+    ['own', 'one', 'one:9100'],
+    ['in another container', '127.0.0.1', 'two:9100'],
+    ['on this machine', '127.0.0.1', 'one:9101'],
+    ['all on loopback', 'localhost', '[::1]:9100'],
+    ['on another machine', 'three', 'three:9100']
+  ].map(([id = '', host = '', peer = ''], port) => ({
+    id,
+    name: id,
+    host,
+    port,
+    peer: [peer],
+    tls: false,
+    isOnline: false
+  }))
+  const timers = new Set<() => void>()
+  const probed: unknown[] = []
+  const displacements = new Displacements({
+    links: {
+      map: { id: 'cluster', shards: [{ members }] } as never,
+      onChange: () => () => {},
+      outOfContact: () => members
+    },
+    own: () => members[0],
+    probe: ({ port }) => new Promise(() => probed.push(members[port]?.id)),
+    clock: { after: (_: number, call: () => void) => timers.add(call) && (() => timers.delete(call)) } as never,
+    log: { error() {} }
+  })
+  for (let tick = 0; tick < 3; tick++) for (const call of [...timers]) if (timers.delete(call)) call()
+  expect(probed).toEqual(['on this machine', 'all on loopback', 'on another machine'])
+  displacements.close()
+  expect(timers.size).toBe(0)
 })
 
 const portsOf = (member: ServedMember): number[] => [member.port, member.serving.server.cluster?.ports.own ?? 0]
