@@ -7,6 +7,8 @@
 // as signed bytes, and only the empty pattern matches an empty text. The run time is at most pattern length × text
 // length, because after a mismatch only the last star is extended.
 
+import { keyBytesMax, sliceUnits, type WorkCounter } from '../../../lib/internal/base.ts'
+
 /** Its arrays lie outside of the heap, which the tokens of a long pattern would fill. */
 interface Compiled {
   /** A token is a byte, `anyToken`, `starToken`, or `firstClassToken` plus the number of a class. */
@@ -16,16 +18,35 @@ interface Compiled {
   readonly classes: Uint8Array
 }
 
+/** The state of a match. */
+interface Position {
+  token: number
+  at: number
+  /**
+   * The last star and the text position up to which it matches. After a mismatch, matching resumes there with one more
+   * byte for the star.
+   */
+  lastStar: number
+  starAt: number
+  /** The comparisons of the last `advance`. */
+  steps: number
+}
+
 const anyToken = 256
 const starToken = 257
 const firstClassToken = 258
 const classBytes = 32
+const stepsPerUnit = 128
 const noClasses: Uint8Array = new Uint8Array(0)
 
+type Pausing<Result> = Generator<undefined, Result, void>
+
 export interface Glob {
-  /** The bytes with which every matching text begins. */
+  /** Bytes with which every matching text begins. They are all such bytes if a key can be as long. */
   readonly prefix: Buffer
   matches(text: Uint8Array): boolean
+  /** Returns the items whose texts match. It counts its work, and also pauses within a text. */
+  filter<Item>(items: readonly Item[], textOf: (item: Item) => Uint8Array, counter: WorkCounter): Pausing<Item[]>
 }
 
 const star = 0x2a
@@ -39,24 +60,45 @@ const backslash = 0x5c
 /** Each PUBLISH compiles all subscribed patterns, and an allocation would take longer than that. */
 const reusedTokens = new Int32Array(256)
 
-export const globMatches = (pattern: Uint8Array, text: Uint8Array): boolean =>
-  matchTokens(compile(pattern, pattern.length <= reusedTokens.length ? reusedTokens : undefined), text)
+/** A text cannot match more tokens, since at most every other one is a star. So the rest need not be compiled. */
+const tokensFor = (textBytes: number): number => 2 * textBytes + 2
+
+export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
+  const count = Math.min(pattern.length, tokensFor(text.length))
+  return matchTokens(compile(pattern, count <= reusedTokens.length ? reusedTokens : new Int32Array(count)), text)
+}
 
 export function globOf(pattern: Uint8Array): Glob {
-  const compiled = compile(pattern)
-  const { tokens, count } = compiled
+  let textBytesMax = keyBytesMax
+  const compileEnough = () => compile(pattern, new Int32Array(Math.min(pattern.length, tokensFor(textBytesMax))))
+  let compiled = compileEnough()
+  const compiledFor = ({ length }: Uint8Array): Compiled => {
+    if (length <= textBytesMax || compiled.count < tokensFor(textBytesMax)) return compiled
+    textBytesMax = Math.max(length, 2 * textBytesMax)
+    compiled = compileEnough()
+    return compiled
+  }
+  return {
+    prefix: prefixOf(compiled),
+    matches: (text) => matchTokens(compiledFor(text), text),
+    filter: (items, textOf, counter) => matching(items, textOf, compiledFor, counter)
+  }
+}
+
+function prefixOf({ tokens, count }: Compiled): Buffer {
   let length = 0
   while (length < count && (tokens[length] as number) < anyToken) length++
   const prefix = Buffer.allocUnsafe(length)
   prefix.set(tokens.subarray(0, length))
-  return { prefix, matches: (text) => matchTokens(compiled, text) }
+  return prefix
 }
 
-function compile(pattern: Uint8Array, tokens: Int32Array = new Int32Array(pattern.length)): Compiled {
+/** Compiles as much of the pattern as fits into `tokens`. */
+function compile(pattern: Uint8Array, tokens: Int32Array): Compiled {
   let classes = noClasses
   let count = 0
   let classesEnd = 0
-  for (let at = 0; at < pattern.length; at++) {
+  for (let at = 0; at < pattern.length && count < tokens.length; at++) {
     const byte = pattern[at] as number
     if (byte === star) {
       if (count === 0 || tokens[count - 1] !== starToken) tokens[count++] = starToken
@@ -97,23 +139,49 @@ function addMember(members: Uint8Array, byte: number): void {
 }
 
 function addRange(members: Uint8Array, a: number, b: number): void {
-  const [first, last] = signed(a) <= signed(b) ? [signed(a), signed(b)] : [signed(b), signed(a)]
-  for (let byte = first; byte <= last; byte++) addMember(members, byte & 0xff)
+  const last = Math.max(signed(a), signed(b))
+  for (let byte = Math.min(signed(a), signed(b)); byte <= last; byte = (byte | 7) + 1) {
+    const bits = (0xff << (byte & 7)) & (0xff >>> Math.max(0, (byte | 7) - last))
+    members[(byte & 0xff) >>> 3] = (members[(byte & 0xff) >>> 3] as number) | bits
+  }
 }
 
 const signed = (byte: number): number => (byte < 128 ? byte : byte - 256)
 
-function matchTokens({ tokens, count, classes }: Compiled, text: Uint8Array): boolean {
+const beginning = (): Position => ({ token: 0, at: 0, lastStar: -1, starAt: 0, steps: 0 })
+
+const matchTokens = (compiled: Compiled, text: Uint8Array): boolean =>
+  advance(compiled, text, beginning(), Number.POSITIVE_INFINITY) === true
+
+function* matching<Item>(
+  items: readonly Item[],
+  textOf: (item: Item) => Uint8Array,
+  compiledFor: (text: Uint8Array) => Compiled,
+  counter: WorkCounter
+): Pausing<Item[]> {
+  const found: Item[] = []
+  for (const item of items) {
+    const text = textOf(item)
+    const position = beginning()
+    for (let isMatch: boolean | undefined; isMatch === undefined; ) {
+      isMatch = advance(compiledFor(text), text, position, sliceUnits * stepsPerUnit)
+      if (isMatch === true) found.push(item)
+      if (position.steps < stepsPerUnit) continue
+      counter.spend(Math.floor(position.steps / stepsPerUnit))
+      if (counter.isSliceOver) yield
+    }
+  }
+  return found
+}
+
+/** Continues a match. Returns undefined if `stepsMax` comparisons do not decide it. */
+function advance(compiled: Compiled, text: Uint8Array, position: Position, stepsMax: number): boolean | undefined {
+  const { tokens, count, classes } = compiled
   if (text.length === 0) return count === 0
-  let token = 0
-  let at = 0
-  /**
-   * The last star and the text position up to which it matches. After a mismatch, matching resumes there with one more
-   * byte for the star.
-   */
-  let lastStar = -1
-  let starAt = 0
-  while (at < text.length) {
+  let { token, at, lastStar, starAt } = position
+  let steps = 0
+  for (; at < text.length; steps++) {
+    if (steps === stepsMax) return void Object.assign(position, { token, at, lastStar, starAt, steps })
     const expected = token < count ? tokens[token] : undefined
     if (expected === starToken) {
       lastStar = token++
@@ -121,14 +189,15 @@ function matchTokens({ tokens, count, classes }: Compiled, text: Uint8Array): bo
     } else if (expected !== undefined && matchesByte(expected, text[at] as number, classes)) {
       token++
       at++
-    } else if (lastStar === -1) return false
+    } else if (lastStar === -1) break
     else {
       token = lastStar + 1
       at = ++starAt
     }
   }
+  position.steps = steps
   if (token < count && tokens[token] === starToken) token++
-  return token === count
+  return at === text.length && token === count
 }
 
 function matchesByte(token: number, byte: number, classes: Uint8Array): boolean {

@@ -173,15 +173,23 @@ export function* scanReply<Element>(
   const from = yield* fetched(db.collections, () => opener.read(db, argument(args, 0)))
   if (from.size === 0) return arrayReply([textValue('0'), arrayReply([])])
   const options = scanOptionsOf(args, 2, own)
-  const items: Reply[] = []
-  const array = { add: (item: Reply): void => void items.push(item) }
   const form = options.isMembersOnly
     ? singles((one: Element) => valueReply(from.memberOf(one)))
     : formOf(from.isCompact)
+  const examined: Element[] = []
+  function* replyAt(next: number): Steps<Reply> {
+    const { glob } = options
+    const items: Reply[] = []
+    const array = { add: (item: Reply): void => void items.push(item) }
+    const memberOf = (element: Element): Buffer => from.memberOf(element)
+    for (const element of glob === undefined ? examined : yield* glob.filter(examined, memberOf, db.collections))
+      form.add(array, element)
+    return arrayReply([textValue(String(next)), arrayReply(items)])
+  }
   let [left, bytes] = [options.count, 0]
   const add = (element: Element): boolean => {
     bytes += from.bytesOf(element)
-    if (options.glob?.matches(from.memberOf(element)) !== false) form.add(array, element)
+    examined.push(element)
     return bytes < scannedBytesMax
   }
   // Redis returns a compact collection at once, whatever the cursor and COUNT are.
@@ -192,8 +200,8 @@ export function* scanReply<Element>(
       isWhole &&= add(element) && (from.isCompact || from.bytesOf(element) <= smallSetMax.memberBytes)
       return isWhole
     })
-    if (isWhole) return arrayReply([textValue('0'), arrayReply(items)])
-    items.length = bytes = 0
+    if (isWhole) return yield* replyAt(0)
+    examined.length = bytes = 0
   }
   yield* repeat(db.collections, () => {
     const scanned = from.scan(cursor, Math.min(left, scannedAtOnce))
@@ -202,5 +210,5 @@ export function* scanReply<Element>(
     cursor = scanned.cursor
     return cursor !== 0 && left > 0 && bytes < scannedBytesMax
   })
-  return arrayReply([textValue(String(cursor)), arrayReply(items)])
+  return yield* replyAt(cursor)
 }

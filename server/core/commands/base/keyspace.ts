@@ -11,7 +11,12 @@ import {
   type Pair,
   type Steps
 } from '../../../../lib/internal/base.ts'
-import type { Collection, CollectionStore, CollectionType } from '../../../../lib/internal/collections.ts'
+import {
+  type Collection,
+  type CollectionStore,
+  type CollectionType,
+  fetched
+} from '../../../../lib/internal/collections.ts'
 import type { Declaration, IndexSource, StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import type { Shape } from '../../../base/protocol/chunks.ts'
@@ -227,6 +232,10 @@ export interface Walk extends PageRange {
 
 const pageEntriesMax = 1_000
 const pageBytesMax = 256 * 2 ** 10
+
+/** Reads the first page of a range. */
+export const pageOf = (db: Keyspace, range: PageRange): Steps<Page> =>
+  fetched(db.collections, () => db.page(range, { entriesMax: pageEntriesMax, bytesMax: pageBytesMax }))
 
 /** Visits the pages of a range in order, until a visit returns false. Returns whether none did. */
 export function* eachPage(db: Keyspace, walk: Walk, visit: (entries: readonly Pair[]) => unknown): Steps<boolean> {

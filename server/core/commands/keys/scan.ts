@@ -3,7 +3,7 @@
 //
 // As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order.
 // If the pattern begins with literal bytes, only keys with that prefix are read.
-import { keyAfter, noBytes, rangeOfPrefix } from '../../../../lib/internal/base.ts'
+import { keyAfter, noBytes, type Page, type PageRange, rangeOfPrefix } from '../../../../lib/internal/base.ts'
 import { BulkStrings } from '../../../base/protocol/bulk-strings.ts'
 import { argument } from '../../../base/protocol/description.ts'
 import { globOf } from '../../../base/protocol/glob.ts'
@@ -19,7 +19,7 @@ import {
 import { requestSetting } from '../../../base/protocol/request.ts'
 import { typeNameOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { eachKey, eachPage, type Keyspace, type Steps, type Walk } from '../base/keyspace.ts'
+import { eachKey, eachPage, type Keyspace, pageOf, type Steps, type Walk } from '../base/keyspace.ts'
 import { cursorOf, invalidCursor, isAll, type ScanOptions, scanOptionsOf } from '../base/scan-options.ts'
 import { holdsDocument } from '../json/documents.ts'
 
@@ -52,7 +52,8 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
     keys.length <= count
       ? '0'
       : cursors.add(caller, keyAfter(keys[count - 1] as Buffer), next && cursor, ownership?.stamp)
-  const matching = keys.slice(0, count).filter((key) => glob === undefined || glob.matches(key))
+  const examined = keys.slice(0, count)
+  const matching = glob === undefined ? examined : yield* glob.filter(examined, (key) => key, db.collections)
   if (type === undefined && !hasTypes) return arrayReply([textValue(on), arrayReply(matching.map(valueReply))])
   const found: Reply[] = []
   const add = (key: Buffer, name: string): void => {
@@ -81,6 +82,12 @@ function* someKeys(db: Keyspace, walk: Walk): Steps<Buffer[]> {
   return found
 }
 
+const keyOf = ([key]: Page['entries'][number]): Buffer => key
+const tooManyKeys = errorReply(
+  `there are too many such keys for one reply, use SCAN or raise ${requestSetting}`,
+  'TOO_LARGE'
+)
+
 export const keys: Command = {
   name: 'KEYS',
   arity: 2,
@@ -91,16 +98,15 @@ export const keys: Command = {
   *run(db, args) {
     const glob = isAll(argument(args, 0)) ? undefined : globOf(argument(args, 0))
     const found = new BulkStrings()
-    const isWhole = yield* eachPage(
-      db,
-      { ...rangeOfPrefix(glob?.prefix ?? noBytes), values: false, collections: true },
-      (entries) => {
-        for (const [key] of entries) if (glob === undefined || glob.matches(key)) found.add(key)
-        return found.bytes <= db.caller.heldBytesMax
-      }
-    )
-    if (!isWhole)
-      return errorReply(`there are too many such keys for one reply, use SCAN or raise ${requestSetting}`, 'TOO_LARGE')
+    let rest: PageRange | undefined = { ...rangeOfPrefix(glob?.prefix ?? noBytes), values: false, collections: true }
+    while (rest !== undefined) {
+      const page: Page = yield* pageOf(db, rest)
+      const matching = glob === undefined ? page.entries : yield* glob.filter(page.entries, keyOf, db.collections)
+      for (const [key] of matching) found.add(key)
+      if (found.bytes > db.caller.heldBytesMax) return tooManyKeys
+      rest = page.rest
+      if (db.isSliceOver) yield
+    }
     return { kind: 'bulk-strings', values: found }
   }
 }

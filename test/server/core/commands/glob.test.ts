@@ -119,3 +119,19 @@ test.each([
 ])('what matches %j begins with %j', (pattern, prefix) => {
   expect(globOf(bytes(pattern)).prefix.toString('latin1')).toBe(prefix)
 })
+
+test('each range has the bytes between its signed bounds', () => {
+  const all = Array.from({ length: 256 }, (_, i) => i - 128)
+  const bounds = [-128, -121, -9, -8, -1, 0, 3, 7, 8, 64, 127]
+  for (const [low, high] of bounds.flatMap((one) => bounds.map((other) => [one, other] as const))) {
+    const glob = globOf(Buffer.from([0x5b, low, 0x2d, high, 0x5d]))
+    const expected = all.filter((byte) => byte >= Math.min(low, high) && byte <= Math.max(low, high))
+    expect(all.filter((byte) => glob.matches(Buffer.from([byte])))).toEqual(expected)
+  }
+})
+
+test('a pattern that is longer than any key matches only texts that are long enough', () => {
+  const glob = globOf(bytes(`${'*a'.repeat(70_000)}b`))
+  const texts = ['a'.repeat(65_535), `${'a'.repeat(69_999)}b`, 'a'.repeat(70_001), `${'a'.repeat(70_000)}b`]
+  expect(texts.map((text) => glob.matches(bytes(text)))).toEqual([false, false, false, true])
+})
