@@ -15,6 +15,8 @@ import { finish, LuaThread, type Steps } from './thread.ts'
 const interpretersMax = 8
 /** An idle thread ends after this time, which frees its memory. */
 const idleMs = 10_000
+/** Starting a thread takes longer than most loads, which often come together. */
+const loaderIdleMs = 1_000
 const loadMsMax = 5_000
 const loadTimeout = 'FUNCTION LOAD timeout: the code must load within 5 s'
 
@@ -35,6 +37,7 @@ export class Lua {
   /** What is too long to load on this thread gets a thread of its own, one after the other. */
   #loads: Promise<unknown> = Promise.resolve()
   #loader: LuaThread | undefined
+  #loaderIdle: NodeJS.Timeout | undefined
   #isClosed = false
 
   /** @see HotScripts for `hotRuns` */
@@ -113,6 +116,7 @@ export class Lua {
   close(): Promise<unknown> {
     this.#isClosed = true
     clearTimeout(this.#idle)
+    clearTimeout(this.#loaderIdle)
     this.#thread?.stop()
     this.#loader?.stop()
     return Promise.all([this.#thread?.exited, this.#loader?.exited])
@@ -149,10 +153,14 @@ export class Lua {
       // If the error is more than a lack of fuel or memory, the thread meets it again and reports it.
     }
     const result = this.#loads.then(async () => {
-      const thread = this.#newThread()
-      this.#loader = thread
+      clearTimeout(this.#loaderIdle)
+      if (this.#loader?.isStopped !== false) this.#loader = this.#newThread()
+      const thread = this.#loader
       const timer = msMax && setTimeout(() => thread.stop(new Error(loadTimeout)), msMax)
-      return finish(long(thread)).finally(() => [clearTimeout(timer), thread.stop()])
+      return finish(long(thread)).finally(() => {
+        clearTimeout(timer)
+        this.#loaderIdle = setTimeout(() => thread.stop(), loaderIdleMs).unref()
+      })
     })
     this.#loads = result.catch((error: Error) => errorReply(error.message))
     return this.#loads as Promise<T | Reply>

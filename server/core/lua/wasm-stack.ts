@@ -4,6 +4,7 @@
 //   lua_State   top 8, base 12, global state 16      value   number or address 0, type 8; size 16
 //   string      hash 8, length 12, bytes 16          node    value 0, key 16, next 28; size 32
 //   table       marked 5, log2 of the number of nodes 7, array 12, nodes 16, size of the array 28
+import { checkHeap, heapCosts } from '../../../lib/internal/base.ts'
 import { Exhausted } from './host.ts'
 import type { CApi, Sandbox } from './sandbox.ts'
 import { type Reference, type Scalar, type Stack, type Tag, types, type Value } from './stack.ts'
@@ -24,6 +25,7 @@ export const places = {
   double: 10
 }
 
+const uncheckedBytes = 2 ** 17
 const referenceTypes = ['table', 'function', 'userdata', 'thread'] as const
 
 interface Addressed extends Reference {
@@ -36,6 +38,9 @@ export class WasmStack implements Stack {
   readonly c: CApi
   readonly state: number
   #chargedBytes = 0
+  /** The text and the elements that the function has read. It may join them in one allocation. */
+  #readBytes = 0
+  #checkedBytes = 0
 
   constructor(sandbox: Sandbox, state: number) {
     this.sandbox = sandbox
@@ -63,6 +68,7 @@ export class WasmStack implements Stack {
     const address = this.word(slot)
     const length = type === types.string ? this.word(address + 12) : 0
     this.charge(length)
+    this.#hold(length)
     if (type === types.string) return this.sandbox.bytes.latin1Slice(address + 16, address + 16 + length)
     if (type === types.number) return this.sandbox.doubles[slot >> 3]
     if (type >= types.table) return { type: referenceTypes[type - types.table] ?? 'userdata', address }
@@ -74,6 +80,7 @@ export class WasmStack implements Stack {
     const start = this.word(slot) + 16
     const length = this.word(start - 4)
     this.charge(length, 32)
+    this.#hold(0)
     return copyOf(this.sandbox.bytes, start, length)
   }
 
@@ -91,8 +98,11 @@ export class WasmStack implements Stack {
     const pairs: [Value, number][] = []
     const [size, nodeCount] = [withArray ? this.word(address + 28) : 0, this.#nodeCount(address)]
     this.charge(16 * (size + nodeCount))
-    for (let i = 1, slot = this.word(address + 12); i <= size; i++, slot += 16)
-      if (this.typeAt(slot) !== types.nil) pairs.push([i, slot])
+    for (let i = 1, slot = this.word(address + 12); i <= size; i++, slot += 16) {
+      if (this.typeAt(slot) === types.nil) continue
+      this.#hold(0)
+      pairs.push([i, slot])
+    }
     for (let i = 0, node = this.word(address + 16); i < nodeCount; i++, node += 32)
       if (this.typeAt(node) !== types.nil) pairs.push([this.valueAt(node + 16), node])
     return pairs
@@ -232,6 +242,14 @@ export class WasmStack implements Stack {
   failArgument(index: number, message: string): never {
     this.push(message)
     return this.c.luaL_argerror(this.state, index, this.word(this.slot(-1)) + 16) as never
+  }
+
+  /** Precedes the reading of a value. A thread that fills its heap with a large allocation ends the whole process. */
+  #hold(textBytes: number): void {
+    this.#readBytes += heapCosts.element + textBytes
+    if (this.#readBytes - this.#checkedBytes < uncheckedBytes) return
+    this.#checkedBytes = this.#readBytes
+    checkHeap('script', this.#chargedBytes, this.#readBytes)
   }
 
   #nodeCount(table: number): number {

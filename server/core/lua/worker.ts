@@ -1,6 +1,7 @@
 // The program of the worker thread that runs long scripts (thread.ts). The thread blocks while the script needs the
 // reply to a command, which the main thread executes.
 import { workerData } from 'node:worker_threads'
+import { VarveError } from '../../../lib/internal/base.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import { Calls, type MainThread, WrongGuess } from './calls.ts'
@@ -63,13 +64,17 @@ function perform(task: Task, buffers: Buffer[]): void {
   else mailbox.send({ type: 'done' }, [encodeResp([result], task.run.version)])
 }
 
+function messageOf(error: unknown): string {
+  if (error instanceof Exhausted) return heap.message
+  return error instanceof VarveError ? error.message : `The script failed, and nothing was written: ${error}`
+}
+
 for (;;) {
   const { head, buffers } = next ?? receive()
   next = undefined
   try {
     perform(head as Task, buffers)
   } catch (error) {
-    const message = error instanceof Exhausted ? heap.message : `The script failed, and nothing was written: ${error}`
-    if (next === undefined) mailbox.send({ type: 'failed', message })
+    if (next === undefined) mailbox.send({ type: 'failed', message: messageOf(error) })
   }
 }

@@ -1,6 +1,7 @@
 // What scripts promise beyond their replies: atomicity, grants, isolation and limits.
 import { describe, expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../../lib/base/source.ts'
+import { LuaThread } from '../../../../server/core/lua/thread.ts'
 import { connectTo } from '../../support/ask.ts'
 import { requestOf } from '../../support/raw-client.ts'
 import { atEnd } from '../../support/served.ts'
@@ -134,6 +135,22 @@ test('a script that is too long for the main thread is compiled by the worker', 
   const { ask } = await start()
   const sha = await ask('SCRIPT LOAD', `local n = 0 ${'n = n + 1 '.repeat(60_000)} return n`)
   expect(await ask('EVALSHA', sha.slice(-40), 0)).toBe(':60000')
+})
+
+test('long scripts that are loaded one after the other share a thread', async () => {
+  const { lua } = (await start()).server.view.scripts
+  const compiling = vi.spyOn(LuaThread.prototype, 'compiling')
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  try {
+    for (const i of [1, 2]) await lua.load('default', Buffer.from(`--${'x'.repeat(2 ** 20)}\nreturn ${i}`))
+    const [first, second] = compiling.mock.contexts as LuaThread[]
+    expect([second === first, first?.isStopped]).toEqual([true, false])
+    vi.advanceTimersByTime(1_000)
+    expect(first?.isStopped).toBe(true)
+  } finally {
+    vi.useRealTimers()
+    compiling.mockRestore()
+  }
 })
 
 test('SCAN and RANGE in a script see its writes on every page', async () => {
