@@ -16,6 +16,8 @@ export const heapCosts = {
   /** A Buffer, such as an argument, a key or an item of a reply. */
   buffer: 128,
   term: 512,
+  /** An open collection that has been read. */
+  collection: 1_024,
   /** An entry in the table of a Map, which doubles in one allocation. */
   mapEntry: 64,
   splitCharacter: 16,

@@ -27,10 +27,10 @@ export interface Combination {
 
 /** The elements of the result, each once and in no particular order. */
 export function combine({ operation, operands, aggregate }: Combination): Reader<Scored> {
-  if (operation === 'union') return union(bySize(operands), aggregate)
+  if (operation === 'union') return union(ofUnion(operands), aggregate)
   if (operation === 'intersection') return intersection(bySize(operands), aggregate)
   const [first, ...others] = operands as [Operand, ...Operand[]]
-  return filtered(first, [], others, (_, score) => score)
+  return filtered(first, [], others.filter(hasElements), (_, score) => score)
 }
 
 /** The size of the result, but at most `limit` unless that is 0. */
@@ -45,7 +45,7 @@ export function* combineInto(target: StoredSet | StoredSortedSet, combination: C
   const { operation, operands, aggregate } = combination
   // The target merges the members of a union, so each operand is read once however many there are.
   const isUnion = operation === 'union'
-  const reader = isUnion ? chained(bySize(operands).map((operand) => () => weighted(operand))) : combine(combination)
+  const reader = isUnion ? chained(ofUnion(operands), weighted) : combine(combination)
   const merge = (before: number, score: number): number => aggregated(aggregate, before, score)
   if (target instanceof StoredSortedSet) yield* target.addAsWhole(reader, { tellsZerosApart: true, merge })
   else yield* target.addAll(mapped(reader, ({ member }) => member))
@@ -90,12 +90,20 @@ function* sortFirst(
     held = kept
     last = kept.at(kept.size - 1)
   }
+  // A server frees a long member when it has sent it, and the next pass still needs this one.
+  last &&= { member: Buffer.from(last.member), score: last.score }
   return { count, reader: held.reader(yield* held.order()), last }
 }
 
 /** Redis adds the scores in this order, which decides how sums are rounded. */
 const bySize = (operands: readonly Operand[]): Operand[] =>
   operands.toSorted((a, b) => a.collection.size - b.collection.size)
+
+const hasElements = ({ collection }: Operand): boolean => collection.size > 0
+
+/** Without the empty operands, unless all are empty. */
+const ofUnion = (operands: readonly Operand[]): Operand[] =>
+  bySize(operands.some(hasElements) ? operands.filter(hasElements) : operands.slice(0, 1))
 
 const weigh = ({ weight, ignoresScores }: Operand, score: number): number =>
   ignoresScores === true ? weight : score * weight
@@ -158,10 +166,10 @@ function intersection([first, ...others]: readonly Operand[], aggregate: Aggrega
 function union(operands: readonly Operand[], aggregate: Aggregate): Reader<Scored> {
   const rule: Rule = (operand, score, found) =>
     found === undefined ? score : aggregated(aggregate, score, orZero(weigh(operand, found)))
-  const readers = operands.map((first, i) => () => filtered(first, operands.slice(i + 1), operands.slice(0, i), rule))
+  const newIn = (first: Operand, i: number) => filtered(first, operands.slice(i + 1), operands.slice(0, i), rule)
   let reader: Reader<Scored> | undefined
   return function* () {
-    reader ??= (yield* merged(operands, aggregate)) ?? chained(readers)
+    reader ??= (yield* merged(operands, aggregate)) ?? chained(operands, newIn)
     return yield* reader()
   }
 }
@@ -171,7 +179,7 @@ function* merged(operands: readonly Operand[], aggregate: Aggregate): Steps<Read
   const { store, size } = (operands.at(-1) as Operand).collection
   if (size > inMemoryMax.size) return undefined
   const held = new ScoreArray(store, true)
-  yield* drain(chained(operands.map((operand) => () => weighted(operand))), ({ member, score }) => {
+  yield* drain(chained(operands, weighted), ({ member, score }) => {
     const index = held.indexOf(member)
     if (index < 0) held.push(member, score)
     else held.scores[index] = aggregated(aggregate, held.scores[index] as number, score)
@@ -181,12 +189,12 @@ function* merged(operands: readonly Operand[], aggregate: Aggregate): Steps<Read
   return held.isFull ? undefined : held.reader()
 }
 
-function chained<Element>(readers: readonly (() => Reader<Element>)[]): Reader<Element> {
+function chained(operands: readonly Operand[], read: (operand: Operand, i: number) => Reader<Scored>): Reader<Scored> {
   let index = 0
-  let reader: Reader<Element> | undefined
+  let reader: Reader<Scored> | undefined
   return function* () {
-    reader ??= readers[index++]?.()
-    if (reader === undefined) return undefined
+    if (reader === undefined && index === operands.length) return undefined
+    reader ??= read(operands[index] as Operand, index++)
     const elements = yield* reader()
     if (elements === undefined) reader = undefined
     return elements ?? []

@@ -11,8 +11,8 @@ export type Operator = (typeof operators)[number]
 export const comparesFirst = (operator: Operator): boolean =>
   operator === 'DIFF' || operator === 'DIFF1' || operator === 'ANDOR'
 
-/** Plain operands are whole in memory. Above this size they are combined into one. */
-const plainBytesMax = 16 * 2 ** 20
+/** Plain operands are whole in memory. Above this size or number they are combined into one. */
+const plainMax = { bytes: 16 * 2 ** 20, count: 1_024 } as const
 
 /** A word has four bytes, and the memory of a window is its own, so that it is aligned. */
 const newWindow = (bytes: number): Buffer => Buffer.from(new ArrayBuffer(4 * Math.ceil(bytes / 4)))
@@ -63,7 +63,8 @@ export class BitOperation {
       return
     }
     this.#plainBytes += operand.length
-    if (this.#plain.push(operand) === 1 || this.#plainBytes <= plainBytesMax) return
+    const count = this.#plain.push(operand)
+    if (count === 1 || (this.#plainBytes <= plainMax.bytes && count <= plainMax.count)) return
     this.#plain = yield* reduced(this.#operator, this.#plain)
     this.#plainBytes = 0
   }

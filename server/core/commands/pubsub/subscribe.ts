@@ -1,8 +1,10 @@
 // SUBSCRIBE, UNSUBSCRIBE, PUBLISH and PUBSUB, with their forms for patterns and shard channels: messages between
 // clients, as in Redis.
 
+import { atOnce } from '../../../../lib/internal/base.ts'
 import { type Arguments, allKeys, argument, oneKey } from '../../../base/protocol/description.ts'
 import { globOf } from '../../../base/protocol/glob.ts'
+import { HeldItems } from '../../../base/protocol/held-items.ts'
 import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../../base/protocol/reply.ts'
 import { heldBytesMin, requestSetting } from '../../../base/protocol/request.ts'
 import {
@@ -16,11 +18,18 @@ import { keyBytesMax } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import { alsoInScripts, type Command, outsideTransactions } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { arrayForEach, withPauses } from '../base/many-arguments.ts'
 import { notLocal } from '../base/slots.ts'
 import { canSubscribe } from './rights.ts'
 import { channelRefusal, dismissSubscriber } from './slots.ts'
 
-const many = (replies: readonly Reply[]): Reply => ({ kind: 'many', replies })
+/** One reply for each name. Many are encoded at once, because their objects would fill the heap. */
+function repliesFor({ version }: Caller, names: Arguments, replyOf: (name: Buffer, i: number) => Reply): Reply {
+  const [first, others] = [replyOf(names[0] as Buffer, 0), new HeldItems(version)]
+  for (let i = 1; i < names.length; i++) others.add(replyOf(names[i] as Buffer, i))
+  // CLIENT REPLY has to recognize a confirmation.
+  return { kind: 'many', replies: [first, ...others.take()] }
+}
 
 /** The approximate memory of the reply for one name, which even a repeated name takes. */
 const replyBytes = 512
@@ -55,17 +64,14 @@ function subscription(name: string, kind: SubscriptionKind, summary: string): Co
 
 function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, names: Arguments): Reply {
   const { broker } = caller.server
-  const replies: Reply[] = []
   let isFull = false
-  for (const name of names) {
-    isFull ||= hasMany(caller) && !caller.mayKeep(replyBytes * replies.length)
-    if (name.length > keyBytesMax) replies.push(errorReply(`the name is longer than ${keyBytesMax} bytes`))
+  return repliesFor(caller, names, (name, i) => {
+    isFull ||= hasMany(caller) && !caller.mayKeep(replyBytes * i)
+    if (name.length > keyBytesMax) return errorReply(`the name is longer than ${keyBytesMax} bytes`)
     // The rights may have changed while the request waited behind others.
-    else if (!canSubscribe(caller.access, kind, name)) replies.push(revoked)
-    else if (isFull) replies.push(tooMany)
-    else replies.push(subscriptionReply(word, name, broker.subscribe(caller, kind, name)))
-  }
-  return many(replies)
+    if (!canSubscribe(caller.access, kind, name)) return revoked
+    return isFull ? tooMany : subscriptionReply(word, name, broker.subscribe(caller, kind, name))
+  })
 }
 
 const revoked = errorReply('this user has no permissions to access one of the channels used as arguments', 'NOPERM')
@@ -99,7 +105,7 @@ function unsubscribeAll(caller: Caller, word: string, kind: SubscriptionKind, na
   const { broker } = caller.server
   const left = names.length > 0 ? names : [...caller[kind].values()]
   if (left.length === 0) return subscriptionReply(word, undefined, reportedCount(caller, kind))
-  return many(left.map((name) => subscriptionReply(word, name, broker.unsubscribe(caller, kind, name))))
+  return repliesFor(caller, left, (name) => subscriptionReply(word, name, broker.unsubscribe(caller, kind, name)))
 }
 
 export const subscribe = subscription('SUBSCRIBE', 'channels', 'Subscribes to channels.')
@@ -162,15 +168,15 @@ const subscriberCounts = (word: string, kind: ChannelKind): Command => ({
   group: 'pubsub',
   usage: '[<channel> ...]',
   summary: `The number of subscribers of each ${nouns[kind]}, without those of patterns.`,
-  ...alsoInScripts((caller, names) => {
-    const { server, access } = caller
-    const countOf = (name: Buffer) => (canSubscribe(access, kind, name) ? server.broker.subscriberCount(name, kind) : 0)
-    return (
-      namesRefusal(caller, names) ??
-      arrayReply(names.flatMap((name) => [valueReply(name), integerReply(countOf(name))]))
-    )
-  })
+  serve: (caller, names) => namesRefusal(caller, names) ?? withPauses(countsOf(caller, kind, names)),
+  inScript: ({ caller }, names) => namesRefusal(caller, names) ?? atOnce(countsOf(caller, kind, names))
 })
+
+const countsOf = (caller: Caller, kind: ChannelKind, names: Arguments) =>
+  arrayForEach(caller, names, (name) => [
+    valueReply(name),
+    integerReply(canSubscribe(caller.access, kind, name) ? caller.server.broker.subscriberCount(name, kind) : 0)
+  ])
 
 const numpat: Command = {
   name: 'PUBSUB NUMPAT',

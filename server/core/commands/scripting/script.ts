@@ -1,12 +1,13 @@
 // SCRIPT LOAD, EXISTS, FLUSH and KILL, as in Redis. All but KILL concern only the server that receives them.
 
 import { argument, wordOf } from '../../../base/protocol/description.ts'
-import { arrayReply, errorReply, integerReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { errorReply, integerReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { Script } from '../../lua/cache.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { arrayForEach, withPauses } from '../base/many-arguments.ts'
 
 const group = 'scripting'
 
@@ -29,8 +30,8 @@ const exists: Command = {
   group,
   usage: '<sha1> [<sha1> ...]',
   summary: 'Tells which of these scripts are cached.',
-  serve: ({ server }, digests) =>
-    arrayReply(digests.map((sha) => integerReply(server.scripts.lua.cache.get(sha) ? 1 : 0)))
+  serve: (caller, digests) =>
+    withPauses(arrayForEach(caller, digests, (sha) => [integerReply(caller.server.scripts.lua.cache.get(sha) ? 1 : 0)]))
 }
 
 const flush: Command = {

@@ -2,6 +2,7 @@
 // refused.
 
 import { randomBytes } from 'node:crypto'
+import { setImmediate } from 'node:timers/promises'
 import {
   type Arguments,
   acceptsCount,
@@ -34,6 +35,7 @@ import type { Users } from '../../auth/users.ts'
 import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { argumentsInSlice } from '../base/many-arguments.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const nameIn = (args: Arguments): string => argument(args, 0).toString()
@@ -62,7 +64,8 @@ const deluser: Command = {
   usage: '<user> [<user> ...]',
   serve: async ({ server: { users } }, args) => {
     let count = 0
-    for (const name of args) {
+    for (const [i, name] of args.entries()) {
+      if (i > 0 && i % argumentsInSlice === 0) await setImmediate()
       const removed = await users.remove(name.toString())
       if (typeof removed === 'string') return errorReply(removed)
       if (removed) count++

@@ -13,6 +13,7 @@ import { databaseIndexes } from '../../store/store.ts'
 import type { ServerView } from '../base/caller.ts'
 import { type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { eachArgument, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import {
   bulkLimit,
@@ -268,17 +269,20 @@ const get: Command = {
   arity: -3,
   usage: '<pattern> [<pattern> ...]',
   summary: 'The parameters whose names are like a pattern.',
-  serve: ({ server }, patterns) => {
-    const unmatched = new Map([...parameters.keys()].map((name) => [name, Buffer.from(name)]))
-    for (const pattern of patterns) {
-      const glob = globOf(Buffer.from(pattern.toString('latin1').toLowerCase(), 'latin1'))
-      for (const [name, bytes] of unmatched) if (glob.matches(bytes)) unmatched.delete(name)
-    }
-    const names = [...parameters].filter(([name]) => !unmatched.has(name))
-    return {
-      kind: 'map',
-      pairs: names.map(([name, parameter]) => [textValue(name), textValue(String(parameter.get(server)))])
-    }
+  serve: ({ server }, patterns) => withPauses(matchingParameters(server, patterns))
+}
+
+function* matchingParameters(server: ServerView, patterns: readonly Buffer[]): Pausing<Reply> {
+  const unmatched = new Map([...parameters.keys()].map((name) => [name, Buffer.from(name)]))
+  yield* eachArgument(patterns, (pattern) => {
+    const glob = globOf(Buffer.from(pattern.toString('latin1').toLowerCase(), 'latin1'))
+    for (const [name, bytes] of unmatched) if (glob.matches(bytes)) unmatched.delete(name)
+    return unmatched.size > 0
+  })
+  const names = [...parameters].filter(([name]) => !unmatched.has(name))
+  return {
+    kind: 'map',
+    pairs: names.map(([name, parameter]) => [textValue(name), textValue(String(parameter.get(server)))])
   }
 }
 

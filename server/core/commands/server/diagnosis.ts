@@ -17,6 +17,7 @@ import type { Tally } from '../../services/statistics/statistics.ts'
 import type { Caller } from '../base/caller.ts'
 import { type Command, notInTransaction } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { knownWords, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const forAdmins = { flags: ['admin', 'dangerous'], group: 'server' } as const
@@ -158,13 +159,17 @@ const histogram: Command = {
   arity: -2,
   usage: '[<command> ...]',
   summary: 'How many calls of each command took how long.',
-  serve: ({ server: { statistics } }, args) => {
-    const wanted = new Set(args.map((_, i) => argument(args, i).toString('latin1', 0, 64).toLowerCase()))
-    const tallies = [...statistics.tallies].map(([name, tally]) => [displayNameOf({ name }), tally] as const)
-    const isWanted = (name: string) => wanted.size === 0 || wanted.has(name) || wanted.has(name.replace(/\|.*/, ''))
-    const shown = tallies.filter(([name, { calls }]) => calls > 0 && isWanted(name))
-    return { kind: 'map', pairs: shown.map(([name, tally]) => [textValue(name), histogramReply(tally)]) }
-  }
+  serve: (caller, args) => withPauses(histogramsOf(caller, args))
+}
+
+function* histogramsOf({ server: { statistics } }: Caller, args: Arguments): Pausing<Reply> {
+  const tallies = [...statistics.tallies].map(([name, tally]) => [displayNameOf({ name }), tally] as const)
+  const wordsFor = (name: string): string[] => [name, name.replace(/\|.*/, '')]
+  const known = new Set(tallies.flatMap(([name]) => wordsFor(name)))
+  const wanted = yield* knownWords(args, (word) => known.has(word))
+  const isWanted = (name: string) => args.length === 0 || wordsFor(name).some((word) => wanted.has(word))
+  const shown = tallies.filter(([name, { calls }]) => calls > 0 && isWanted(name))
+  return { kind: 'map', pairs: shown.map(([name, tally]) => [textValue(name), histogramReply(tally)]) }
 }
 
 /** The buckets are cumulative, as in Redis. */

@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import type { ArchiveStats } from '../../../../lib/index.ts'
+import { atOnce } from '../../../../lib/internal/base.ts'
 import { type Arguments, displayNameOf } from '../../../base/protocol/description.ts'
 import { redisVersion } from '../../../base/protocol/redis-version.ts'
 import { readsAllKeys } from '../../auth/access.ts'
@@ -11,6 +12,7 @@ import { hasRole } from '../../auth/command-rules.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
+import { knownWords, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { backupFields } from './backup.ts'
 import { clusterFields, replication, shardFields } from './info-cluster.ts'
 import { type Fields, type Section, textOfSections } from './info-text.ts'
@@ -322,31 +324,38 @@ export const info: Command = {
   group: 'server',
   summary: 'Describes the server, its clients and its engine.',
   usage: '[section [section ...]]',
-  serve: (caller, args) => {
-    const { activity, scripts } = caller.server
-    const wanted = sectionsFor(args, caller)
-    const [hasKeys, hasMemory] = [keyspace, memory].map((one) => wanted.some(({ fields }) => fields === one))
-    if (!hasKeys && !hasMemory) return textOfSections(wanted, caller)
-    const measured = Promise.all([hasKeys && activity.summarize(), hasMemory && scripts.lua.libraries.measure()])
-    return measured.then(() => textOfSections(sectionsFor(args, caller), caller))
-  },
-  inScript: ({ caller }, args) => textOfSections(sectionsFor(args, caller), caller)
+  serve: (caller, args) => withPauses(describe(caller, args)),
+  inScript: ({ caller }, args) => textOfSections(sectionsFor(atOnce(wordsIn(args)), caller), caller)
+}
+
+function* describe(caller: Caller, args: Arguments): Pausing<Reply | Promise<Reply>> {
+  const { activity, scripts } = caller.server
+  const words = yield* wordsIn(args)
+  const wanted = sectionsFor(words, caller)
+  const [hasKeys, hasMemory] = [keyspace, memory].map((one) => wanted.some(({ fields }) => fields === one))
+  if (!hasKeys && !hasMemory) return textOfSections(wanted, caller)
+  const measured = Promise.all([hasKeys && activity.summarize(), hasMemory && scripts.lua.libraries.measure()])
+  return measured.then(() => textOfSections(sectionsFor(words, caller), caller))
+}
+
+const sectionWords = new Set(['all', 'everything', 'default', ...sections.map(({ title }) => title.toLowerCase())])
+
+function* wordsIn(args: Arguments): Pausing<Set<string>> {
+  return args.length === 0 ? new Set(['default']) : yield* knownWords(args, (word) => sectionWords.has(word))
 }
 
 /** INFO and MEMORY STATS need no role, but their counts of keys do. */
 export const mayCountKeys = ({ access }: Caller): boolean => readsAllKeys(access) && hasRole(access, 'read')
 
-function sectionsFor(args: Arguments, caller: Caller): Section[] {
+function sectionsFor(words: ReadonlySet<string>, caller: Caller): Section[] {
   const isShard = caller.server.cluster?.shards?.map !== undefined
-  const wanted = sections
-    .filter(({ fields }) => isShard || fields !== shardFields)
-    .filter(wantedBy(new Set(args.map((word) => word.toString('latin1', 0, 32).toLowerCase()))))
+  const wanted = sections.filter(({ fields }) => isShard || fields !== shardFields).filter(wantedBy(words))
   if (mayCountKeys(caller)) return wanted
   return wanted.map((section) => (section.fields === keyspace ? { ...section, fields: () => [] } : section))
 }
 
 function wantedBy(wanted: ReadonlySet<string>): (section: Section) => boolean {
   if (wanted.has('all') || wanted.has('everything')) return () => true
-  const hasDefault = wanted.size === 0 || wanted.has('default')
+  const hasDefault = wanted.has('default')
   return ({ title, isExtra = false }) => wanted.has(title.toLowerCase()) || (hasDefault && !isExtra)
 }

@@ -22,12 +22,14 @@ import {
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import { encodeResp } from '../../../base/protocol/resp-encoder.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
 import { syntaxError } from '../base/arguments.ts'
-import type { ServerView } from '../base/caller.ts'
+import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { argumentsInSlice, arrayForEach, eachArgument, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { docsOf, infoOf, setOf } from './command-reply.ts'
 import { modules } from './modules.ts'
 
@@ -52,9 +54,17 @@ const info: Command = {
   arity: -2,
   usage: '[<command-name> ...]',
   summary: 'Arity, flags and keys of commands.',
-  serve: ({ server }, names) => {
-    const found = names.length === 0 ? all(server) : names.map((name) => find(server, name))
-    return arrayReply(found.map((command) => (command === undefined ? missing : infoOf(command))))
+  serve: (caller, names) => {
+    const { server } = caller
+    if (names.length === 0) return arrayReply(all(server).map(infoOf))
+    const encoded = new Map<CommandDescription, Buffer>()
+    const itemOf = (command: CommandDescription | undefined): Reply => {
+      if (command === undefined) return missing
+      if (names.length <= argumentsInSlice) return infoOf(command)
+      if (!encoded.has(command)) encoded.set(command, encodeResp([infoOf(command)], caller.version))
+      return { kind: 'encoded', bytes: encoded.get(command) as Buffer, count: 0 }
+    }
+    return withPauses(arrayForEach(caller, names, (name) => [itemOf(find(server, name))]))
   }
 }
 
@@ -64,11 +74,15 @@ const docs: Command = {
   arity: -2,
   usage: '[<command-name> ...]',
   summary: 'The documentation of commands.',
-  serve: ({ server }, names) => {
-    const found = names.length === 0 ? all(server) : names.map((name) => find(server, name))
-    const known = found.filter((command) => command !== undefined)
-    return { kind: 'map', pairs: known.map((command) => [textValue(displayNameOf(command)), docsOf(command)]) }
-  }
+  serve: ({ server }, names) => withPauses(docsFor(server, names))
+}
+
+/** A map has each command once, however often it is named. */
+function* docsFor(server: ServerView, names: Arguments): Pausing<Reply> {
+  const found = new Set<CommandDescription | undefined>(names.length === 0 ? all(server) : [])
+  yield* eachArgument(names, (name) => found.add(find(server, name)))
+  const known = [...found].filter((command) => command !== undefined)
+  return { kind: 'map', pairs: known.map((command) => [textValue(displayNameOf(command)), docsOf(command)]) }
 }
 
 const list: Command = {
@@ -110,7 +124,7 @@ function filterOf(args: Arguments): ((command: CommandDescription) => boolean) |
   }
 }
 
-type KeysReply = (command: CommandDescription, args: Arguments) => Reply[]
+type KeysReply = (caller: Caller, command: CommandDescription, args: Arguments) => Pausing<Reply>
 
 const keysCommand = (name: string, summary: string, reply: KeysReply): Command => ({
   ...common,
@@ -120,8 +134,8 @@ const keysCommand = (name: string, summary: string, reply: KeysReply): Command =
   arity: -4,
   usage: '<full-command>',
   summary,
-  serve: ({ server }, [asked, ...args]) => {
-    const command = asked === undefined ? undefined : find(server, asked)
+  serve: (caller, [asked, ...args]) => {
+    const command = asked === undefined ? undefined : find(caller.server, asked)
     const [word] = args
     const actual = (word && command?.subcommands?.get(wordOf(word))) ?? command
     if (actual === undefined) return errorReply('Invalid command specified')
@@ -129,20 +143,21 @@ const keysCommand = (name: string, summary: string, reply: KeysReply): Command =
     if (!acceptsCount(actual, args)) return errorReply('Invalid number of arguments specified for command')
     if (actual.keyCountAt !== undefined && keysOf(actual, args).length === 0)
       return errorReply('Invalid arguments specified for command')
-    return arrayReply(reply(actual, args))
+    return withPauses(reply(caller, actual, args))
   }
 })
 
-const getkeys = keysCommand('COMMAND GETKEYS', 'The keys of a request.', (command, args) =>
-  keysOf(command, args).map(valueReply)
+const getkeys = keysCommand('COMMAND GETKEYS', 'The keys of a request.', (caller, command, args) =>
+  arrayForEach(caller, keysOf(command, args), (key) => [valueReply(key)])
 )
 
 const getkeysAndFlags = keysCommand(
   'COMMAND GETKEYSANDFLAGS',
   'The keys of a request, and how it uses them.',
-  (command, args) => {
+  (caller, command, args) => {
     const flags = keyFlagsOf(command, args)
-    return keysOf(command, args).map((key, i) => arrayReply([valueReply(key), setOf(flagsAt(flags, i).split(' '))]))
+    const itemOf = (key: Buffer, i: number) => arrayReply([valueReply(key), setOf(flagsAt(flags, i).split(' '))])
+    return arrayForEach(caller, keysOf(command, args), (key, i) => [itemOf(key, i)])
   }
 )
 

@@ -27,7 +27,7 @@ import {
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { integerAt, refuse, syntaxError } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
-import { saveInSlices, streams } from '../base/collections.ts'
+import { checkOpenCount, saveInSlices, streams } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { CommandRefusal, isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
@@ -167,7 +167,7 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
     const [stream, given] = [streams.read(db, key), argument(ids, i)]
     const after = startOf(stream, given)
     const ranks = stream.ranksAfter(after, countMax)
-    if (ranks.start < ranks.end) found.push({ stream, ...ranks })
+    if (ranks.start < ranks.end) checkOpenCount(found.push({ stream, ...ranks }))
     resolved.push(after)
   })
   if (found.length > 0)
@@ -251,7 +251,7 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const name = key.toString('latin1')
     const group =
       groups.get(name) ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
-    reads.push({ group, after: groupStartOf(argument(ids, i)) })
+    checkOpenCount(reads.push({ group, after: groupStartOf(argument(ids, i)) }))
     groups.set(name, group)
   })
   const found: { readonly stream: StoredStream; readonly reply: Reply }[] = []
