@@ -11,6 +11,7 @@ const db = await open(path, { valueEncoding: 'buffer', ...options })
 const random = makeRandom()
 const pattern = Uint8Array.from({ length: 100_003 }, () => random(256))
 let operations
+let prepared
 
 answerParent({
   async prepare({ count, bytes }) {
@@ -34,8 +35,10 @@ answerParent({
   },
   batch: () => db.batch(operations),
   put: () => db.put(operations[0].key, operations[0].value),
-  prepareShape: async (name) => void (await libraryShapes[name][0](db)),
-  shape: (name) => outcomeOf(() => libraryShapes[name][1](db)),
+  async prepareShape(name) {
+    prepared = await libraryShapes[name][0](db)
+  },
+  shape: (name) => outcomeOf(() => libraryShapes[name][1](db, prepared)),
   has: () => db.has(keyOf(0)),
   backup: ({ url, ...bucket }) => db.backup(url, bucket)
 })

@@ -5,19 +5,38 @@ import { filled, MiB, most, terms, times } from './shape.mjs'
 const words = (text) => text.split(' ')
 const fieldsOf = (count, value) => times(count, (i) => [`f${i}`, value]).flat()
 const schemaOf = (count, type, name = 'i') => ['FT.CREATE', name, 'SCHEMA', ...fieldsOf(count, type)]
+const declaring = (list) => [['FT.CREATE', 'i', list, 1_024, ...times(1_024, String), ...words('SCHEMA f TEXT')]]
 const inTransaction = (requests) => [['MULTI'], ...requests, ['EXEC']]
 const article = (i) => ['HSET', `a${i}`, 'f0', terms(400, ' ', i)]
 const nested = (depth, inner) => '{"a":'.repeat(depth) + inner + '}'.repeat(depth)
 const array = (count, element) => `[${times(count, () => element).join()}]`
 const keys = (count) => times(count / 1_000, (i) => ['MSET', ...times(1_000, (j) => [`k${i}:${j}`, '1']).flat()])
 const script = (text) => [['EVAL', text, 0]]
+const manyItems = 'local t = {} for i = 1, 1.5e7 do t[i] = false end'
+const longItems = "local s, t = string.rep('x', 5e5), {} for i = 1, 400 do t[i] = s end"
+const mostKeys = most.arguments - 4
+const onOneKey = (stored, start, count = mostKeys, end = none) => [
+  () => [words(stored)],
+  () => [[...words(start), ...Array(count).fill('k'), ...end()]]
+]
 const none = () => []
-const texts = () => [schemaOf(1, 'TEXT'), ...times(100, article)]
+const texts = { name: 'texts', requests: () => [schemaOf(1, 'TEXT'), ...times(100, article)], probes: [['DBSIZE']] }
 const search = (query, ...rest) => [['FT.SEARCH', 'i', query, ...rest]]
-const manyKeys = () => keys(300_000)
+const manyKeys = { name: 'many keys', requests: () => keys(300_000), probes: [['DBSIZE']] }
+const pendingEntries = {
+  name: 'pending entries',
+  requests: () => [
+    words('XGROUP CREATE k g 0 MKSTREAM'),
+    ...times(100_000, (i) => ['XADD', 'k', `1-${i}`, 'f', '1']),
+    ...times(100, () => words('XREADGROUP GROUP g c COUNT 1000 STREAMS k >'))
+  ],
+  probes: [words('XLEN k'), words('XPENDING k g')]
+}
+const starPattern = `*${'?'.repeat(10_000)}y`
+const eachOn = (data, texts) => Object.fromEntries(texts.map((text) => [text, [data, () => [words(text)]]]))
 const longValue = () => [['SET', 'k', filled(MiB)]]
 
-/** By kind and name: the requests that store the data, and those of the shape. */
+/** By kind and name: the data or the requests that store it, and the requests of the shape. */
 const table = {
   'above a limit': {
     'too many arguments': [none, () => [['DEL', ...times(3 * most.arguments, String)]]],
@@ -39,8 +58,8 @@ const table = {
   'a pipeline': {
     '100 long replies': [longValue, () => times(100, () => ['GET', 'k'])],
     'many commands': [none, () => times(500_000, (i) => ['HSET', 'k', i, '1'])],
-    'WATCH × keys': [none, () => times(20, (i) => ['WATCH', ...times(100_000, (j) => `${i}:${j}`)])],
-    'SUBSCRIBE × channels': [none, () => times(20, (i) => ['SUBSCRIBE', ...times(100_000, (j) => `${i}:${j}`)])],
+    'WATCH × keys': [none, () => times(6, (i) => ['WATCH', ...times(100_000, (j) => `${i}:${j}`)])],
+    'SUBSCRIBE × channels': [none, () => times(6, (i) => ['SUBSCRIBE', ...times(100_000, (j) => `${i}:${j}`)])],
     'tracked prefixes': [
       none,
       () => [
@@ -51,24 +70,61 @@ const table = {
         ])
       ]
     ],
-    'scripts × length': [none, () => times(300, (i) => ['SCRIPT', 'LOAD', filled(MiB, `--${i}`)])]
+    'scripts × length': [none, () => times(150, (i) => ['SCRIPT', 'LOAD', filled(MiB, `--${i}`)])]
   },
   'a script': {
     '20 000 writes': [none, () => script("for i = 1, 2e4 do redis.call('SET', i, i) end")],
     'many writes': [none, () => script("for i = 1, 1e6 do redis.call('SET', i, i) end")],
-    'writes × long values': [none, () => script("for i = 1, 500 do redis.call('SET', i, string.rep('x', 1e6)) end")],
+    'writes × long values': [
+      none,
+      () => script("local s = string.rep('x', 1e6) for i = 1, 500 do redis.call('SET', i, s) end")
+    ],
     'a long reply': [none, () => script('local t = {} for i = 1, 2e6 do t[i] = i end return t')],
     'a reply that shares its tables': [none, () => script('local t = {1} for i = 1, 22 do t = {t, t} end return t')],
+    'a reply of many equal items': [none, () => script(`${manyItems} return t`)],
+    'a reply of a large map': [none, () => script('local t = {} for i = 1, 2e6 do t[-i] = 1 end return {map = t}')],
+    'cjson of many items': [none, () => script(`${manyItems} return #cjson.encode(t)`)],
+    'cjson of long strings': [none, () => script(`${longItems} return #cjson.encode(t)`)],
+    'cmsgpack of long strings': [none, () => script(`${longItems} return #cmsgpack.pack(t)`)],
+    'a format of long strings': [none, () => script(`${longItems} return #string.format(('%s'):rep(#t), unpack(t))`)],
     'a large read': [manyKeys, () => script("return #redis.call('KEYS', '*')")],
     cjson: [none, () => script("return #cjson.decode('[' .. string.rep('[],', 1e6) .. '1]')")]
   },
-  'many keys': Object.fromEntries(
-    ['KEYS *', 'SCAN 0 COUNT 10000000', 'RANGE a z', 'PAGE a z COUNT 10000000', 'DELRANGE a z', 'DBSIZE'].map(
-      (text) => [text, [manyKeys, () => [words(text)]]]
-    )
-  ),
+  'many keys': eachOn(manyKeys, [
+    'KEYS *',
+    'SCAN 0 COUNT 10000000',
+    'RANGE a z',
+    'PAGE a z COUNT 10000000',
+    'DBSIZE',
+    'DELRANGE a z'
+  ]),
+  'many pending entries': eachOn(pendingEntries, [
+    'XRANGE k - +',
+    'XPENDING k g - + 2000000',
+    'XINFO STREAM k FULL COUNT 0',
+    'XREADGROUP GROUP g c STREAMS k 0',
+    'DUMP k',
+    'COPY k target',
+    'XAUTOCLAIM k g other 0 0 COUNT 2000000',
+    'XGROUP DELCONSUMER k g c',
+    'XTRIM k MAXLEN 0 DELREF'
+  ]),
+  'many arguments × a stored key': {
+    MGET: onOneKey('SET k 1', 'MGET'),
+    ENTRIES: onOneKey('SET k 1', 'ENTRIES'),
+    BITOP: onOneKey('SET k 1', 'BITOP OR target'),
+    PFCOUNT: onOneKey('PFADD k 1', 'PFCOUNT'),
+    SUNION: onOneKey('SADD k 1', 'SUNION'),
+    ZINTER: onOneKey('ZADD k 1 1', `ZINTER ${mostKeys}`),
+    'JSON.MGET': onOneKey('JSON.SET k $ 1', 'JSON.MGET', mostKeys, () => ['$']),
+    XREAD: onOneKey('XADD k 1 f 1', 'XREAD STREAMS', 170_000, () => Array(170_000).fill(0)),
+    'COMMAND GETKEYSANDFLAGS': onOneKey('SET k 1', 'COMMAND GETKEYSANDFLAGS MGET')
+  },
   'a pattern': {
     'many classes': [longValue, () => [['KEYS', '[a]'.repeat(1_000_000)]]],
+    'many ranges': [longValue, () => [['KEYS', `[${'\x80-\x7f'.repeat(1_000_000)}]`]]],
+    'a star × a long key': [() => [['SET', filled(20_000), '1']], () => [['KEYS', starPattern]]],
+    'a star × a long member': [() => [['SADD', 'k', filled(20_000)]], () => [['SSCAN', 'k', 0, 'MATCH', starPattern]]],
     'subscriptions × length': [none, () => [['PSUBSCRIBE', ...times(500, (i) => filled(60_000, i))]]]
   },
   'a query': {
@@ -80,6 +136,12 @@ const table = {
     'parameters × uses': [texts, () => search('$p '.repeat(1_000), 'PARAMS', 2, 'p', filled(MiB), 'DIALECT', 2)],
     'results × returned fields': [texts, () => search('*', 'RETURN', 50_000, ...times(50_000, () => 'f0'))]
   },
+  'a declaration': {
+    'many fields': [none, () => [schemaOf(100_000, 'TAG')]],
+    '1 000 fields': [none, () => [schemaOf(1_000, 'TAG'), ['HSET', 'k', ...fieldsOf(1_000, 'a,b')]]],
+    'many prefixes': [none, () => declaring('PREFIX')],
+    'many stop words': [none, () => declaring('STOPWORDS')]
+  },
   'index entries': {
     'fields × terms': [() => [schemaOf(20, 'TAG')], () => [['HSET', 'k', ...fieldsOf(20, terms(40_000, ','))]]],
     'indexes × long values': [
@@ -88,6 +150,7 @@ const table = {
     ],
     'a long key × terms': [() => [schemaOf(1, 'TAG')], () => [['HSET', filled(30_000), 'f0', terms(20_000, ',')]]],
     'a transaction × terms': [() => [schemaOf(1, 'TEXT')], () => inTransaction(times(2_000, article))],
+    '50 000 terms': [() => [schemaOf(1, 'TAG')], () => [['HSET', 'k', 'f0', terms(50_000, ',')]]],
     'a build of fields × terms': [
       () => [['HSET', 'k', ...fieldsOf(20, terms(40_000, ','))]],
       () => [schemaOf(20, 'TAG')]
@@ -100,6 +163,10 @@ const table = {
   'JSON paths': {
     'many values': [none, () => [['JSON.SET', 'k', '$', array(3_000_000, '{}')]]],
     'many matches': [() => [['JSON.SET', 'k', '$', array(2_000_000, '1')]], () => [words('JSON.NUMINCRBY k $[*] 1')]],
+    'values × a long indent': [
+      () => [['JSON.SET', 'k', '$', array(100_000, '1')]],
+      () => [['JSON.GET', 'k', 'INDENT', filled(MiB)]]
+    ],
     'depth × recursion': [() => [['JSON.SET', 'k', '$', nested(100, '1')]], () => [words('JSON.GET k $..a..a..a..a')]],
     'matches × a long value': [
       () => [['JSON.SET', 'k', '$', array(1_000, '1')]],
@@ -113,6 +180,7 @@ export const productShapes = () =>
   Object.entries(table).flatMap(([kind, shapes]) =>
     Object.entries(shapes).map(([label, [stored, requests]]) => {
       const name = `${kind}: ${label}`
-      return { name, kind, data: { name, requests: stored }, changesData: true, requests }
+      const data = typeof stored === 'function' ? { name, requests: stored } : stored
+      return { name, kind, data, changesData: true, requests }
     })
   )

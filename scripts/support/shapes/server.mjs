@@ -1,12 +1,15 @@
 // All shapes of requests, and the client that sends them to a server on this machine.
 
 import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { ReplyParser } from '../../../dist/server/base/protocol/resp-replies.js'
 import { commandShapes } from './commands.mjs'
 import { productShapes } from './products.mjs'
 
 /** @typedef {import('./shape.mjs').Shape} Shape */
 
-/** One shape of each kind, which CI runs. The kinds 'index entries' and 'JSON paths' have tests of their own there. */
+/** One shape of each kind, which CI runs. The data of the kind 'many pending entries' takes too long to store. */
 export const shortNames = [
   'LLEN: stored many elements',
   'LRANGE: stored long elements',
@@ -14,7 +17,8 @@ export const shortNames = [
   'HSET: too long a key (key)',
   'KEYS: the longest argument (pattern)',
   'LINDEX: a large number (index 2000000)',
-  'SCRIPT EXISTS: the most arguments (sha1)',
+  'SETEX: a long number (seconds)',
+  'UNSUBSCRIBE: the most arguments (channel)',
   'SADD: many × long arguments (member)',
   'EXISTS: arguments × stored data (key)',
   'above a limit: too many arguments',
@@ -22,7 +26,12 @@ export const shortNames = [
   'a pipeline: 100 long replies',
   'a script: 20 000 writes',
   'a pattern: many classes',
-  'a query: deep brackets'
+  'a query: deep brackets',
+  'a declaration: many prefixes',
+  'many arguments × a stored key: SUNION',
+  'many keys: KEYS *',
+  'index entries: 50 000 terms',
+  'JSON paths: matches × a long value'
 ]
 
 /** @returns {Shape[]} Those with the same data are adjacent, and reads come first, so that they share it. */
@@ -32,6 +41,7 @@ export function serverShapes() {
 }
 
 const endMark = 'end of the shape'
+const chunkBytes = 65_536
 
 /** @type {(requests: import('./shape.mjs').Request[]) => Buffer[]} */
 function encode(requests) {
@@ -44,13 +54,16 @@ function encode(requests) {
   for (const request of requests) {
     text += `*${request.length}\r\n`
     for (const word of request) {
-      if (Buffer.isBuffer(word)) {
+      if (Buffer.isBuffer(word) && word.length > chunkBytes) {
         text += `$${word.length}\r\n`
         flush()
         chunks.push(word)
         text = '\r\n'
-      } else text += `$${String(word).length}\r\n${word}\r\n`
-      if (text.length > 65_536) flush()
+      } else {
+        const bytes = Buffer.isBuffer(word) ? word.toString('latin1') : String(word)
+        text += `$${bytes.length}\r\n${bytes}\r\n`
+      }
+      if (text.length > chunkBytes) flush()
     }
   }
   flush()
@@ -58,17 +71,18 @@ function encode(requests) {
 }
 
 /**
- * Sends requests on a new connection, and discards the replies. Resolves to their beginning, and to whether all have
- * come before the connection was closed.
+ * Sends requests on a new connection. Resolves to the beginning of the replies, and to whether all have come before the
+ * connection was closed.
  *
- * @type {(port: number, chunks: Buffer[]) => Promise<{ start: string, isComplete: boolean }>}
+ * @type {(port: number, chunks: Buffer[], onData?: (chunk: Buffer) => void) => Promise<{ start: string, isComplete: boolean }>}
  */
-const exchange = (port, chunks) =>
+const exchange = (port, chunks, onData) =>
   new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port, noDelay: true })
     let [start, tail] = ['', '']
     const isComplete = () => tail.endsWith(`${endMark}\r\n`)
     socket.on('data', (chunk) => {
+      onData?.(chunk)
       start ||= chunk.toString('latin1', 0, 200).split('\r')[0]
       tail = tail.slice(-64) + chunk.toString('latin1', Math.max(0, chunk.length - 64))
       if (isComplete()) socket.destroy()
@@ -81,7 +95,7 @@ const exchange = (port, chunks) =>
 
 export class ShapeClient {
   #port
-  /** The name of the stored data, while that is unchanged. */
+  /** The name of the stored data, the first replies to its probes, and whether a write has followed. */
   #stored
 
   /** @param {number} port */
@@ -95,26 +109,57 @@ export class ShapeClient {
   }
 
   /**
-   * Stores the data of a shape, and returns the function that sends its requests.
+   * Stores the data of a shape. Returns the function that sends its requests, and waits for the builds that they begin.
    *
    * @param {Shape} shape
    * @returns {Promise<() => ReturnType<typeof exchange>>}
    */
   async prepare({ data, changesData, requests }) {
-    if (this.#stored !== data.name) {
-      const drops = await this.#indexDrops()
-      const reset = [['FLUSHALL'], ['SCRIPT', 'FLUSH'], ['CONFIG', 'SET', 'client-query-buffer-limit', '1gb'], ...drops]
-      const { isComplete } = await exchange(this.#port, encode([...reset, ...data.requests()]))
-      if (!isComplete) throw new Error(`The server has not stored the data '${data.name}'.`)
-    }
-    this.#stored = changesData ? undefined : data.name
+    if (!(await this.#has(data))) await this.#store(data)
+    this.#stored.isWritten ||= changesData
     const chunks = encode(requests())
-    return () => exchange(this.#port, chunks)
+    return async () => {
+      const outcome = await exchange(this.#port, chunks)
+      if (changesData) await this.#untilBuilt()
+      return outcome
+    }
   }
 
-  async #indexDrops() {
-    const { start } = await exchange(this.#port, encode([['VARVE.INDEX', 'LIST']]))
-    const names = ['i', 'e0', '0', ...Array.from({ length: 501 }, (_, i) => `i${i}`)]
-    return start === '*0' ? [] : names.map((name) => ['VARVE.INDEX', 'DROP', name])
+  async #has({ name, probes }) {
+    if (this.#stored?.name !== name) return false
+    if (!this.#stored.isWritten) return true
+    if (probes === undefined) return false
+    const [, size, ...rest] = await this.#ask([['DEL', 'target'], ...probes])
+    const [firstSize, ...firstRest] = this.#stored.replies
+    return size >= 0.99 * firstSize && isDeepStrictEqual(rest, firstRest)
+  }
+
+  async #store({ name, requests, probes = [] }) {
+    const drops = (await this.#indexes()).map((index) => ['VARVE.INDEX', 'DROP', index.name])
+    const reset = [['FLUSHALL'], ['SCRIPT', 'FLUSH'], ['CONFIG', 'SET', 'client-query-buffer-limit', '1gb'], ...drops]
+    const { isComplete } = await exchange(this.#port, encode([...reset, ...requests()]))
+    if (!isComplete) throw new Error(`The server has not stored the data '${name}'.`)
+    await this.#untilBuilt()
+    const replies = await this.#ask(probes)
+    if (probes.length > 0 && !(replies[0] > 0)) throw new Error(`The server has refused the data '${name}'.`)
+    this.#stored = { name, replies, isWritten: false }
+  }
+
+  async #untilBuilt() {
+    while ((await this.#indexes()).some(({ state }) => state === 'building')) await sleep(50)
+  }
+
+  async #indexes() {
+    const [rows = []] = await this.#ask([['VARVE.INDEX', 'LIST']])
+    const fieldOf = (row, name) => row[row.findIndex((word, i) => i % 2 === 0 && String(word) === name) + 1]
+    return rows.map((row) => ({ name: fieldOf(row, 'name'), state: String(fieldOf(row, 'state')) }))
+  }
+
+  /** Resolves to the replies, or to fewer if the server has ended. */
+  async #ask(requests) {
+    const [parser, replies] = [new ReplyParser(), []]
+    if (requests.length > 0)
+      await exchange(this.#port, encode(requests), (chunk) => replies.push(...parser.push(chunk)))
+    return replies.slice(0, requests.length)
   }
 }

@@ -4,10 +4,16 @@
 /**
  * @typedef {readonly (string | number | Buffer)[]} Request Each character of a string is one byte.
  *
+ * @typedef {object} Data
+ * @property {string} name
+ * @property {() => Request[]} requests
+ * @property {Request[]} [probes] They show whether a shape has left the data for the next one. The first returns its size,
+ *   which may shrink by 1 %, and the replies of the others must stay the same.
+ *
  * @typedef {object} Shape
  * @property {string} name
  * @property {string} kind The dimensions in which it is large.
- * @property {{ name: string, requests: () => Request[] }} data What is stored before.
+ * @property {Data} data What is stored before.
  * @property {boolean} changesData
  * @property {() => Request[]} requests
  */

@@ -1,7 +1,7 @@
 // Reads the syntax of a command, such as `key [NX | XX] field value [field value ...]`, and writes requests of it.
 
 /**
- * @typedef {{ word: string }} Word A keyword if it is in upper case, and otherwise a placeholder.
+ * @typedef {{ word: string, isPlaceholder: boolean }} Word A word in upper case is a keyword.
  * @typedef {{ choices: Part[][], isOptional: boolean, repeats: boolean }} Group
  * @typedef {Word | Group} Part
  *
@@ -13,7 +13,10 @@
 
 /** @type {(usage: string) => Group} */
 export const parseUsage = (usage) =>
-  parseGroup((usage.replace(/[<>]/g, '').match(/\.\.\.|[[\]()|]|[^\s[\]()|]+/g) ?? []).values(), false)
+  parseGroup((plain(usage).match(/\.\.\.|[[\]()|]|[^\s[\]()|]+/g) ?? []).values(), false)
+
+/** Without angle brackets, the remark after a comma, and the brackets of `[...]`. */
+const plain = (usage) => usage.replace(/[<>]|, .*/g, '').replace('[...]', '...')
 
 /** @type {(tokens: Iterator<string>, isOptional: boolean) => Group} */
 function parseGroup(tokens, isOptional) {
@@ -21,7 +24,8 @@ function parseGroup(tokens, isOptional) {
   for (let token = tokens.next().value; token !== undefined && !'])'.includes(token); token = tokens.next().value) {
     if (token === '...') group.repeats = true
     else if (token === '|') group.choices.push([])
-    else group.choices.at(-1).push('[('.includes(token) ? parseGroup(tokens, token === '[') : { word: token })
+    else if ('[('.includes(token)) group.choices.at(-1).push(parseGroup(tokens, token === '['))
+    else group.choices.at(-1).push({ word: token, isPlaceholder: /[a-z]/.test(token) })
   }
   return group
 }
@@ -30,7 +34,7 @@ function parseGroup(tokens, isOptional) {
 export const partsOf = (part) => ('word' in part ? [part] : [part, ...part.choices.flat().flatMap(partsOf)])
 
 /** @type {(part: Part) => part is Word} */
-export const isPlaceholder = (part) => 'word' in part && /[a-z]/.test(part.word)
+export const isPlaceholder = (part) => 'word' in part && part.isPlaceholder
 
 /** @type {(group: Group, plan: Plan, words?: (string | Buffer)[], repetition?: number) => (string | Buffer)[]} */
 export function wordsOf(group, plan, words = [], repetition = 0) {
@@ -40,7 +44,7 @@ export function wordsOf(group, plan, words = [], repetition = 0) {
   for (let i = 1, times = group.repeats ? plan.timesOf(group) : 1; i <= times; i++) {
     const number = group.repeats ? i : repetition
     for (const part of choice) {
-      if ('word' in part) words.push(isPlaceholder(part) ? plan.textOf(part, number) : part.word)
+      if ('word' in part) words.push(part.isPlaceholder ? plan.textOf(part, number) : part.word)
       else wordsOf(part, plan, words, number)
     }
   }

@@ -8,8 +8,8 @@ const path = join(directory, 'db')
 for (const name of names) {
   const [prepare, call] = libraryShapes[name]
   const db = await open(path)
-  await prepare(db)
-  const outcome = await outcomeOf(() => call(db))
+  const prepared = await prepare(db)
+  const outcome = await outcomeOf(() => call(db, prepared))
   await db.has('k0')
   await db.close()
   await destroy(path)
