@@ -45,10 +45,10 @@ export function* knownWords(args: readonly Buffer[], isKnown: (word: string) => 
 }
 
 /** An array with items for each argument. As objects, many would fill the heap, so they are encoded at once. */
-export function* arrayForEach(
+export function* arrayForEach<Bytes extends Uint8Array>(
   caller: Caller,
-  args: readonly Buffer[],
-  itemsOf: (argument: Buffer, i: number) => readonly Reply[]
+  args: readonly Bytes[],
+  itemsOf: (argument: Bytes, i: number) => readonly Reply[]
 ): Pausing<Reply> {
   const items = new HeldItems(args.length > argumentsInSlice ? caller.version : undefined)
   const isWhole = yield* eachArgument(args, (argument, i) => {

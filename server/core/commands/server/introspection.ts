@@ -156,7 +156,7 @@ const getkeysAndFlags = keysCommand(
   'The keys of a request, and how it uses them.',
   (caller, command, args) => {
     const flags = keyFlagsOf(command, args)
-    const itemOf = (key: Buffer, i: number) => arrayReply([valueReply(key), setOf(flagsAt(flags, i).split(' '))])
+    const itemOf = (key: Uint8Array, i: number) => arrayReply([valueReply(key), setOf(flagsAt(flags, i).split(' '))])
     return arrayForEach(caller, keysOf(command, args), (key, i) => [itemOf(key, i)])
   }
 )
