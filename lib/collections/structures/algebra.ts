@@ -90,8 +90,6 @@ function* sortFirst(
     held = kept
     last = kept.at(kept.size - 1)
   }
-  // A server frees a long member when it has sent it, and the next pass still needs this one.
-  last &&= { member: Buffer.from(last.member), score: last.score }
   return { count, reader: held.reader(yield* held.order()), last }
 }
 

@@ -152,7 +152,7 @@ function* variationsOf(command, syntax, longNumbers) {
     yield ['many × long arguments', label, 'few elements', { repeated, count: 10_000, special: long }]
     if (!hasKeys) continue
     const same = (part) => (inner.includes(part) && keyWords.test(part.word) ? 'k0' : undefined)
-    // A union or intersection takes long for each set, and four of them do not fit the heap as objects.
+    // A union or intersection takes long for each set, and four already overfill the heap if they are held as objects.
     const keys = command.group.endsWith('set') ? 3 : 20
     yield ['arguments × stored data', label, 'many elements', { repeated, count: keys, special: same }]
   }

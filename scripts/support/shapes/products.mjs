@@ -1,5 +1,6 @@
 // The shapes that the syntax of one command does not show: languages inside an argument, several requests, and indexes.
 
+import { payloads } from './payloads.mjs'
 import { filled, MiB, most, terms, times } from './shape.mjs'
 
 const words = (text) => text.split(' ')
@@ -33,6 +34,11 @@ const pendingEntries = {
   probes: [words('XLEN k'), words('XPENDING k g')]
 }
 const starPattern = `*${'?'.repeat(10_000)}y`
+const whileSubscribed = (word, requests) => [
+  ['HELLO', 3],
+  [word, word === 'SUBSCRIBE' ? filled(20_000) : starPattern],
+  ...requests
+]
 const eachOn = (data, texts) => Object.fromEntries(texts.map((text) => [text, [data, () => [words(text)]]]))
 const longValue = () => [['SET', 'k', filled(MiB)]]
 
@@ -125,8 +131,17 @@ const table = {
     'many ranges': [longValue, () => [['KEYS', `[${'\x80-\x7f'.repeat(1_000_000)}]`]]],
     'a star × a long key': [() => [['SET', filled(20_000), '1']], () => [['KEYS', starPattern]]],
     'a star × a long member': [() => [['SADD', 'k', filled(20_000)]], () => [['SSCAN', 'k', 0, 'MATCH', starPattern]]],
+    'a star × a long channel': [none, () => whileSubscribed('PSUBSCRIBE', [['PUBLISH', filled(60_000), '1']])],
+    'a star × the messages of a script': [
+      none,
+      () => whileSubscribed('PSUBSCRIBE', script("for i = 1, 20 do redis.call('PUBLISH', ('x'):rep(10500), i) end"))
+    ],
+    'a star × a listed channel': [none, () => whileSubscribed('SUBSCRIBE', [['PUBSUB', 'CHANNELS', starPattern]])],
     'subscriptions × length': [none, () => [['PSUBSCRIBE', ...times(500, (i) => filled(60_000, i))]]]
   },
+  'a payload': Object.fromEntries(
+    Object.entries(payloads).map(([name, payload]) => [name, [none, () => [['RESTORE', 'k', 0, payload()]]]])
+  ),
   'a query': {
     '1 000 terms': [texts, () => search(terms(1_000, '|'))],
     'many terms': [texts, () => search(terms(500_000, '|'))],

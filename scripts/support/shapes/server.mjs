@@ -26,6 +26,7 @@ export const shortNames = [
   'a pipeline: 100 long replies',
   'a script: 20 000 writes',
   'a pattern: many classes',
+  'a payload: long elements',
   'a query: deep brackets',
   'a declaration: many prefixes',
   'many arguments × a stored key: SUNION',

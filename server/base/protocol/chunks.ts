@@ -80,8 +80,7 @@ function* splitAggregate(reply: Reply, version: 2 | 3 | undefined, depth = 1): G
   } else yield reply
   for (const list of lists) {
     for (const item of list) {
-      // The reply writer frees a part that is a value of this size, but a result may have the same value twice.
-      if (item.kind === 'value' && item.value.length >= wholeAggregateBytesMax) yield* splitValue(item, undefined)
+      if (isLongValue(item)) yield* splitValue(item, undefined)
       else if (depth < splitDepthMax && isLongAggregate(item)) yield* splitAggregate(item, version, depth + 1)
       else yield item
     }

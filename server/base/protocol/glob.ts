@@ -36,7 +36,7 @@ const anyToken = 256
 const starToken = 257
 const firstClassToken = 258
 const classBytes = 32
-const stepsPerUnit = 128
+export const stepsPerUnit = 128
 const noClasses: Uint8Array = new Uint8Array(0)
 
 type Pausing<Result> = Generator<undefined, Result, void>
@@ -63,9 +63,37 @@ const reusedTokens = new Int32Array(256)
 /** A text cannot match more tokens, since at most every other one is a star. So the rest need not be compiled. */
 const tokensFor = (textBytes: number): number => 2 * textBytes + 2
 
-export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
+/** The steps that matches may take together, beyond `freeSteps` for each. A step compiles or compares one byte. */
+export interface MatchBudget {
+  steps: number
+}
+
+const freeSteps = 256
+
+export const globMatches = (pattern: Uint8Array, text: Uint8Array): boolean =>
+  globMatchesWithin(pattern, text, { steps: Number.POSITIVE_INFINITY }) === true
+
+/** Returns undefined if the budget, or `share` steps of it, are used up before the result is known. */
+export function globMatchesWithin(
+  pattern: Uint8Array,
+  text: Uint8Array,
+  budget: MatchBudget,
+  share: number = budget.steps
+): boolean | undefined {
+  // So the patterns of a user cost nothing for texts outside of its prefix.
+  for (let at = 0; at < pattern.length && at < freeSteps; at++) {
+    const byte = pattern[at]
+    if (byte === star || byte === question || byte === open || byte === backslash) break
+    if (byte !== text[at]) return false
+  }
+  const stepsMax = Math.min(share, budget.steps) + freeSteps - pattern.length
+  if (stepsMax < 0) return undefined
   const count = Math.min(pattern.length, tokensFor(text.length))
-  return matchTokens(compile(pattern, count <= reusedTokens.length ? reusedTokens : new Int32Array(count)), text)
+  const compiled = compile(pattern, count <= reusedTokens.length ? reusedTokens : new Int32Array(count))
+  const position = beginning()
+  const isMatch = advance(compiled, text, position, stepsMax)
+  budget.steps -= Math.max(0, pattern.length + position.steps - freeSteps)
+  return isMatch
 }
 
 export function globOf(pattern: Uint8Array): Glob {
@@ -186,6 +214,7 @@ function advance(compiled: Compiled, text: Uint8Array, position: Position, steps
     if (expected === starToken) {
       lastStar = token++
       starAt = at
+      if (token === count) at = text.length
     } else if (expected !== undefined && matchesByte(expected, text[at] as number, classes)) {
       token++
       at++

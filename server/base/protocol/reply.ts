@@ -10,7 +10,8 @@ export type Reply =
   | { readonly kind: 'missing' }
   /** A null array: the reply of EXEC when the transaction was aborted. */
   | { readonly kind: 'missing-array' }
-  | { readonly kind: 'value'; readonly value: Uint8Array }
+  /** `isOwned`: see `ownedOrMissing`. */
+  | { readonly kind: 'value'; readonly value: Uint8Array; readonly isOwned?: true }
   | { readonly kind: 'integer'; readonly value: number | bigint }
   | { readonly kind: 'boolean'; readonly value: boolean }
   /** `text`: its digits, if they are not the usual 17 significant ones. */
@@ -142,6 +143,14 @@ export const latin1Value = (text: string): Reply => valueReply(Buffer.from(text,
 export const simpleReply = (text: string): Reply => ({ kind: 'simple', text })
 export const valueOrMissing = (value: Uint8Array | undefined): Reply =>
   value === undefined ? missing : valueReply(value)
+/** Longer values and replies are freed as soon as they are sent, because the garbage collector would free them late. */
+export const longBytes: number = 64 * 2 ** 10
+/**
+ * For a value that has just been read from the engine, and is used for nothing else. A connection frees a long one when
+ * it has sent it. It frees no other values, so commands may keep those, or return them twice.
+ */
+export const ownedOrMissing = (value: Uint8Array | undefined): Reply =>
+  value !== undefined && value.length > longBytes ? { kind: 'value', value, isOwned: true } : valueOrMissing(value)
 export const linesReply = (lines: readonly string[]): Reply => ({ kind: 'lines', lines })
 export const integerReply = (value: number | bigint): Reply => ({ kind: 'integer', value })
 export const doubleReply = (value: number): Reply => ({ kind: 'double', value })

@@ -57,7 +57,7 @@ interface Pending {
 export class Answering implements Output, Asker {
   /** The approximate size of the last replies. */
   bytes = 0
-  /** Whether the last replies came from reads. The memory of their values has no other user, and can be freed early. */
+  /** Whether the last replies came from reads. @see ReplyWriter.add */
   isRead = false
   readonly #caller: Caller
   readonly #connection: Asking

@@ -2,11 +2,10 @@
 // held back until the end of the turn, so that all connections send together. While the socket is full, it waits here.
 import type { Connection } from '../../base/net/connection.ts'
 import { type HeldOutput, turn } from '../../base/net/turn.ts'
+import { longBytes } from '../../base/protocol/reply.ts'
 import type { Store } from '../store/store.ts'
 import { ByteQueue } from './byte-queue.ts'
 
-/** Longer values and replies are freed as soon as they are sent, because the garbage collector would free them late. */
-export const longBytes: number = 64 * 2 ** 10
 /** Replies up to this size are held here until the end of the turn; that costs less than corking the socket. */
 const shortBytes = 4 * 2 ** 10
 

@@ -1,12 +1,12 @@
 // ReplyWriter: the output side of a connection. It keeps replies and published messages in order, encodes them for its
 // outbox, and reports their memory to `Memory`. A message for an idle connection is sent at the end of the turn.
 import type { Connection } from '../../base/net/connection.ts'
-import { type Reply, sizeOf } from '../../base/protocol/reply.ts'
+import { longBytes, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { earlyReplyBytesMax, type Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
-import { longBytes, Outbox } from './outbox.ts'
+import { Outbox } from './outbox.ts'
 
 /** The part of a connection that the writer uses. */
 export interface Writing extends Holder {
@@ -84,9 +84,9 @@ export class ReplyWriter {
     return this.#chunks !== undefined
   }
 
-  /** `isOwned`: the memory of the values has no other user, so it can be freed once they are sent. */
-  add(replies: Reply[], bytes: number, isOwned: boolean): void {
-    this.#append(replies, bytes, isOwned)
+  /** Owned values are freed only with `isRead`, because a read among writes may return the value that one of them stores. */
+  add(replies: Reply[], bytes: number, isRead: boolean): void {
+    this.#append(replies, bytes, isRead)
     if (this.#delayed === undefined) return
     const { messages } = this.#delayed
     this.#delayed = undefined
@@ -175,9 +175,9 @@ export class ReplyWriter {
     this.#wake?.()
   }
 
-  #append(replies: Reply[], bytes: number, isOwned: boolean): void {
+  #append(replies: Reply[], bytes: number, isRead: boolean): void {
     this.#memory.output(this.#connection, bytes)
-    if (isOwned && bytes > longBytes) for (const reply of replies) this.#own(reply)
+    if (isRead && bytes > longBytes) for (const reply of replies) this.#own(reply)
     if (this.#replies.length === 0) this.#replies = replies
     else for (const reply of replies) this.#replies.push(reply)
     this.#bytes += bytes
@@ -185,7 +185,7 @@ export class ReplyWriter {
 
   #own(reply: Reply): void {
     if (reply.kind === 'array') for (const item of reply.items) this.#own(item)
-    else if (reply.kind === 'value' && reply.value.length > longBytes)
+    else if (reply.kind === 'value' && reply.isOwned === true)
       this.#owned = (this.#owned ?? new Set<Uint8Array>()).add(reply.value)
   }
 

@@ -2,7 +2,14 @@
 // and counts the work. `execute` calls that function. Requests of clients, transactions, scripts, client sessions and
 // forwarded requests all come here.
 
-import { CacheMiss, type Page, type PageLimits, type PageRange, tableHash } from '../../../lib/internal/base.ts'
+import {
+  CacheMiss,
+  heapCosts,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  tableHash
+} from '../../../lib/internal/base.ts'
 import {
   type Collection,
   type CollectionStore,
@@ -226,6 +233,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return entry
   }
 
+  countHeldCollection(): void {
+    this.execution.heapBytes += heapCosts.collection
+  }
+
   reopen(key: Key, type: CollectionType, isRead: boolean): Collection<unknown> | undefined {
     const { execution } = this
     const collection = execution.open.get(this.database, key, type)
@@ -385,7 +396,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       if (mayStream && items.weightAt(count) > streamedBytesMin) throw needsStreaming
       if (items.bytes > heldBytesMin && items.bytes > room) throw this.#tooLarge('reply')
       if (isAlone) room -= itemBytes
-      else this.execution.replyItems++
+      else this.execution.heapBytes += heapCosts.buffer
       items.add(item)
     }
     return { add, end: () => items.end(shape) }

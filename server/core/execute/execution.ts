@@ -5,7 +5,7 @@
 // yields after each slice. In a short attempt (attempt.ts) a job gives up after four slices. A sliced execution
 // (sliced-execution.ts) lets the event loop continue after each.
 
-import { CacheMiss, fillsHeap, fullHeapText, heapCosts, sliceUnits } from '../../../lib/internal/base.ts'
+import { CacheMiss, fillsHeap, fullHeapText, sliceUnits } from '../../../lib/internal/base.ts'
 import { type Collection, isPaged } from '../../../lib/internal/collections.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
@@ -136,8 +136,8 @@ export class Execution {
   usedSlots: UsedSlots | undefined
   /** The size of its writes and its callbacks of `afterWrite`. */
   bytes = 0
-  /** The items in the replies of its commands, if it is a transaction or script. */
-  replyItems = 0
+  /** The estimated heap for the collections that it holds, and for the replies of a transaction or script. */
+  heapBytes = 0
   /** Its first write lets it use the reserve of a full disk (reserve.ts). */
   #mayUseReserve = false
   /** It has changed a collection and postponed the save. */
@@ -266,7 +266,7 @@ export class Execution {
   beginRequest(fetched = nothingFetched, isRepeated = false): void {
     this.fetched = fetched
     this.isRepeated = isRepeated
-    this.bytes = this.replyItems = this.open.lateWrites = 0
+    this.bytes = this.heapBytes = this.open.lateWrites = 0
     this.#hasPostponed = false
     this.firstWrite = this.workspace.writes.length
     this.usedSlots = this.#crossSlots.begin()
@@ -290,8 +290,7 @@ export class Execution {
   checkMemory(): void {
     checkCommitSize(this.workspace)
     // A command may turn a VarveError into its reply, and its transaction would then go on.
-    if (fillsHeap(this.workspace.heapBytes + this.replyItems * heapCosts.buffer))
-      throw new StoreError('TOO_LARGE', fullHeapText('request'))
+    if (fillsHeap(this.workspace.heapBytes + this.heapBytes)) throw new StoreError('TOO_LARGE', fullHeapText('request'))
   }
 
   /** Throws `tooLong` if a short attempt must end. */

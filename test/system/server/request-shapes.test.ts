@@ -41,6 +41,7 @@ async function failuresOn(role: 'server' | 'leader'): Promise<string[]> {
       (error) => void console.log(String(error))
     )
     console.log(`${shape.name}: ${outcome?.start}`)
+    if (shape.kind === 'a payload' && outcome?.isComplete) expect(outcome.start).toMatch(/^(\+OK|-TOO_LARGE)/)
     // A server closes the connection of a request above a limit, and the client may miss the error while it sends.
     if (outcome !== undefined && (await client.isServed())) continue
     await server.end()
@@ -61,7 +62,16 @@ test('a server answers or refuses each shape, and serves the next client', async
   expect(await failuresOn('server')).toEqual([])
 })
 
-test('so does a leader', { tags: 'long' }, async () => {
+test('a union of many keys is served while the heap has room', async () => {
+  const { server, client } = await start('server')
+  const data = { name: 'a set', requests: () => [['SADD', 'k', 1]] }
+  const requests = () => [['SUNION', ...Array<string>(50_000).fill('k')]]
+  const send = await client.prepare({ name: 'a union', kind: 'many keys', data, changesData: false, requests })
+  expect(await send()).toEqual({ start: '*1', isComplete: true })
+  await server.end()
+})
+
+test('a leader answers or refuses each shape, and serves the next client', { tags: 'long' }, async () => {
   expect(await failuresOn('leader')).toEqual([])
 })
 

@@ -57,6 +57,8 @@ export interface Link {
   close(): void
   /** Closes the connection immediately; unsent replies are lost. */
   destroy(): void
+  /** `destroy` that also logs the limit that the client has exceeded. */
+  disconnect?(limit: string): void
 }
 
 export interface Transaction {
@@ -196,6 +198,10 @@ export class Caller implements Subscriber, ObservedClient {
 
   push(message: Reply): void {
     this.link.push(message)
+  }
+
+  disconnect(limit: string): void {
+    this.link.disconnect?.(limit)
   }
 
   /** Checks the password and logs the connection in as the user. Resolves with undefined, or with the error reply. */

@@ -1,5 +1,4 @@
 // What the commands of all types of collections share: opening a collection, changing it and notifying.
-import { checkHeap, heapCosts } from '../../../../lib/internal/base.ts'
 import {
   type AnyCollection,
   type Collection,
@@ -150,11 +149,6 @@ export function* store(db: Keyspace, result: Collection<unknown>, event: string)
   return integerReply(result.size)
 }
 
-/** A command that keeps a collection open for each of its keys has to call this with their number after each. */
-export function checkOpenCount(count: number): void {
-  if (count % 1_024 === 0) checkHeap('request', count * heapCosts.collection, count * heapCosts.collection)
-}
-
 /** For reading. The missing keys share one empty collection. */
 export function* openAll<Kind extends AnyCollection>(
   db: Keyspace,
@@ -163,11 +157,10 @@ export function* openAll<Kind extends AnyCollection>(
 ): Steps<Kind[]> {
   const all: Kind[] = []
   let empty: Kind | undefined
-  let count = 0
   yield* eachKey(db, keys, (key) => {
     const collection = open(db, key)
     if (collection.size === 0) empty ??= collection
-    else checkOpenCount(++count)
+    else db.countHeldCollection()
     all.push(collection.size === 0 ? (empty as Kind) : collection)
   })
   return all

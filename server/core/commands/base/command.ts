@@ -23,7 +23,7 @@ export interface Command extends CommandDescription {
     output?: ChunkOutput
   ) => Reply | Promise<Reply>
   /** Lets scripts call a command that has only `serve`. */
-  readonly inScript?: (db: Keyspace, args: Arguments) => Reply
+  readonly inScript?: (db: Keyspace, args: Arguments) => ReplyOrSteps
   /** Returns a promise if `run` has to wait for something, such as the interpreter. */
   readonly prepare?: (caller: Caller) => Promise<unknown> | undefined
   /** Whether the reply must wait until the writes are on disk, whatever the durability of the store. */

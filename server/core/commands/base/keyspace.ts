@@ -75,6 +75,8 @@ export interface Keyspace {
   reopen(key: Key, type: CollectionType, isRead: boolean): Collection<unknown> | undefined
   /** Leaves a collection that was just opened or saved to later commands. */
   keepOpen(collection: Collection<unknown>): void
+  /** A command that holds a collection for each of its keys calls this for each, so that it ends before the heap is full. */
+  countHeldCollection(): void
   /** Takes over the saving of a changed collection, if that can wait for later commands. Returns whether it has. */
   postpone(collection: Collection<unknown>): boolean
   /** Does all that `readAny` does besides reading, for a value that was read from the workspace. */

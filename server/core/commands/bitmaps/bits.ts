@@ -15,7 +15,6 @@ import {
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply } from '../../../base/protocol/reply.ts'
 import { integerAt, isSecondOf, refuse, syntaxError } from '../base/arguments.ts'
-import { checkOpenCount } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { bitmapOf, entryForBits, prepareBits, saveBits } from '../base/strings.ts'
@@ -140,10 +139,9 @@ const bitop: Command = {
     if (comparesFirst(operator) && args.length < 4)
       return errorReply(`BITOP ${operator} must be called with at least two source keys.`)
     const combination = new BitOperation(operator)
-    let pagedCount = 0
     for (const source of args.slice(2)) {
       const operand = yield* fetched(store, () => bitmapOf(db, source, db.readAny(source)))
-      if (operand.id !== undefined) checkOpenCount(++pagedCount)
+      if (operand.id !== undefined) db.countHeldCollection()
       yield* combination.add(operand)
       if (db.isSliceOver) yield
     }

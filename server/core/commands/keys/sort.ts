@@ -109,7 +109,7 @@ class Pattern {
 
   lookUp(db: Keyspace, element: Buffer): Buffer | undefined {
     const bytes = this.#bytes
-    if (bytes.length === 1 && bytes[0] === 0x23) return ownIfLong(db, element)
+    if (bytes.length === 1 && bytes[0] === 0x23) return element
     const key = this.#keyOf(element)
     if (key === undefined) return undefined
     if (this.#keyEnd === bytes.length) return stringAt(db, key)
@@ -126,13 +126,6 @@ class Pattern {
     copy(this.#bytes, at + 1, this.#keyEnd, key, elementEnd)
     return key
   }
-}
-
-/** A connection frees a long value when it has sent it, and several patterns may stand for the element. */
-function ownIfLong(db: Keyspace, element: Buffer): Buffer {
-  if (element.length <= 4_096) return element
-  db.collections.spend(element.length >>> 10)
-  return Buffer.from(element)
 }
 
 const memberOf = (element: Buffer | Scored): Buffer => (element instanceof Uint8Array ? element : element.member)

@@ -1,7 +1,7 @@
 // SUBSCRIBE, UNSUBSCRIBE, PUBLISH and PUBSUB, with their forms for patterns and shard channels: messages between
 // clients, as in Redis.
 
-import { atOnce } from '../../../../lib/internal/base.ts'
+import { atOnce, renewingCounter, type WorkCounter } from '../../../../lib/internal/base.ts'
 import { type Arguments, allKeys, argument, oneKey } from '../../../base/protocol/description.ts'
 import { globOf } from '../../../base/protocol/glob.ts'
 import { HeldItems } from '../../../base/protocol/held-items.ts'
@@ -18,7 +18,7 @@ import { keyBytesMax } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import { alsoInScripts, type Command, outsideTransactions } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { arrayForEach, withPauses } from '../base/many-arguments.ts'
+import { arrayForEach, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { notLocal } from '../base/slots.ts'
 import { canSubscribe } from './rights.ts'
 import { channelRefusal, dismissSubscriber } from './slots.ts'
@@ -133,7 +133,7 @@ const publication = (name: string, kind: ChannelKind): Command => ({
     if (channelRefusal(name, args, db.caller) !== undefined) return notLocal
     const [{ server }, channel, message] = [db.caller, argument(args, 0), argument(args, 1)]
     db.afterWrite(() => server.publish(channel, message, kind), channel.length + message.length)
-    return integerReply(server.broker.receiverCount(channel, kind))
+    return integerReply(server.broker.receiverCount(channel, kind, db.collections))
   }
 })
 
@@ -150,16 +150,23 @@ const channelList = (word: string, kind: ChannelKind): Command => ({
   group: 'pubsub',
   usage: '[<pattern>]',
   summary: `The ${nouns[kind]}s that have subscribers and match the pattern.`,
-  ...alsoInScripts((caller, [pattern, extra]) => {
-    if (extra !== undefined) {
-      const fault = `unknown subcommand or wrong number of arguments for '${word.toLowerCase()}'. Try PUBSUB HELP.`
-      return errorReply(fault)
-    }
-    const glob = pattern && globOf(pattern)
-    const matches = (name: Buffer) => glob === undefined || glob.matches(name)
-    return arrayReply(grantedNames(caller, kind).filter(matches).map(valueReply))
-  })
+  serve: (caller, args) => withPauses(channelsOf(caller, word, kind, args, renewingCounter())),
+  inScript: (db, args) => channelsOf(db.caller, word, kind, args, db.collections)
 })
+
+function* channelsOf(
+  caller: Caller,
+  word: string,
+  kind: ChannelKind,
+  [pattern, extra]: Arguments,
+  counter: WorkCounter
+): Pausing<Reply> {
+  if (extra !== undefined)
+    return errorReply(`unknown subcommand or wrong number of arguments for '${word.toLowerCase()}'. Try PUBSUB HELP.`)
+  const names = grantedNames(caller, kind)
+  const found = pattern === undefined ? names : yield* globOf(pattern).filter(names, (name) => name, counter)
+  return arrayReply(found.map(valueReply))
+}
 
 const subscriberCounts = (word: string, kind: ChannelKind): Command => ({
   name: `PUBSUB ${word}`,

@@ -27,7 +27,7 @@ import {
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { integerAt, refuse, syntaxError } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
-import { checkOpenCount, saveInSlices, streams } from '../base/collections.ts'
+import { saveInSlices, streams } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { CommandRefusal, isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
@@ -167,8 +167,10 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
     const [stream, given] = [streams.read(db, key), argument(ids, i)]
     const after = startOf(stream, given)
     const ranks = stream.ranksAfter(after, countMax)
-    if (ranks.start < ranks.end) checkOpenCount(found.push({ stream, ...ranks }))
     resolved.push(after)
+    if (ranks.start >= ranks.end) return
+    found.push({ stream, ...ranks })
+    db.countHeldCollection()
   })
   if (found.length > 0)
     return yield* streamsReply(db, found, (one) => replyWith(db, entries, one.end - one.start, one.stream.reader(one)))
@@ -251,7 +253,8 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const name = key.toString('latin1')
     const group =
       groups.get(name) ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
-    checkOpenCount(reads.push({ group, after: groupStartOf(argument(ids, i)) }))
+    reads.push({ group, after: groupStartOf(argument(ids, i)) })
+    db.countHeldCollection()
     groups.set(name, group)
   })
   const found: { readonly stream: StoredStream; readonly reply: Reply }[] = []

@@ -2,13 +2,13 @@
 // change its expiry time. All behave as in Redis.
 import { announce } from '../../../../lib/internal/collections.ts'
 import { allKeys, argument, oneKey } from '../../../base/protocol/description.ts'
-import { missing, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
+import { missing, ownedOrMissing, type Reply, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
 import { syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { expireAt, expiryOfOptions, noExpiryOptions, takeExpiryOption, timeOf } from '../base/expiry.ts'
-import { eachKey, wrongType } from '../base/keyspace.ts'
+import { eachKey, type Keyspace, wrongType } from '../base/keyspace.ts'
 import { readTogether } from '../base/read-together.ts'
-import { bitmapOf, bytesReply, isCollection, lengthOf, stringAt } from '../base/strings.ts'
+import { bitmapOf, bytesReply, isCollection, lengthOf } from '../base/strings.ts'
 
 export const get: Command = {
   name: 'GET',
@@ -21,9 +21,15 @@ export const get: Command = {
   run: (db, args) => {
     const key = argument(args, 0)
     const entry = db.readAny(key)
-    if (entry?.isTyped !== true) return valueOrMissing(entry?.value)
+    if (entry?.isTyped !== true) return ownedOrMissing(entry?.value)
     return bytesReply(db, bitmapOf(db, key, entry), 0, lengthOf(entry))
   }
+}
+
+function itemAt(db: Keyspace, key: Buffer): Reply {
+  const entry = db.readAny(key)
+  if (entry?.isTyped !== true) return ownedOrMissing(entry?.value)
+  return isCollection(entry) ? missing : valueReply(db.whole(key, entry).value)
 }
 
 export const mget: Command = {
@@ -40,7 +46,7 @@ export const mget: Command = {
     announce(db.collections, keys.length)
     yield* eachKey(db, keys, (key, i) => {
       const value = valueAt(i)
-      values.add(valueOrMissing(value === null ? stringAt(db, key) : value))
+      values.add(value === null ? itemAt(db, key) : ownedOrMissing(value))
     })
     return values.end()
   }

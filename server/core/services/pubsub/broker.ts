@@ -1,8 +1,10 @@
 // Broker: the subscriptions of this server and the delivery of messages. Delivery is at most once: a message goes to
 // the current subscribers and is not stored. A connection that does not read its messages is closed
-// (connection/reply-writer.ts).
+// (connection/reply-writer.ts). So is one whose patterns take too long to match, because a delivery cannot pause.
 
-import { globMatches } from '../../../base/protocol/glob.ts'
+import { setImmediate } from 'node:timers'
+import { unsliced, type WorkCounter } from '../../../../lib/internal/base.ts'
+import { globMatchesWithin, type MatchBudget, stepsPerUnit } from '../../../base/protocol/glob.ts'
 import { integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
 import { ownCopies } from '../../../base/protocol/request.ts'
 import type { Access } from '../../auth/access.ts'
@@ -15,6 +17,8 @@ export interface Subscriber {
   readonly shardChannels: Map<string, Buffer>
   readonly access: Access
   push(reply: Reply): void
+  /** Closes the connection, and logs the limit that it has exceeded. */
+  disconnect(limit: string): void
 }
 
 export const subscriptionKinds = ['channels', 'patterns', 'shardChannels'] as const
@@ -37,6 +41,9 @@ interface Topic {
   readonly subscribers: Set<Subscriber>
 }
 
+/** The budget of all messages of a turn, and what each byte of a channel adds to it. */
+const matchSteps = { max: 2 ** 23, forByte: 8 } as const
+
 const memoryOf = (name: string): number => 512 + 2 * name.length
 const latin1Name = (bytes: Buffer): string => bytes.toString('latin1')
 
@@ -56,6 +63,8 @@ export class Broker {
   }
 
   readonly #bytes = new WeakMap<Subscriber, number>()
+  readonly #budget: MatchBudget = { steps: matchSteps.max }
+  #isRenewalPlanned = false
 
   /** The approximate memory of its subscriptions. */
   bytesOf(subscriber: Subscriber): number {
@@ -118,7 +127,7 @@ export class Broker {
       for (const subscriber of subscribers) if (admits?.(subscriber) !== false) subscriber.push(reply)
       count += subscribers.size
     }
-    for (const { bytes, subscribers: matching } of this.#patternsMatching(channel, kind)) {
+    for (const { bytes, subscribers: matching } of kind === 'channels' ? this.#patternsToServe(channel) : []) {
       const reply = pushOf('pmessage', valueReply(bytes), valueReply(channel), valueReply(message))
       for (const subscriber of matching) if (admits?.(subscriber) !== false) subscriber.push(reply)
       count += matching.size
@@ -127,14 +136,49 @@ export class Broker {
   }
 
   /** The number of deliveries that `publish` would make. */
-  receiverCount(channel: Buffer, kind: ChannelKind = 'channels'): number {
+  receiverCount(channel: Buffer, kind: ChannelKind = 'channels', counter: WorkCounter = unsliced): number {
     const direct = this.subscriberCount(channel, kind)
-    return this.#patternsMatching(channel, kind).reduce((sum, { subscribers }) => sum + subscribers.size, direct)
+    if (kind === 'shardChannels') return direct
+    const budget = { steps: matchSteps.max }
+    const { matching } = this.#match(channel, budget)
+    counter.spend(Math.floor((matchSteps.max - budget.steps) / stepsPerUnit))
+    return matching.reduce((sum, { subscribers }) => sum + subscribers.size, direct)
   }
 
-  #patternsMatching(channel: Buffer, kind: ChannelKind): Topic[] {
-    if (kind === 'shardChannels') return []
-    return [...this.#topics.patterns.values()].filter(({ bytes }) => globMatches(bytes, channel))
+  /** The costly patterns come last, so that they do not take the budget of the others. */
+  #match(channel: Buffer, budget: MatchBudget): { matching: Topic[]; undecided: Topic[] } {
+    const matching: Topic[] = []
+    const undecidedOf = (topics: Iterable<Topic>, share?: number): Topic[] => {
+      const undecided: Topic[] = []
+      for (const topic of topics) {
+        const isMatch = globMatchesWithin(topic.bytes, channel, budget, share)
+        if (isMatch === undefined) undecided.push(topic)
+        else if (isMatch) matching.push(topic)
+      }
+      return undecided
+    }
+    return { matching, undecided: undecidedOf(undecidedOf(this.#topics.patterns.values(), 2 * channel.length)) }
+  }
+
+  /** The patterns that match. It disconnects the subscribers of those for which the budget does not suffice. */
+  #patternsToServe(channel: Buffer): Topic[] {
+    const budget = this.#budget
+    budget.steps = Math.min(matchSteps.max, budget.steps + matchSteps.forByte * channel.length)
+    const { matching, undecided } = this.#match(channel, budget)
+    for (const { subscribers } of undecided) {
+      for (const subscriber of subscribers) {
+        this.leave(subscriber)
+        subscriber.disconnect('the work of matching its patterns (use fewer or shorter ones)')
+      }
+    }
+    if (budget.steps < matchSteps.max && !this.#isRenewalPlanned) {
+      this.#isRenewalPlanned = true
+      setImmediate(() => {
+        this.#isRenewalPlanned = false
+        budget.steps = matchSteps.max
+      })
+    }
+    return matching
   }
 
   /** The channels or patterns that have subscribers. */

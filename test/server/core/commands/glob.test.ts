@@ -1,7 +1,7 @@
 // Tests glob patterns with examples and against a direct transcription of Redis's algorithm.
 import { expect, test } from 'vitest'
 import { rangeOfPrefix } from '../../../../lib/base/key-ranges.ts'
-import { globMatches, globOf } from '../../../../server/base/protocol/glob.ts'
+import { globMatches, globMatchesWithin, globOf } from '../../../../server/base/protocol/glob.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../support/random.ts'
 
@@ -118,6 +118,13 @@ test.each([
   ['plain', 'plain']
 ])('what matches %j begins with %j', (pattern, prefix) => {
   expect(globOf(bytes(pattern)).prefix.toString('latin1')).toBe(prefix)
+})
+
+test('a match needs no budget outside of the prefix, or for a star at the end', () => {
+  const [text, classes] = [bytes('x'.repeat(60_000)), '[a]'.repeat(1_000)]
+  const patterns = [`y${classes}`, 'xx*', `x${classes}`, '*y']
+  const results = patterns.map((pattern) => globMatchesWithin(bytes(pattern), text, { steps: 0 }))
+  expect(results).toEqual([false, true, undefined, undefined])
 })
 
 test('each range has the bytes between its signed bounds', () => {

@@ -2,6 +2,7 @@
 // the server survives them.
 import { createHash } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { SliceCounter } from '../../../../lib/base/slices.ts'
 import { Execution } from '../../../../server/core/execute/execution.ts'
 import { callOf } from '../../support/decoding-client.ts'
 import { databaseStore, served } from '../../support/served.ts'
@@ -23,22 +24,36 @@ test('a long element is whole each time that a reply has it', async () => {
   const call = await start()
   const elements = times(12, (i) => long(i).slice(0, 300_000))
   await call('SET', 'string', elements[0] as string)
+  await call('SET', 'bitmap', elements[0] as string)
+  for (const bit of [1, 0]) await call('SETBIT', 'bitmap', 0, bit)
+  await call('RPUSH', 'one', 'map')
   await call('HSET', 'hash', ...elements.flatMap((element, i) => [i, element]))
   await call('RPUSH', 'list', ...elements)
   await call('SADD', 'set', ...elements)
   await call('ZADD', 'sorted', ...elements.flatMap((element) => [1, element]))
   const requests = [
     `MGET${' string'.repeat(24)}`,
+    `MGET${' bitmap'.repeat(24)}`,
+    `SORT_RO one BY nothing${' GET bit*'.repeat(24)}`,
     `HMGET hash${' 0 1'.repeat(12)}`,
     `SORT_RO list ALPHA${' GET #'.repeat(2)}`,
     `SORT_RO list BY nothing${' GET #'.repeat(2)}`,
     'SRANDMEMBER set -24',
-    'ZRANDMEMBER sorted -24'
+    'ZRANDMEMBER sorted -24',
+    'HRANDFIELD hash -24 WITHVALUES'
   ]
   for (const request of requests) {
     const reply = (await call(...request.split(' '))) as string[]
     expect.soft(reply.filter((item) => elements.includes(item)).length, request).toBe(24)
   }
+})
+
+test('a script may return a long value twice', async () => {
+  const call = await start()
+  const value = long(0).slice(0, 200_000)
+  await call('SET', 'k', value)
+  const reply = await call('EVAL_RO', "local v = redis.call('GET', KEYS[1]) return {v, v}", 1, 'k')
+  expect(digestsOf(reply)).toEqual(digestsOf([value, value]))
 })
 
 test('a command about the server answers for each of many arguments', async () => {
@@ -61,6 +76,18 @@ test('BITOP combines many short operands in groups', async () => {
   await call('MSET', 'a', '1', 'b', '6')
   await call('BITOP', 'XOR', 'target', ...times(2_501, () => 'a'), 'b')
   expect(await call('GET', 'target')).toBe('\x07')
+})
+
+test('PUBSUB CHANNELS pauses within one long match', async () => {
+  const { port } = (await served({ store: await databaseStore() })).address
+  const [subscriber, call] = [await callOf(port), await callOf(port)]
+  const [channel, pattern] = [`${'x'.repeat(3_000)}y`, `*${'?'.repeat(1_500)}y`]
+  await subscriber('SUBSCRIBE', channel)
+  const slices = vi.spyOn(SliceCounter.prototype, 'renew')
+  onTestFinished(() => slices.mockRestore())
+  expect(await call('PUBSUB', 'CHANNELS', pattern)).toEqual([channel])
+  expect(slices.mock.calls.length).toBeGreaterThan(10)
+  expect(await call('EVAL', "return redis.call('PUBSUB', 'CHANNELS', ARGV[1])", 0, pattern)).toEqual([channel])
 })
 
 test.each(['KEYS', 'SCAN 0 MATCH', 'SSCAN set 0 MATCH'])('%s pauses within one long match', async (words) => {

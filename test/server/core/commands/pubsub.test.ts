@@ -120,6 +120,34 @@ describe('over network connections', () => {
   })
 })
 
+describe('patterns that take long to match', () => {
+  const costly = `p:*${'?'.repeat(1_000)}y`
+  const channelOf = (bytes: number): string => `p:${'x'.repeat(bytes)}y`
+
+  async function subscribed() {
+    const server = await served({ store: new MemoryStore() })
+    const [slow, plain, publisher] = [await peerOf(server), await peerOf(server), await peerOf(server)]
+    await ask(slow, `PSUBSCRIBE ${costly}`)
+    await ask(plain, 'PSUBSCRIBE p:*y')
+    return { publisher }
+  }
+
+  test('their subscriber is disconnected, and the others get the message', async () => {
+    const { publisher } = await subscribed()
+    for (let i = 0; i < 3; i++) expect(await ask(publisher, `PUBLISH ${channelOf(5_000)} m`)).toBe(':2\r\n')
+    expect(await ask(publisher, `PUBLISH ${channelOf(60_000)} m`)).toBe(':1\r\n')
+    expect(await ask(publisher, 'PUBSUB NUMPAT')).toBe(':1\r\n')
+    expect((await ask(publisher, 'CLIENT LIST')).match(/ psub=\d/g)?.sort()).toEqual([' psub=0', ' psub=1'])
+  })
+
+  test('the messages of a script share the limit', async () => {
+    const { publisher } = await subscribed()
+    const script = "for i = 1, 3 do redis.call('PUBLISH', ARGV[1], i) end"
+    await publisher.ask([requestOf('EVAL', script, '0', channelOf(5_000))])
+    expect(await ask(publisher, 'PUBSUB NUMPAT')).toBe(':1\r\n')
+  })
+})
+
 test('random subscriptions and messages are delivered as a simple model predicts', () => {
   const random = randomOf(seedOf('messages'))
   const broker = new Broker()
@@ -130,7 +158,8 @@ test('random subscriptions and messages are delivered as a simple model predicts
       patterns: new Map(),
       shardChannels: new Map(),
       access: fullAccess,
-      push: (reply) => got.push(JSON.stringify(reply))
+      push: (reply) => got.push(JSON.stringify(reply)),
+      disconnect: () => got.push('disconnected')
     }
     return { subscriber, got, model: { channels: new Set<string>(), patterns: new Set<string>() } }
   }

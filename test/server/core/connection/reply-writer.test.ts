@@ -1,7 +1,7 @@
 // The memory that the output of a connection reports, on a socket that is full after each write.
 import { expect, test } from 'vitest'
 import type { Connection } from '../../../../server/base/net/connection.ts'
-import { sizeOf, valueReply } from '../../../../server/base/protocol/reply.ts'
+import { ownedOrMissing, sizeOf } from '../../../../server/base/protocol/reply.ts'
 import { RespCodec } from '../../../../server/base/protocol/resp.ts'
 import { defaultLimits } from '../../../../server/core/connection/limits.ts'
 import { Memory } from '../../../../server/core/connection/memory.ts'
@@ -22,7 +22,7 @@ test('a long value counts in full until its last part is sent', () => {
   const socket = { writableLength: 0, write } as unknown as Connection
   const connection = { caller: callerOver(store), codec, isServing: false, outputBytes: 0 } as unknown as Writing
   const writer = new ReplyWriter(socket, connection, defaultLimits, new Memory(defaultLimits, () => []))
-  const replies = [valueReply(value)]
+  const replies = [ownedOrMissing(value)]
   writer.add(replies, sizeOf(replies), true)
   while (!writer.flush()) {
     expect(Math.floor(writer.unsentBytes / 1_000)).toBe(isFreed ? 0 : 2_000)
