@@ -127,9 +127,14 @@ function* streamsReply<Found extends { readonly stream: StoredStream }>(
     const outcome = entriesOf(found)
     pair.add(isSteps(outcome) ? yield* outcome : outcome)
     if (pair !== outer) outer.add(pair.end())
+    db.collections.spend(streamUnits)
+    if (db.isSliceOver) yield
   }
   return outer.end()
 }
+
+/** The work for a stream in a reply, without its entries. */
+const streamUnits = 30
 
 /** Without COUNT, a request that has waited gets at most this many entries. */
 const wokenCountMax = 1_000
