@@ -124,6 +124,10 @@ const table = {
     ZINTER: onOneKey('ZADD k 1 1', `ZINTER ${mostKeys}`),
     'JSON.MGET': onOneKey('JSON.SET k $ 1', 'JSON.MGET', mostKeys, () => ['$']),
     XREAD: onOneKey('XADD k 1 f 1', 'XREAD STREAMS', 170_000, () => Array(170_000).fill(0)),
+    XREADGROUP: onOneKey('XGROUP CREATE k g 0 MKSTREAM', 'XREADGROUP GROUP g c STREAMS', 170_000, () =>
+      Array(170_000).fill(0)
+    ),
+    'BITOP of a long bitmap': onOneKey('SETBIT k 40000 1', 'BITOP OR target'),
     'COMMAND GETKEYSANDFLAGS': onOneKey('SET k 1', 'COMMAND GETKEYSANDFLAGS MGET')
   },
   'a pattern': {
