@@ -8,8 +8,9 @@ export const SlabBuffer = (Buffer as unknown as Record<symbol, BufferClass>)[Sym
 
 /** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
 export class SlabAllocator {
-  /** The slab of the last `take`, and a view that stores four bytes at once. */
-  memory: ArrayBufferLike = new ArrayBuffer(0)
+  /** The slab of the last `take`, its memory, and a view that stores four bytes at once. */
+  bytes: Buffer = Buffer.allocUnsafeSlow(0)
+  memory: ArrayBufferLike = this.bytes.buffer
   words: DataView = new DataView(this.memory)
   readonly #slabBytes: number
   #left = 0
@@ -22,7 +23,8 @@ export class SlabAllocator {
   take(size: number): number {
     if (size >= this.#left) {
       this.#left = Math.max(size, this.#slabBytes)
-      this.memory = Buffer.allocUnsafeSlow(this.#left).buffer
+      this.bytes = Buffer.allocUnsafeSlow(this.#left)
+      this.memory = this.bytes.buffer
       this.words = new DataView(this.memory)
     }
     const start = Math.max(this.#slabBytes, size) - this.#left

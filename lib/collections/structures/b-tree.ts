@@ -65,17 +65,20 @@ export interface BTreeState {
 interface Path {
   readonly page: Buffer
   readonly at: number
+  /** The number of the page to which it refers. */
+  readonly number: number
   readonly above: Path | undefined
+  /** Negative until it is needed. @see firstRankOf */
+  first: number
 }
 
-/** A position in a leaf. It is valid until the tree changes. */
+/** A position in a leaf. It is valid, and has a rank (`rankOf`), until the tree changes. */
 export interface BTreePosition {
   /** Undefined if the leaf is no page. */
   path: Path | undefined
   leaf: Buffer
-  /** The rank of the leaf's first item. */
-  first: number
-  rank: number
+  /** The number of items before it in the leaf. */
+  index: number
   at: number
 }
 
@@ -155,46 +158,43 @@ export class BTree {
   /** The place of the item with this rank, or the end of the last leaf. */
   seek(rank: number): BTreePosition {
     const place = this.#top()
+    let first = 0
     for (let level = this.#height(); level > 0; ) {
       const page = place.leaf
       let at = place.path === undefined ? rootStart : 0
       for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
-        const end = place.first + countAt(page, at)
+        const end = first + countAt(page, at)
         if (rank < end) break
-        place.first = end
+        first = end
         at = next
       }
-      level = this.#descend(place, at, level)
+      level = this.#descend(place, at, level, first)
     }
-    place.rank = rank
-    place.at = rank === this.size ? place.leaf.length : this.#checked(place.leaf, skip(place.leaf, rank - place.first))
+    place.index = rank - first
+    place.at = rank === this.size ? place.leaf.length : this.#checked(place.leaf, skip(place.leaf, place.index))
     return place
   }
 
   /** The place after the last item before the probe. With `isAtItem`, the place of that item, which has to exist. */
   search(probe: Probe, isAtItem = false): BTreePosition {
+    if (!this.isPacked) this.pages.countSearch()
     const place = this.#top()
     for (let level = this.#height(); level > 0; ) {
       const { leaf: page, path } = place
       const count = findStarts(page, path === undefined ? rootStart : 0, firstItemAt)
       const index = this.#firstAfter(page, 1, count, firstItemAt, probe) - 1
-      // The parent has the sum of all counts, so the shorter side is enough.
-      place.first +=
-        path === undefined || 2 * index <= count
-          ? countBetween(page, 0, index)
-          : countAt(path.page, path.at) - countBetween(page, index, count)
-      level = this.#descend(place, starts[index] as number, level)
+      level = this.#descend(place, starts[index] as number, level, -1)
     }
     const index = this.#firstAfter(place.leaf, 0, findStarts(place.leaf, 0, 0), 0, probe) - (isAtItem ? 1 : 0)
     if (index < 0) throw damaged(this.#owner.key, 'a member is missing in the order of the scores')
-    place.rank = place.first + index
+    place.index = index
     place.at = starts[index] as number
     return place
   }
 
   /** The item before a place that `search` has found; undefined if there is none. */
-  before({ path, leaf, first, rank }: BTreePosition): BTreePosition | undefined {
-    return rank === first ? undefined : { path, leaf, first, rank: rank - 1, at: skip(leaf, rank - 1 - first) }
+  before({ path, leaf, index }: BTreePosition): BTreePosition | undefined {
+    return index === 0 ? undefined : { path, leaf, index: index - 1, at: skip(leaf, index - 1) }
   }
 
   itemAt({ leaf, at }: BTreePosition): Buffer {
@@ -211,9 +211,9 @@ export class BTree {
   read(rank: number, countMax: number, isReverse = false): Buffer[] {
     const place = this.seek(rank)
     const { leaf } = place
-    const count = isReverse ? Math.min(countMax, rank - place.first + 1) : countMax
+    const count = isReverse ? Math.min(countMax, place.index + 1) : countMax
     const starts: number[] = []
-    let at = this.#checked(leaf, isReverse ? skip(leaf, rank - place.first + 1 - count) : place.at)
+    let at = this.#checked(leaf, isReverse ? skip(leaf, place.index + 1 - count) : place.at)
     for (; at < leaf.length && starts.length < count; at = endOf(leaf, at)) starts.push(at)
     if (isReverse) starts.reverse()
     this.#checked(leaf, at - 1)
@@ -234,11 +234,11 @@ export class BTree {
   }
 
   insert(place: BTreePosition, item: Uint8Array): void {
-    const { leaf, at, rank } = place
+    const { leaf, at } = place
     const isFull = this.size >= packedMax.size || leaf.length + sizeOfItem(item.length) > packedMax.bytes
     if (this.isPacked && isFull) {
       this.#unpack()
-      this.insert(this.seek(rank), item)
+      this.insert(this.seek(rankOf(place)), item)
       return
     }
     const isLong = !this.isPacked && item.length > inlineBytesMax
@@ -246,7 +246,7 @@ export class BTree {
     this.#checked(leaf, at - 1)
     const changed = withGap(leaf, at, at, sizeOfItem(stored.length))
     writeItem(changed, at, stored, isLong)
-    this.#edge = rank === this.size ? 'back' : rank === 0 ? 'front' : undefined
+    this.#edge = this.#isAtEnd(place) ? 'back' : at === 0 && rankOf(place) === 0 ? 'front' : undefined
     this.#replaceLeaf(place, changed, 1)
   }
 
@@ -257,7 +257,7 @@ export class BTree {
   insertRun<Item extends Uint8Array>(items: readonly Item[], from: number, probeOf: (item: Item) => Probe): number {
     const place = this.search(probeOf(items[from] as Item))
     const { leaf } = place
-    const isAtEnd = place.rank === this.size
+    const isAtEnd = this.#isAtEnd(place)
     const places = [place.at]
     const next = nextChildOf(place)
     let bytes = (items[from] as Item).length
@@ -290,8 +290,8 @@ export class BTree {
     const place = this.search(probeOf(items[from] as Item), true)
     const { leaf } = place
     const next = nextChildOf(place)
-    const ranks = [place.rank]
-    for (let at = endOf(leaf, place.at), rank = place.rank; from + ranks.length < items.length; ranks.push(rank)) {
+    const ranks = [rankOf(place)]
+    for (let at = endOf(leaf, place.at), rank = rankOf(place); from + ranks.length < items.length; ranks.push(rank)) {
       const probe = probeOf(items[from + ranks.length] as Item)
       if (next !== undefined && this.#isBefore(next.page, next.at + firstItemAt, probe)) break
       for (; at < leaf.length && this.#isBefore(leaf, at, probe); rank++) at = endOf(leaf, at)
@@ -306,7 +306,7 @@ export class BTree {
     const { leaf } = place
     const kept = copyOf(leaf)
     let { at, at: length } = place
-    for (let rank = place.rank, i = 0; i < ranks.length; rank++) {
+    for (let rank = rankOf(place), i = 0; i < ranks.length; rank++) {
       const end = this.#checked(leaf, endOf(leaf, at) - 1) + 1
       if (rank !== ranks[i]) length = copy(leaf, at, end, kept, length)
       else {
@@ -349,7 +349,7 @@ export class BTree {
 
   /** REQUIRES: the item keeps its place in the order. */
   replace(place: BTreePosition, item: Uint8Array): void {
-    const { leaf, at, rank } = place
+    const { leaf, at } = place
     const [start, end] = [startOf(leaf, at), endOf(leaf, at)]
     this.#edge = undefined
     if (!isReference(leaf, at) && item.length <= Math.max(end - start, this.isPacked ? 0 : inlineBytesMax)) {
@@ -359,6 +359,7 @@ export class BTree {
       this.#replaceLeaf(place, changed, 0)
       return
     }
+    const rank = rankOf(place)
     this.insert(place, item)
     this.remove(this.seek(rank + 1), 1)
   }
@@ -386,7 +387,8 @@ export class BTree {
   removeRange(rank: number, count: number): number {
     const first = this.seek(rank)
     const isWhole = first.at === 0 && first.path?.above !== undefined
-    const { path, first: start } = isWhole || endRankOf(first) >= rank + count ? first : this.seek(endRankOf(first))
+    const { path } = isWhole || endRankOf(first) >= rank + count ? first : this.seek(endRankOf(first))
+    const start = firstRankOf(path)
     if (path?.above === undefined || start < rank) return this.remove(first, count)
     const { page, at } = path
     let [end, removed] = [at, 0]
@@ -403,7 +405,7 @@ export class BTree {
   insertAll(place: BTreePosition, items: readonly Uint8Array[], from: number): number {
     const run = items.slice(from, from + (this.#height() === 0 ? 1 : runMax.size))
     if (run.length === 1) this.insert(place, run[0] as Uint8Array)
-    else if (place.rank === this.size) this.extend(run, 'back')
+    else if (this.#isAtEnd(place)) this.extend(run, 'back')
     else this.#merge(place, run, new Array(run.length).fill(place.at))
     this.#owner.store.spend(run.length)
     return run.length
@@ -432,14 +434,18 @@ export class BTree {
   }
 
   #top(): BTreePosition {
-    return { path: undefined, leaf: this.size === 0 ? noBytes : this.content, first: 0, rank: 0, at: 0 }
+    return { path: undefined, leaf: this.size === 0 ? noBytes : this.content, index: 0, at: 0 }
+  }
+
+  #isAtEnd(place: BTreePosition): boolean {
+    return place.at >= place.leaf.length && rankOf(place) === this.size
   }
 
   /** Goes down to the child at `at`, and returns its level. */
-  #descend(place: BTreePosition, at: number, level: number): number {
+  #descend(place: BTreePosition, at: number, level: number, first: number): number {
     const { leaf: page, path } = place
-    place.path = { page, at, above: path }
-    place.leaf = this.pages.get(pageAt(page, at))
+    place.path = { page, at, number: pageAt(page, at), above: path, first }
+    place.leaf = this.pages.get(place.path.number)
     return path === undefined ? this.#levelAt(at) : level - 1
   }
 
@@ -548,7 +554,7 @@ export class BTree {
     this.#setRoot(this.#put(this.pages.next++, this.content, 0, this.size), noBytes, noBytes)
   }
 
-  #replaceLeaf({ path, at, first }: BTreePosition, leaf: Buffer, added: number): void {
+  #replaceLeaf({ path, at }: BTreePosition, leaf: Buffer, added: number): void {
     if (this.isPacked) this.content = leaf
     else if (path === undefined) this.#setRoot(this.#put(this.pages.next++, leaf, 0, added), noBytes, noBytes)
     else {
@@ -558,18 +564,18 @@ export class BTree {
       // No search looks at the first item of the front in the root.
       const keepsFirst = this.keyBytes === 0 || at > 0 || (isInRoot && path.at === rootStart)
       if (fits && keepsFirst) this.#recount(path, leaf, added)
-      else this.#changeRoot(first, leaf, added)
+      else this.#changeRoot(firstRankOf(path), leaf, added)
     }
     this.size += added
   }
 
   /** Most changes leave the shape of the tree as it is. */
   #recount(path: Path, leaf: Buffer, added: number): void {
-    this.pages.set(pageAt(path.page, path.at), leaf)
+    this.pages.set(path.number, leaf)
     if (added === 0) return
     let child = path
     for (; child.above !== undefined; child = child.above)
-      this.pages.recounted(pageAt(child.above.page, child.above.at), child.page, child.at, added)
+      this.pages.recounted(child.above.number, child.page, child.at, added)
     this.content = this.pages.recounted(-1, child.page, child.at, added)
   }
 
@@ -712,9 +718,25 @@ export class BTree {
   }
 }
 
+/** The rank of the first item below a child. Most changes need no rank, so a search does not add up the counts. */
+function firstRankOf(path: Path | undefined): number {
+  if (path === undefined) return 0
+  if (path.first >= 0) return path.first
+  const { page, at, above } = path
+  // The parent has the sum of all counts, so the shorter side is enough.
+  const before =
+    above === undefined || 2 * at <= page.length
+      ? countBetween(page, above === undefined ? rootStart : 0, at)
+      : countAt(above.page, above.at) - countBetween(page, at, page.length)
+  path.first = firstRankOf(above) + before
+  return path.first
+}
+
+export const rankOf = ({ path, index }: BTreePosition): number => firstRankOf(path) + index
+
 /** The rank after the last item in the leaf of a place. */
-export const endRankOf = ({ path, leaf, first }: BTreePosition): number =>
-  first + (path === undefined ? countIn(leaf, 0) : countAt(path.page, path.at))
+export const endRankOf = ({ path, leaf }: BTreePosition): number =>
+  firstRankOf(path) + (path === undefined ? countIn(leaf, 0) : countAt(path.page, path.at))
 
 /** The child that begins with the leaf after that of the place; undefined for the last leaf. */
 function nextChildOf({ path }: BTreePosition): Pick<Path, 'page' | 'at'> | undefined {

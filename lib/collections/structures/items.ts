@@ -5,7 +5,8 @@
 // A reference stands for a long item, which has an entry of its own: [the item's first bytes] · number of the entry u48.
 import { copy, copyAll, move } from '../../base/copy.ts'
 import { noBytes } from '../../base/empty.ts'
-import { allocatePage, viewOf } from './memory.ts'
+import { SlabBuffer } from '../../base/slab-buffer.ts'
+import { allocatePage, pageSlabs, viewOf } from './memory.ts'
 
 export { copy }
 
@@ -78,10 +79,10 @@ export function concatenated(all: readonly Buffer[]): Buffer {
 /** A copy in which the bytes from `start` to `end` are replaced by `length` bytes that the caller has to fill. */
 export function withGap(bytes: Buffer, start: number, end: number, length: number): Buffer {
   const size = bytes.length - (end - start) + length
-  const result = allocatePage(Math.max(size, bytes.length))
-  copyAll(bytes, result, 0)
-  if (size !== bytes.length && end < bytes.length) move(result, end, bytes.length, start + length)
-  return size < bytes.length ? viewOf(result, 0, size) : result
+  const at = pageSlabs.take(Math.max(size, bytes.length))
+  const copyEnd = copyAll(bytes, pageSlabs.bytes, at)
+  if (size !== bytes.length && end < bytes.length) move(pageSlabs.bytes, at + end, copyEnd, at + start + length)
+  return new SlabBuffer(pageSlabs.memory, at, size)
 }
 
 /** The bytes before `start` and those from `end` on. A pop copies nothing. */
@@ -97,10 +98,12 @@ export function spliced(bytes: Buffer, start: number, end: number, inserted: Uin
   return result
 }
 
-export function uint32At(bytes: Uint8Array, at: number): number {
+export function int32At(bytes: Uint8Array, at: number): number {
   const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16)
-  return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0
+  return high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
 }
+
+export const uint32At = (bytes: Uint8Array, at: number): number => int32At(bytes, at) >>> 0
 
 export function writeUint32(target: Uint8Array, at: number, number: number): void {
   target[at] = number >>> 24

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto'
 import { isCorruption } from '../../base/errors.ts'
 import { keySlabs, SlabBuffer } from '../../base/slab-buffer.ts'
 import type { Entries, PageRange, Pair } from '../../base/source.ts'
-import { uint32At, writeUint32 } from './items.ts'
+import { int32At, uint32At, writeUint32 } from './items.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
 import {
@@ -53,20 +53,21 @@ export class MemberKeys {
   /** The size of a key without its member. */
   static readonly baseBytes: number = memberAt
   readonly id: Uint8Array
-  readonly seed: number
+  // V8 knows that a field holds an integer only if it begins as one.
+  readonly seed: number = 0
   // The prefix, the id and the kind, as the integers that are stored.
-  readonly #first: number
-  readonly #second: number
-  readonly #third: number
-  readonly #last: number
+  readonly #first: number = 0
+  readonly #second: number = 0
+  readonly #third: number = 0
+  readonly #last: number = 0
 
   /** `kind`: one of `subEntryKinds`. */
   constructor(id: Uint8Array, kind: number = subEntryKinds.member) {
     this.id = id
-    this.seed = uint32At(id, 0) | 0
+    this.seed = int32At(id, 0)
     this.#first = (subEntryPrefix << 24) | (this.seed >>> 8)
-    this.#second = uint32At(id, 3) | 0
-    this.#third = uint32At(id, 7) | 0
+    this.#second = int32At(id, 3)
+    this.#third = int32At(id, 7)
     this.#last = ((id[11] as number) << 8) | kind
   }
 
@@ -76,20 +77,22 @@ export class MemberKeys {
     target.setInt32(at + 4, this.#second)
     target.setInt32(at + 8, this.#third)
     target.setInt16(at + 12, this.#last)
+    const [start, length] = [at + memberAt, name.length | 0]
     let hash = this.seed
     let i = 0
     // One pass copies and hashes. V8 checks the arrays again in each round, so a round takes four bytes.
-    for (; i + 4 <= name.length; i += 4) {
+    for (; i + 4 <= length; i += 4) {
       const [a, b, c, d] = [name[i] as number, name[i + 1] as number, name[i + 2] as number, name[i + 3] as number]
-      target.setInt32(at + memberAt + i, a | (b << 8) | (c << 16) | (d << 24), true)
+      target.setInt32(start + i, a | (b << 8) | (c << 16) | (d << 24), true)
       hash = withByte(withByte(withByte(withByte(hash, a), b), c), d)
     }
-    for (; i < name.length; i++) {
-      target.setUint8(at + memberAt + i, name[i] as number)
-      hash = withByte(hash, name[i] as number)
+    for (; i < length; i++) {
+      const byte = name[i] as number
+      target.setUint8(start + i, byte)
+      hash = withByte(hash, byte)
     }
     target.setInt32(at + subEntryPrefixBytes, (finished(hash) & ~1) | (isDigest ? 1 : 0))
-    return memberAt + name.length
+    return memberAt + length
   }
 }
 

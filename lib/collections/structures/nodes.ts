@@ -51,9 +51,16 @@ export function childOf(page: number, count: number, bytes: Buffer, level: numbe
 
 /** The number of items in or below a page. */
 export function countIn(bytes: Buffer, level: number): number {
+  if (level > 0) return countBetween(bytes, 0, bytes.length)
   let count = 0
-  if (level === 0) for (let at = 0; at < bytes.length; at = endOf(bytes, at)) count++
-  else for (let at = 0; at < bytes.length; at = childEnd(bytes, at)) count += countAt(bytes, at)
+  for (let at = 0; at < bytes.length; at = endOf(bytes, at)) count++
+  return count
+}
+
+/** The number of items below the children from the position `start` up to `end`. */
+export function countBetween(bytes: Buffer, start: number, end: number): number {
+  let count = 0
+  for (let at = start; at < end; at = childEnd(bytes, at)) count += countAt(bytes, at)
   return count
 }
 
@@ -78,13 +85,6 @@ export function findStarts(bytes: Buffer, start: number, itemAt: number): number
     if (at >= length) return count + 2
     at = endOf(bytes, at + offset)
   }
-}
-
-/** The number of items below the children from the index `from` up to `to` among `starts`. */
-export function countBetween(bytes: Buffer, from: number, to: number): number {
-  let count = 0
-  for (let i = from; i < to; i++) count += countAt(bytes, starts[i] as number)
-  return count
 }
 
 /** The end of a tree at which an item is added. */

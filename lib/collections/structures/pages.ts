@@ -17,9 +17,11 @@ export interface PageOwner {
 interface Page {
   readonly number: number
   /** Undefined: the page is deleted. */
-  readonly bytes: Buffer | undefined
+  bytes: Buffer | undefined
   /** If it is known from a read or write. */
   key: Buffer | undefined
+  /** `recounted` has copied the bytes since the last `write`. Nothing else refers to them. */
+  isOwn: boolean
 }
 
 interface Recount {
@@ -29,7 +31,9 @@ interface Recount {
   readonly earlier: Recount | undefined
 }
 
-const keptBuckets = 32
+/** Powers of two. */
+const keptBuckets = { few: 32, many: 256 } as const
+const fewSearchesMax = 16
 /** `set` looks among so many changes of the step for an earlier one of its page. */
 const recentMax = 16
 /** Further changed pages are copied, because each could keep a whole slab in memory (memory.ts). */
@@ -51,13 +55,14 @@ export class Pages {
   #firstNew: number
   /** The changes of the last step, in order. Most commands have one step, and so need no map. */
   #step: Page[] = []
-  #changed: Map<number, Buffer | undefined> | undefined
-  /** The copies that `recounted` has made since the last `write`. Nothing else refers to their bytes. */
-  #copies: Map<number, Buffer> | undefined
+  #changed: Map<number, Page> | undefined
+  /** The copy of a root that `recounted` has made since the last `write`. */
+  #ownRoot: Buffer | undefined
   /** The counts that the last step has changed in place, the latest first. */
   #recounts: Recount | undefined
-  /** Stored pages that were read or written lately, each in the bucket of its number. */
+  /** The present state of the pages that were used lately, each in the bucket of its number. */
   #kept: (Page | undefined)[] | undefined
+  #searches = 0
 
   constructor(owner: PageOwner, next: number) {
     this.#owner = owner
@@ -71,35 +76,38 @@ export class Pages {
 
   /** `isKept`: it will probably be read again. */
   get(number: number, isKept = true): Buffer {
-    const found = find(this.#step, number)?.bytes ?? this.#changed?.get(number) ?? this.#keptOf(number)?.bytes
-    if (found !== undefined) return found
-    const { store, id } = this.#owner
-    const key = id && pageKey(id, number)
-    const bytes = key && store.getSubEntry(key, true)
+    const { bytes } = this.#keptOf(number) ?? this.#load(number, isKept)
     if (bytes === undefined) throw damaged(this.#owner.key, `its page ${number} is missing`)
-    if (isKept) this.#keep({ number, bytes, key })
     return bytes
   }
 
-  set(number: number, bytes: Buffer | undefined): void {
+  set(number: number, bytes: Buffer | undefined, isOwn = false): void {
     const step = this.#step
     let index = Math.max(0, step.length - recentMax)
     while (index < step.length && (step[index] as Page).number !== number) index++
-    step[index] = { number, bytes, key: this.#keptOf(number)?.key }
+    step[index] = this.#keep({ number, bytes, key: this.#keptOf(number)?.key, isOwn })
+  }
+
+  /** Many searches go to all parts of a tree, so more pages are kept for them than for reads in order. */
+  countSearch(): void {
+    if (++this.#searches === fewSearchesMax) this.#kept = new Array(keptBuckets.many)
   }
 
   /**
    * Adds to the count of a child (nodes.ts), and returns the bytes of its page. While the save is postponed, they are
-   * copied only once. `number` is that of an inner page, or negative for a root, which the caller keeps.
+   * seldom copied again. `number` is that of an inner page, or negative for a root, which the caller keeps.
    */
   recounted(number: number, given: Buffer, at: number, added: number): Buffer {
     const count = uint32At(given, at)
+    const kept = this.#keptOf(number)
     let page = given
-    if (this.#copies?.get(number) === page) this.#recounts = { page, at, count, earlier: this.#recounts }
+    if (number < 0 ? given === this.#ownRoot : kept?.isOwn === true && given === kept.bytes)
+      this.#recounts = { page, at, count, earlier: this.#recounts }
     else {
+      const isOwn = this.#owner.isPostponed === true
       page = copyOf(given)
-      if (number >= 0) this.set(number, page)
-      if (this.#owner.isPostponed === true) this.#copies = (this.#copies ?? new Map()).set(number, page)
+      if (number >= 0) this.set(number, page, isOwn)
+      else if (isOwn) this.#ownRoot = page
     }
     writeUint32(page, at, count + added)
     return page
@@ -112,34 +120,36 @@ export class Pages {
     this.#owner.store.spend(this.#step.length)
     this.#changed ??= new Map()
     const isMany = this.#changed.size > inSlabsMax && this.#owner.isPostponed !== true
-    for (const { number, bytes } of this.#step) {
+    for (const page of this.#step) {
+      const { number, bytes } = page
       if (bytes === undefined && number >= this.#firstNew) this.#changed.delete(number)
-      else
-        this.#changed.set(
-          number,
-          isMany && bytes !== undefined && bytes.length <= shortBytesMax ? Buffer.from(bytes) : bytes
-        )
+      else this.#changed.set(number, page)
+      if (!isMany) continue
+      page.key = undefined
+      if (bytes !== undefined && bytes.length <= shortBytesMax) page.bytes = Buffer.from(bytes)
     }
     this.#step = []
   }
 
   undoStep(): void {
     for (let one = this.#recounts; one !== undefined; one = one.earlier) writeUint32(one.page, one.at, one.count)
+    if (this.#step.length > 0) this.#kept?.fill(undefined)
     this.#recounts = undefined
     this.#step = []
   }
 
   /** Passes up to `countMax` changes to the store. Returns whether there are more. */
   write(flags: number, countMax = Number.POSITIVE_INFINITY): boolean {
-    this.#copies = undefined
+    this.#ownRoot = undefined
     if (this.#changed === undefined) for (const page of this.#step) this.#put(page, flags)
     else {
       this.beginStep()
+      const hasMore = this.#changed.size > countMax
       let count = 0
-      for (const [number, bytes] of this.#changed) {
+      for (const page of this.#changed.values()) {
         if (count++ === countMax) return true
-        this.#put({ number, bytes, key: this.#keptOf(number)?.key }, flags)
-        this.#changed.delete(number)
+        this.#put(page, flags)
+        if (hasMore) this.#changed.delete(page.number)
       }
     }
     this.#step = []
@@ -148,22 +158,34 @@ export class Pages {
     return false
   }
 
+  #load(number: number, isKept: boolean): Page {
+    let page = find(this.#step, number) ?? this.#changed?.get(number)
+    if (page === undefined) {
+      const { store, id } = this.#owner
+      const key = id && pageKey(id, number)
+      page = { number, bytes: key && store.getSubEntry(key, true), key, isOwn: false }
+    }
+    return isKept ? this.#keep(page) : page
+  }
+
   #put(page: Page, flags: number): void {
     const { store, id } = this.#owner
+    page.isOwn = false
     page.key ??= pageKey(id as Uint8Array, page.number)
     if (page.bytes === undefined) store.delSubEntry(page.key)
     else store.putSubEntry(page.key, page.bytes, flags)
-    this.#keep(page)
   }
 
   #keptOf(number: number): Page | undefined {
-    const page = this.#kept?.[number % keptBuckets]
-    return page?.number === number ? page : undefined
+    const kept = this.#kept
+    const page = kept?.[number & (kept.length - 1)]
+    return page === undefined || page.number !== number ? undefined : page
   }
 
-  #keep(page: Page): void {
-    this.#kept ??= new Array(keptBuckets)
-    this.#kept[page.number % keptBuckets] = (page.bytes?.length ?? 0) > shortBytesMax ? undefined : page
+  #keep(page: Page): Page {
+    this.#kept ??= new Array(keptBuckets.few)
+    this.#kept[page.number & (this.#kept.length - 1)] = (page.bytes?.length ?? 0) > shortBytesMax ? undefined : page
+    return page
   }
 }
 

@@ -1,7 +1,7 @@
 // The items of a sorted set: score (8 bytes) · member. Their bytes compare like the elements, except that -0 equals 0.
 
 import type { Probe } from './b-tree.ts'
-import { copy } from './items.ts'
+import { copy, int32At, writeUint32 } from './items.ts'
 import { allocateKey, viewOf } from './memory.ts'
 
 export interface Scored {
@@ -13,18 +13,26 @@ export const scoreBytes = 8
 
 const number = new DataView(new ArrayBuffer(scoreBytes))
 
-/** A big-endian double with its sign bit inverted, or with all bits inverted if it is negative. */
-function writeScore(target: Uint8Array, score: number): void {
+const signBit = 1 << 31
+
+/** A score is stored as a big-endian double with its sign bit inverted, or with all bits inverted if it is negative. */
+function firstHalfOf(score: number): number {
   number.setFloat64(0, score)
-  const mask = number.getInt8(0) >> 7
-  for (let i = 0; i < scoreBytes; i++) target[i] = number.getUint8(i) ^ mask
-  if (mask === 0) target[0] = (target[0] as number) ^ 128
+  const half = number.getInt32(0)
+  return half ^ ((half >> 31) | signBit)
+}
+
+function writeScore(target: Uint8Array, score: number): void {
+  const first = firstHalfOf(score)
+  writeUint32(target, 0, first)
+  writeUint32(target, 4, number.getInt32(4) ^ (~first >> 31))
 }
 
 export function scoreAt(bytes: Uint8Array, at: number): number {
-  const mask = (bytes[at] as number) < 128 ? 255 : 0
-  for (let i = 0; i < scoreBytes; i++) number.setUint8(i, (bytes[at + i] as number) ^ mask)
-  if (mask === 0) number.setUint8(0, (bytes[at] as number) ^ 128)
+  const first = int32At(bytes, at)
+  const mask = ~first >> 31
+  number.setInt32(0, first ^ (mask | signBit))
+  number.setInt32(4, int32At(bytes, at + 4) ^ mask)
   return number.getFloat64(0)
 }
 
@@ -38,51 +46,47 @@ export function itemOf(score: number, member: Uint8Array): Buffer {
 export const scoredOf = (item: Buffer): Scored => ({ member: viewOf(item, scoreBytes), score: scoreAt(item, 0) })
 
 export class Position implements Probe {
-  readonly #item: Buffer
-  readonly #by: 'score' | 'member' | 'both'
+  readonly #score: number | undefined
+  readonly #member: Uint8Array | undefined
   readonly #isAfterEqual: boolean
-  readonly #isZero: boolean
-  /** The first half of the score; undefined if it decides nothing. */
-  readonly #start: number | undefined
+  readonly #from: number
+  /** The first 30 bits of the stored score, which V8 keeps without allocating; negative if they decide nothing. */
+  readonly #start: number
 
-  /** `by`: the parts of items that are compared. */
-  constructor(item: Buffer, by: 'score' | 'member' | 'both', isAfterEqual: boolean) {
-    this.#item = item
-    this.#by = by
+  /** Only the parts that are given are compared. The member begins at `from`. */
+  constructor(score: number | undefined, member: Uint8Array | undefined, isAfterEqual: boolean, from = 0) {
+    this.#score = score
+    this.#member = member
     this.#isAfterEqual = isAfterEqual
-    this.#isZero = scoreAt(item, 0) === 0
-    this.#start = by === 'member' || this.#isZero ? undefined : highAt(item, 0)
+    this.#from = from
+    this.#start = score === undefined || score === 0 ? -1 : firstHalfOf(score) >>> 2
   }
 
   compareStart(bytes: Buffer, start: number): number {
-    return this.#start === undefined ? 0 : highAt(bytes, start) - this.#start
+    return this.#start < 0 ? 0 : (int32At(bytes, start) >>> 2) - this.#start
   }
 
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined {
-    const item = this.#item
-    if (this.#by !== 'member' && !(this.#isZero && scoreAt(bytes, start) === 0)) {
-      for (let i = 0; i < scoreBytes; i++)
-        if (bytes[start + i] !== item[i]) return (bytes[start + i] as number) < (item[i] as number)
+    if (this.#score !== undefined) {
+      const score = scoreAt(bytes, start)
+      if (score !== this.#score) return score < this.#score
     }
-    if (this.#by === 'score') return this.#isAfterEqual
-    const length = Math.min(end - start, item.length)
+    const [member, from] = [this.#member, this.#from]
+    if (member === undefined) return this.#isAfterEqual
+    const offset = start + scoreBytes - from
+    const length = Math.min(end - offset, member.length)
     if (length > comparedInLoopMax) {
-      const order = bytes.compare(item, scoreBytes, length, start + scoreBytes, start + length)
+      const order = bytes.compare(member, from, length, offset + from, offset + length)
       if (order !== 0) return order < 0
     } else {
-      for (let i = scoreBytes; i < length; i++)
-        if (bytes[start + i] !== item[i]) return (bytes[start + i] as number) < (item[i] as number)
+      for (let i = from; i < length; i++)
+        if (bytes[offset + i] !== member[i]) return (bytes[offset + i] as number) < (member[i] as number)
     }
-    if (!isWhole) return item.length > length ? undefined : false
-    return end - start === item.length ? this.#isAfterEqual : end - start < item.length
+    if (!isWhole) return member.length > length ? undefined : false
+    return end - offset === member.length ? this.#isAfterEqual : end - offset < member.length
   }
 }
 
 const comparedInLoopMax = 128
 
-/** 30 bits, which V8 keeps without allocating. */
-const highAt = (bytes: Buffer, at: number): number =>
-  ((bytes[at] as number) << 22) |
-  ((bytes[at + 1] as number) << 14) |
-  ((bytes[at + 2] as number) << 6) |
-  ((bytes[at + 3] as number) >> 2)
+export const positionAfter = (item: Buffer): Position => new Position(scoreAt(item, 0), item, true, scoreBytes)

@@ -2,14 +2,14 @@
 // tree for the order, and an entry for each member with its score.
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
-import type { BTreePosition } from './b-tree.ts'
+import { type BTreePosition, rankOf } from './b-tree.ts'
 import { bulkMin, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
 import { ScoreArray } from './score-array.ts'
-import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
+import { itemOf, Position, positionAfter, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
 import { clearedMin, type Ranks, Sequence } from './sequence.ts'
 import {
   announce,
@@ -76,7 +76,7 @@ export class StoredSortedSet extends Sequence<Scored> {
 
   rankOf(member: Uint8Array): number | undefined {
     const score = this.scoreOf(member)
-    return score === undefined ? undefined : this.#placeOf(member, score).rank
+    return score === undefined ? undefined : rankOf(this.#placeOf(member, score))
   }
 
   insert({ member, score }: Scored): void {
@@ -108,17 +108,16 @@ export class StoredSortedSet extends Sequence<Scored> {
     const before = this.#scoreOf(member, key)
     const added = decided(before, given, options)
     if (!isChange(added)) return added
-    const { score } = added
     this.grow(member)
     const isCompact = this.isCompact && (before !== undefined || this.#fitsCompact(this.size + 1, member.length))
     // The compact encoding of Redis stores -0 as 0.
-    const item = itemOf(isCompact ? score + 0 : score, member)
+    const score = isCompact ? added.score + 0 : added.score
     const { tree } = this
     this.step(() => {
       if (before !== undefined) tree.remove(this.#placeOf(member, before), 1)
-      tree.insert(tree.search(new Position(item, 'both', false)), item)
+      tree.insert(tree.search(new Position(score, member, false)), itemOf(score, member))
     })
-    if (key !== undefined) this.members.put(key, member, viewOf(item, 0, scoreBytes), this.flags)
+    if (key !== undefined) this.members.put(key, member, itemOf(score, noBytes), this.flags)
     else if (this.id !== undefined) this.#putAllMembers()
     this.isCompact = isCompact
     return added
@@ -317,7 +316,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
     if (this.size === 0) return { start: 0, end: 0 }
     const rankAt = ({ value }: Bound<number>, isAfterEqual: boolean): number =>
-      this.tree.search(new Position(itemOf(value, noBytes), 'score', isAfterEqual)).rank
+      rankOf(this.tree.search(new Position(value, undefined, isAfterEqual)))
     const start = rankAt(min, min.isExclusive)
     return { start, end: Math.max(start, rankAt(max, !max.isExclusive)) }
   }
@@ -326,7 +325,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   ranksByMember(min: MemberBound, max: MemberBound): Ranks {
     const rankAt = (bound: MemberBound, isMax: boolean): number => {
       if (typeof bound === 'string') return bound === 'start' ? 0 : this.size
-      return this.tree.search(new Position(itemOf(0, bound.value), 'member', bound.isExclusive !== isMax)).rank
+      return rankOf(this.tree.search(new Position(undefined, bound.value, bound.isExclusive !== isMax)))
     }
     const start = rankAt(min, false)
     return { start, end: Math.max(start, rankAt(max, true)) }
@@ -391,7 +390,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   #placeOf(member: Uint8Array, score: number): BTreePosition {
-    return this.tree.search(positionAfter(itemOf(score, member)), true)
+    return this.tree.search(new Position(score, member, true), true)
   }
 
   /** All pages of a tree that has just become large are in memory. */
@@ -428,8 +427,6 @@ const isCounted = ({ outcome }: Added, { countsChanged }: AddOptions): boolean =
   outcome === 'added' || (outcome === 'changed' && countsChanged === true)
 
 const itemOfScored = ({ member, score }: Scored): Buffer => itemOf(score, member)
-
-const positionAfter = (item: Buffer): Position => new Position(item, 'both', true)
 
 export const isBefore = (one: Scored, other: Scored): boolean =>
   one.score < other.score || (one.score === other.score && one.member.compare(other.member) < 0)

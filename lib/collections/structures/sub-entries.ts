@@ -12,7 +12,7 @@
 // the owner.
 import type { Range } from '../../base/source.ts'
 import { idBytes } from './head.ts'
-import { copy, numberBytes, uint32At, uint48At, writeUint48 } from './items.ts'
+import { copy, int32At, numberBytes, uint48At, writeUint48 } from './items.ts'
 import { allocateKey } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
@@ -33,7 +33,7 @@ export const isMemberKey = (key: Uint8Array): boolean =>
   key[0] === subEntryPrefix && key[subEntryPrefixBytes - 1] === subEntryKinds.member
 
 /** The hash in the key of a member, as a signed integer. */
-export const hashIn = (key: Uint8Array): number => uint32At(key, subEntryPrefixBytes) | 0
+export const hashIn = (key: Uint8Array): number => int32At(key, subEntryPrefixBytes)
 
 /** A key whose last `restBytes` bytes the caller has to fill. */
 export function subEntryKey(id: Uint8Array, kind: number, restBytes: number): Buffer {

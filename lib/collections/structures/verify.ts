@@ -95,7 +95,7 @@ const verifyScores = (set: StoredSortedSet): Steps<number> =>
   verifyTree(set, set.opened, orders.sortedSet, (item, before, rank) => {
     if (item.length < scoreBytes) return 'a member has no score'
     const { member, score } = scoredOf(item)
-    const isInOrder = !before || new Position(item, 'both', false).isAfter(before, 0, before.length, true)
+    const isInOrder = !before || new Position(score, member, false).isAfter(before, 0, before.length, true)
     if (isInOrder && set.scoreOf(member) === score) return undefined
     return `the score of the member with the rank ${rank} does not match its place`
   })

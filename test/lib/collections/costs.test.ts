@@ -44,6 +44,9 @@ describe('costs', () => {
     const store = new MemoryStore()
     filled(store, 'z', 'sortedSet', 30_000)
     expect(costOf(store, 'z', (set) => set.rankOf(bytes('m15000'))).reads).toBeLessThanOrEqual(5)
+    // Inner pages stay in memory, so most further ranks need only the member and its leaf.
+    const many = costOf(store, 'z', (set) => Array.from({ length: 500 }, (_, i) => set.rankOf(bytes(`m${59 * i}`))))
+    expect(many.reads / 500).toBeLessThan(2.25)
     expect(costOf(store, 'z', (set) => set.pop(false))).toMatchObject({ reads: 1, writes: 2, growing: 0 })
   })
 

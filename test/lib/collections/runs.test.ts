@@ -1,10 +1,12 @@
-// Sorted runs of items are inserted into a tree and removed from it, while reads fail at random.
+// Items are inserted into a tree and removed from it, in sorted runs or with a postponed save, while reads fail at random.
 import { expect, it } from 'vitest'
 import { BTree, type BTreeState } from '../../../lib/collections/structures/b-tree.ts'
 import { keyBytesOf } from '../../../lib/collections/structures/nodes.ts'
-import { itemOf, Position, scoreAt } from '../../../lib/collections/structures/scores.ts'
+import { itemOf, positionAfter, scoreAt } from '../../../lib/collections/structures/scores.ts'
+import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { Walk } from '../../../lib/collections/structures/walk.ts'
-import { all, MemoryStore, retried } from './support/store.ts'
+import { all, finish, MemoryStore, retried } from './support/store.ts'
 
 it.each([0, 40, 400])('keeps a tree with members of up to %i bytes like a sorted array', (bytesMax) => {
   const store = new MemoryStore(bytesMax + 1)
@@ -12,7 +14,6 @@ it.each([0, 40, 400])('keeps a tree with members of up to %i bytes like a sorted
   const owner = { store, key: Buffer.from('key'), id: store.randomBytes(12) }
   const below = (count: number) => Math.floor(store.random() * count)
   const itemsOf = (scores: number[]) => scores.map((n) => itemOf(n, Buffer.alloc(Math.abs(n * 37) % (bytesMax + 1))))
-  const probeOf = (item: Buffer) => new Position(item, 'both', true)
   const model = new Set<number>()
   let state: BTreeState = { isPacked: true, content: Buffer.alloc(0), size: 0, nextPage: 0 }
   for (let round = 0; round < 30; round++) {
@@ -25,7 +26,7 @@ it.each([0, 40, 400])('keeps a tree with members of up to %i bytes like a sorted
     )
     const items = itemsOf(scores)
     const change = (at: number) =>
-      isRemoving ? tree.removeRun(items, at, probeOf) : tree.insertRun(items, at, probeOf)
+      isRemoving ? tree.removeRun(items, at, positionAfter) : tree.insertRun(items, at, positionAfter)
     if (isAtFront) retried(() => tree.step(() => tree.extend(items, 'front')))
     else for (let at = 0; at < items.length; ) at += retried(() => tree.step(() => change(at)))
     for (const score of scores) model[isRemoving ? 'delete' : 'add'](score)
@@ -35,5 +36,33 @@ it.each([0, 40, 400])('keeps a tree with members of up to %i bytes like a sorted
     const found = all(walk.reader).map((item) => scoreAt(item, 0))
     expect(found.join()).toBe([...model].sort((a, b) => a - b).join())
     expect([tree.size, walk.pages]).toEqual([model.size, store.subEntries.size])
+  }
+})
+
+it('counts in place while the save is postponed, but changes no stored page and undoes a failed step', () => {
+  const store = new MemoryStore()
+  const key = Buffer.from('key')
+  const open = () => new StoredSortedSet(store, key, store.get(key))
+  const memberOf = (index: number) => Buffer.from(String(index).padStart(100, '0'))
+  const scores: number[] = []
+  for (let round = 0; round < 6; round++) {
+    const stored = [...store.subEntries.values(), ...[...store.heads.values()].map(({ value }) => value)]
+    const before = Buffer.concat(stored)
+    const set = open()
+    store.coldShare = round === 0 ? 0 : 0.2
+    for (let i = 0; i < (round === 0 ? 3_000 : 300); i++) {
+      const index = round === 0 ? i : Math.floor(store.random() * scores.length)
+      const score = store.random() - 0.5
+      retried(() => set.add(memberOf(index), score))
+      scores[index] = score
+      if (round === 0) continue
+      expect(set.postpone()).toBe(true)
+      if (i === 150) set.save()
+      expect(retried(() => set.rankOf(memberOf(index)))).toBe(scores.filter((other) => other < score).length)
+    }
+    store.coldShare = 0
+    set.save()
+    expect(Buffer.concat(stored).equals(before)).toBe(true)
+    finish(verifyCollection(open()))
   }
 })

@@ -2,7 +2,7 @@
 // group, or those of a consumer. It works on many sorted ids at a time, so that it searches and copies each leaf only once.
 import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import type { Steps } from '../../../base/source.ts'
-import { type BTree, type BTreePosition, endRankOf, type Probe } from '../b-tree.ts'
+import { type BTree, type BTreePosition, endRankOf, type Probe, rankOf } from '../b-tree.ts'
 import { damaged } from '../head.ts'
 import { copy, copyOf, endOf, startOf, uint32At } from '../items.ts'
 import { allocateKey } from '../memory.ts'
@@ -71,19 +71,19 @@ export class IdMap {
   find(id: StreamId): BTreePosition | undefined {
     const place = this.#place
     if (place === undefined) return this.#search(id)
-    const { path, leaf, first } = place
-    let { rank, at } = place
+    const { path, leaf } = place
+    let { index, at } = place
     let order = -1
-    for (; at < leaf.length; at = endOf(leaf, at), rank++) {
+    for (; at < leaf.length; at = endOf(leaf, at), index++) {
       order = this.#compare(leaf, at, id)
       if (order >= 0) break
     }
-    if (order < 0 && rank !== this.#layout.tree.size) return this.#search(id)
+    if (order < 0 && rankOf({ path, leaf, index, at }) !== this.#layout.tree.size) return this.#search(id)
     if (order !== 0 && at === place.at && compareIds(id, this.#lastId as StreamId) <= 0) return this.#search(id)
     this.#lastId = id
     place.at = order === 0 ? endOf(leaf, at) : at
-    place.rank = order === 0 ? rank + 1 : rank
-    return order === 0 ? { path, leaf, first, rank, at } : undefined
+    place.index = order === 0 ? index + 1 : index
+    return order === 0 ? { path, leaf, index, at } : undefined
   }
 
   /** The position of the value of the record at `at`. A damaged tree can have a record of another shape there. */
@@ -120,7 +120,7 @@ export class IdMap {
     const ranks: number[] = []
     yield* each(this.#owner.store, ids, (id) => {
       const place = this.find(id)
-      if (place === undefined || place.rank === ranks.at(-1)) return
+      if (place === undefined || rankOf(place) === ranks.at(-1)) return
       this.#addRank(ranks, place)
       visit?.(id, place)
     })
@@ -166,8 +166,8 @@ export class IdMap {
   /** Whether the tree has no item from the first of these ids to the last. */
   #isOneGap(ids: readonly StreamId[]): boolean {
     if (this.find(ids[0] as StreamId) !== undefined) return false
-    const rank = this.#place?.rank
-    return this.find(ids.at(-1) as StreamId) === undefined && this.#place?.rank === rank
+    const rank = rankOf(this.#place as BTreePosition)
+    return this.find(ids.at(-1) as StreamId) === undefined && rankOf(this.#place as BTreePosition) === rank
   }
 
   #search(id: StreamId): BTreePosition | undefined {
@@ -175,7 +175,7 @@ export class IdMap {
     const after = tree.search(prefix.length === 0 ? new IdPosition(id, true) : new KeyPosition(this.#keyOf(id), true))
     const before = tree.before(after)
     const found = before !== undefined && this.#compare(before.leaf, before.at, id) === 0 ? before : undefined
-    this.#place = found || after.at < after.leaf.length || after.rank >= tree.size ? after : tree.seek(after.rank)
+    this.#place = found || after.at < after.leaf.length || rankOf(after) >= tree.size ? after : tree.seek(rankOf(after))
     this.#lastId = id
     this.#owner.store.spend(3)
     return found
@@ -196,7 +196,8 @@ export class IdMap {
     return compareIds(leaf, prefix, keyAt, prefix.length) || compareIds(leaf, id, keyAt + prefix.length)
   }
 
-  #addRank(ranks: number[], { rank }: BTreePosition): void {
+  #addRank(ranks: number[], place: BTreePosition): void {
+    const rank = rankOf(place)
     if (rank <= (ranks.at(-1) ?? -1) || rank >= this.#layout.tree.size) throw this.#damaged()
     ranks.push(rank)
   }
@@ -230,7 +231,7 @@ export class IdMap {
       const place = tree.seek(ranks[done] as number)
       const leaf = copyOf(place.leaf)
       let next = done
-      for (let { at, rank } = place; at < leaf.length; at = endOf(leaf, at), rank++)
+      for (let { at } = place, rank = rankOf(place); at < leaf.length; at = endOf(leaf, at), rank++)
         if (rank === ranks[next]) write(next++, leaf, this.valueAt(leaf, at))
       step(() => tree.overwrite(place, leaf))
       this.#owner.store.spend(10 + next - done)

@@ -5,7 +5,7 @@
 //
 // The value comes first and is short, so that the bytes which stay of a long item (b-tree.ts) reach into its key.
 
-import type { BTree, BTreePosition, Probe } from '../b-tree.ts'
+import { type BTree, type BTreePosition, type Probe, rankOf } from '../b-tree.ts'
 import { copy } from '../items.ts'
 import { allocateKey, viewOf } from '../memory.ts'
 import type { Ranks } from '../sequence.ts'
@@ -81,8 +81,8 @@ export class Records {
 
   /** The ranks of the records from the key `start` up to the key `end`, which counts only if `includesEnd`. */
   ranksOf(start: Buffer, end: Buffer, includesEnd = false): Ranks {
-    const first = this.tree.search(new KeyPosition(start, false)).rank
-    return { start: first, end: Math.max(first, this.tree.search(new KeyPosition(end, includesEnd)).rank) }
+    const first = rankOf(this.tree.search(new KeyPosition(start, false)))
+    return { start: first, end: Math.max(first, rankOf(this.tree.search(new KeyPosition(end, includesEnd)))) }
   }
 
   /** @see BTree.read */

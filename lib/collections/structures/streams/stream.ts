@@ -8,7 +8,7 @@
 // The flags say which of the trees are not packed: 1 for the entries, 2 for the records.
 import { noBytes } from '../../../base/empty.ts'
 import type { Entry, Steps } from '../../../base/source.ts'
-import { BTree, type BTreePosition, type BTreeState } from '../b-tree.ts'
+import { BTree, type BTreePosition, type BTreeState, rankOf } from '../b-tree.ts'
 import { damaged } from '../head.ts'
 import { copy, endOf, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from '../items.ts'
 import { allocatePage, viewOf } from '../memory.ts'
@@ -110,7 +110,7 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
   rankOf(id: StreamId, isAfterEqual = false): number {
     if (compareIds(id, this.lastId) >= (isAfterEqual ? 0 : 1)) return this.size
     // Damaged pages can have more entries than the head counts.
-    return Math.min(this.size, this.tree.search(new IdPosition(id, isAfterEqual)).rank)
+    return Math.min(this.size, rankOf(this.tree.search(new IdPosition(id, isAfterEqual))))
   }
 
   ranksOfIds(first: StreamId, last: StreamId): Ranks {

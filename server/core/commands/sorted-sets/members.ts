@@ -55,8 +55,8 @@ function addingOf(args: Arguments, isIncrby: boolean): Adding {
 
 function add(db: Keyspace, args: Arguments, adding: Adding): ReplyOrSteps {
   if (args.length > checkedAtOnceMax) return addMany(db, args, adding)
-  const scores: number[] = []
-  for (let i = adding.from; i < args.length; i += 2) scores.push(scoreOf(argument(args, i)))
+  const scores = new Array<number>((args.length - adding.from) >>> 1)
+  for (let i = 0; i < scores.length; i++) scores[i] = scoreOf(argument(args, adding.from + 2 * i))
   return addChecked(db, args, adding, scores)
 }
 
