@@ -391,7 +391,7 @@ export class RespCodec implements Codec {
 /** Makes views of one chunk. The getters of a Buffer are slow, so it calls them once. */
 class Views {
   readonly #memory: ArrayBufferLike
-  readonly #offset: number
+  readonly #offset: number = 0
   #words: DataView | undefined
 
   constructor(chunk: Buffer) {
@@ -403,17 +403,34 @@ class Views {
     return new SlabBuffer(this.#memory, this.#offset + start, length)
   }
 
-  /** Compares the beginnings of two requests from their ends, four bytes at a time. Long ones count as different. */
+  /**
+   * Compares the beginnings of two requests from their ends, eight bytes at a time. Long ones count as different, and so do
+   * those with bytes that read as NaN or as a zero, which has two forms.
+   */
   areEqual(one: number, other: number, length: number): boolean {
     if (length > comparedBytesMax) return false
-    this.#words ??= new DataView(this.#memory, this.#offset)
+    this.#words ??= wordsOf(this.#memory)
     const words = this.#words
-    for (let at = length - 4; at > 0; at -= 4)
-      if (words.getInt32(one + at, true) !== words.getInt32(other + at, true)) return false
-    return words.getInt32(one, true) === words.getInt32(other, true)
+    const [start, distance] = [this.#offset + one, other - one]
+    for (let at = start + length - 8; ; at = Math.max(start, at - 8)) {
+      const word = words.getFloat64(at, true)
+      if (word !== words.getFloat64(at + distance, true) || word === 0) return false
+      if (at === start) return true
+    }
   }
 }
 
+let last: { readonly memory: ArrayBufferLike; readonly words: DataView } | undefined
+
+/** A DataView takes long to make, and successive chunks usually lie in one slab. */
+function wordsOf(memory: ArrayBufferLike): DataView {
+  if (last?.memory === memory) return last.words
+  const words = new DataView(memory)
+  if (memory.byteLength <= keptSlabBytesMax) last = { memory, words }
+  return words
+}
+
+const keptSlabBytesMax = 64 * 2 ** 10
 const comparedBytesMax = 256
 const malformedLine = 'Protocol error: a line ends with CR and LF'
 const unfinished = -1

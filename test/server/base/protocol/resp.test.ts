@@ -242,3 +242,15 @@ test('consecutive requests on one key share its Buffer', () => {
   expect(second).toBe(first)
   expect(String(third)).toBe('b')
 })
+
+test.each([0x00, 0xff])('consecutive keys of the byte %i are told apart by any one bit', (fill) => {
+  for (let length = 1; length <= 24; length++) {
+    const key = Buffer.alloc(length, fill)
+    const others = Array.from({ length: 8 * length }, (_, bit) =>
+      Buffer.from(key.map((byte, i) => (i === bit >>> 3 ? byte ^ (1 << (bit & 7)) : byte)))
+    )
+    const keys = others.flatMap((other) => [key, other])
+    const decoded = new RespCodec(limits).push(Buffer.concat(keys.map((one) => respOf('HGET', one, 'field'))))
+    expect(shown(decoded)).toEqual(keys.map((one) => JSON.stringify(['HGET', one.toString('latin1'), 'field'])))
+  }
+})
