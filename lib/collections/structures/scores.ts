@@ -69,7 +69,8 @@ export class Position implements Probe {
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined {
     if (this.#score !== undefined) {
       const score = scoreAt(bytes, start)
-      if (score !== this.#score) return score < this.#score
+      // Only damage stores NaN. Such a member has to be found too, or its removal would take another one.
+      if (score !== this.#score && !(Number.isNaN(score) && Number.isNaN(this.#score))) return score < this.#score
     }
     const [member, from] = [this.#member, this.#from]
     if (member === undefined) return this.#isAfterEqual

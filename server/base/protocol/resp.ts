@@ -405,7 +405,7 @@ class Views {
 
   /**
    * Compares the beginnings of two requests from their ends, eight bytes at a time. Long ones count as different, and so do
-   * those with bytes that read as NaN or as a zero, which has two forms.
+   * those with bytes that read as NaN or as a zero, which has two forms. The shortest beginning has ten bytes.
    */
   areEqual(one: number, other: number, length: number): boolean {
     if (length > comparedBytesMax) return false
@@ -420,13 +420,13 @@ class Views {
   }
 }
 
-let last: { readonly memory: ArrayBufferLike; readonly words: DataView } | undefined
+let lastSlab: { readonly memory: ArrayBufferLike; readonly words: DataView } | undefined
 
 /** A DataView takes long to make, and successive chunks usually lie in one slab. */
 function wordsOf(memory: ArrayBufferLike): DataView {
-  if (last?.memory === memory) return last.words
+  if (lastSlab?.memory === memory) return lastSlab.words
   const words = new DataView(memory)
-  if (memory.byteLength <= keptSlabBytesMax) last = { memory, words }
+  if (memory.byteLength <= keptSlabBytesMax) lastSlab = { memory, words }
   return words
 }
 

@@ -66,3 +66,18 @@ it('counts in place while the save is postponed, but changes no stored page and 
     finish(verifyCollection(open()))
   }
 })
+
+it('removes a member whose score is damaged, and not its neighbour', () => {
+  const store = new MemoryStore()
+  const key = Buffer.from('key')
+  const sound = new StoredSortedSet(store, key, undefined)
+  for (const [score, member] of ['a', 'b', 'c'].entries()) sound.add(Buffer.from(member), score)
+  sound.save()
+  const head = store.get(key)?.value as Buffer
+  const item = itemOf(Number.NaN, Buffer.from('c'))
+  head.set(item, head.length - item.length)
+  const set = new StoredSortedSet(store, key, store.get(key))
+  expect([set.scoreOf(Buffer.from('c')), set.rankOf(Buffer.from('c'))]).toEqual([Number.NaN, 2])
+  set.remove(Buffer.from('c'))
+  expect(all(set.reader()).map(({ member }) => String(member))).toEqual(['a', 'b'])
+})
