@@ -1,4 +1,4 @@
-// Reads the records of an RDB file, as Redis 2.6 to 8.8 and Valkey up to 9 write it.
+// Reads the records of an RDB file, as Redis 2.6 to 8.10 and Valkey up to 9 write it.
 //
 //   file    "REDIS" · version (4 digits), or "VALKEY" · version (3 digits) · records · FF · checksum, from version 5 on
 //   record  opcode · its data, or type · key · value (read-value.ts)
@@ -7,9 +7,11 @@
 import { malformed, RdbFault, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
 import { moduleIdIn, typeIn } from './read-value.ts'
-import { canSkip, skipModuleFields } from './skip-value.ts'
+import { canSkip, skipModuleFields, skipTemplate } from './skip-value.ts'
 
 export const opcodes = {
+  /** The field names that some hashes share, from version 15 on. */
+  hashTemplate: 242,
   /** What modules attach to the next key. In Valkey: slots that the server is taking over. */
   keyData: 243,
   slotSizes: 244,
@@ -34,7 +36,7 @@ export const slotsField = 'varve-slots'
 
 export const headerBytes = 9
 export const checksumBytes = 8
-const versionsMax = { REDIS: 14, VALKEY: 80 } as const
+const versionsMax = { REDIS: 15, VALKEY: 80 } as const
 
 /** Whether the bytes begin like an RDB file of any version. */
 export const isRdb = (head: Buffer): boolean => /^(REDIS\d|VALKEY)\d{3}/.test(head.toString('latin1', 0, headerBytes))
@@ -74,7 +76,7 @@ export class RdbRecords {
     this.#input = input
     if (this.version < (isValkey ? versionsMax.VALKEY : 1)) malformed(`its version ${this.version} does not exist`)
     if (this.version > versionsMax[isValkey ? 'VALKEY' : 'REDIS'])
-      unsupported(`its format has the version ${this.version}, and varve reads those up to Redis 8.8 and Valkey 9.1`)
+      unsupported(`its format has the version ${this.version}, and varve reads those up to Redis 8.10 and Valkey 9.1`)
   }
 
   /** Undefined at the end, after which only the checksum follows. @throws RdbFault */
@@ -83,6 +85,10 @@ export class RdbRecords {
     for (;;) {
       this.offset = input.offset
       const byte = input.byte()
+      if (byte === opcodes.hashTemplate && this.version >= 15 && this.version < versionsMax.VALKEY) {
+        skipTemplate(input)
+        continue
+      }
       if (byte < opcodes.keyData && !isEnterpriseOpcode(byte)) return this.#key(typeIn(this.version, byte))
       if (byte === opcodes.end) return undefined
       const record = this.#opcode(byte)

@@ -90,6 +90,12 @@ const encodings = new Map<number, Encoding>([
 export const moduleTypes = { first: 6, annotated: 7 } as const
 export const arrayType = 28
 
+/** Hashes of Redis 8.10 that share their field names. A payload has the names, and a file refers to a record with them. */
+export const templateTypes = { packed: 29, packedById: 30, plain: 31, plainById: 32 } as const
+export const hasTemplate = (type: number): boolean => type >= templateTypes.packed && type <= templateTypes.plainById
+export const noTemplates =
+  'varve does not read hashes with a template, which HIMPORT and hash-min-template-entries make'
+
 /**
  * Returns a string, or the reader of a collection. With `isCheck`, the reader checks the same but is faster: in place of
  * an element it returns only the member, and the entries of a stream have no fields. @throws RdbFault
@@ -99,6 +105,7 @@ export function readValue(input: RdbInput, type: number, isCheck = false): Buffe
   const encoding = encodings.get(type)
   if (encoding !== undefined) return new ElementReader(input, encoding, isCheck)
   if (Object.values<number>(streamTypes).includes(type)) return new StreamReader(input, type, isCheck)
+  if (hasTemplate(type)) unsupported(noTemplates)
   if (type === arrayType) unsupported('varve has no arrays')
   if (type !== moduleTypes.first && type !== moduleTypes.annotated) unsupported(`the type ${type % 256} is unknown`)
   return atOnce(readModuleValue(input, type))

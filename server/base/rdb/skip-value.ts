@@ -1,7 +1,8 @@
 // Passes a value of the RDB format without decoding it, also one that varve cannot hold.
-import { malformed } from './fault.ts'
+import { Listpack } from './compact.ts'
+import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
-import { arrayType, moduleTypes, valkeyHashType } from './read-value.ts'
+import { arrayType, moduleTypes, templateTypes, valkeyHashType } from './read-value.ts'
 
 type Skip = (input: RdbInput) => unknown
 
@@ -60,6 +61,35 @@ function stream(version: 1 | 2 | 3 | 4 | 5): Skip {
   return all(each(string, string), length, id, since(2, id, id, length), groups, since(4, producers))
 }
 
+/** For each file, the number of fields by the id of a template. A hash with a template does not state it. */
+const templateSizes = new WeakMap<RdbInput, Map<number, number>>()
+const templatesMax = 2 ** 21
+
+function strings(input: RdbInput, count: number): number {
+  for (let left = count; left > 0; left--) input.skipString()
+  return count
+}
+
+/** id · count · field names */
+export function skipTemplate(input: RdbInput): void {
+  const sizes = templateSizes.get(input) ?? new Map<number, number>()
+  templateSizes.set(input, sizes)
+  if (sizes.size === templatesMax) unsupported(`it has over ${templatesMax} templates of hashes`)
+  sizes.set(input.length(), strings(input, input.length()))
+}
+
+const sizeOfTemplate = (input: RdbInput): number =>
+  templateSizes.get(input)?.get(input.length()) ?? malformed('a hash has an unknown template')
+
+/** 0 · a listpack, or 1 · count · strings. Returns their number. */
+function fieldNames(input: RdbInput): number {
+  const form = input.length()
+  if (form !== 0) return form === 1 ? strings(input, input.length()) : malformed('a template has an unknown form')
+  let count = 0
+  for (const names = new Listpack(input.string()); names.pass() !== undefined; ) count++
+  return count
+}
+
 const skips = new Map<number, Skip>([
   ...[0, 9, 10, 11, 12, 13, 16, 17, 20, 23].map((type) => [type, string] as const),
   ...[1, 2, 14].map((type) => [type, each(string)] as const),
@@ -73,6 +103,10 @@ const skips = new Map<number, Skip>([
   [24, all(word, each(length, string, string))],
   [25, all(word, string)],
   [arrayType, array],
+  [templateTypes.packed, all(fieldNames, string)],
+  [templateTypes.packedById, string],
+  [templateTypes.plain, (input) => strings(input, fieldNames(input))],
+  [templateTypes.plainById, (input) => strings(input, sizeOfTemplate(input))],
   [valkeyHashType, each(string, string, word)]
 ])
 

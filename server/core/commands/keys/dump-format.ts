@@ -2,7 +2,7 @@
 //
 //   payload = type · value · RDB version (uint16 LE) · checksum of all bytes before it
 //
-// varve reads every version (Redis 8.8 writes 14, Valkey 9 writes 80), because the type decides whether it knows a value.
+// varve reads every version (Redis 8.10 writes 15, Valkey 9 writes 80), because the type decides whether it knows a value.
 // The payload of FUNCTION DUMP has the type F5 and a string for each library.
 
 import type { Collection } from '../../../../lib/internal/collections.ts'

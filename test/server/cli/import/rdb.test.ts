@@ -147,8 +147,23 @@ describe('what varve cannot hold', () => {
     ])
   })
 
+  test('includes the hashes with a template in a file of Redis 8.10, whose other keys are read', async () => {
+    const [names, packed] = ['0d 0d000000 0200 816602 816702 ff', '0d 0d000000 0300 0701 0101 0201 ff']
+    const [counted, values] = [`02 ${text('f')} ${text('g')}`, `${text('1')} c002`]
+    const hashes = [`1d00${names}${packed}`, `1d01${counted}${packed}`, `1e${packed}`]
+    hashes.push(`1f00${names}${values}`, `1f01${counted}${values}`, `2007${values}`)
+    const keys = hashes.map((value, i) => record(`h${i}`, value) + string(`s${i}`)).join('')
+    const file = rdb(`f2 07 ${counted} ${keys}`, 'REDIS0015')
+    expect(await read(file)).toContain('"h0" and 5 more: varve does not read hashes with a template')
+    expect(await read(file, { skipUnsupported: true })).toEqual([
+      ...hashes.map((_, i) => `0 s${i} v`),
+      expect.stringMatching(/^Skipped keys .* with a template.*: 6, the first is "h0"/)
+    ])
+    expect(await read(rdb(keys, 'REDIS0015'))).toMatch(/damaged .* "h5" .* a hash has an unknown template/)
+  })
+
   test('includes later versions and slots that are moving', async () => {
-    expect(await read(rdb('', 'REDIS0015'))).toMatch(/the version 15, and varve reads those up to Redis 8\.8/)
+    expect(await read(rdb('', 'REDIS0016'))).toMatch(/the version 16, and varve reads those up to Redis 8\.10/)
     expect(await read(rdb('f3', 'VALKEY080'))).toMatch(/saved while slots moved/)
   })
 })
