@@ -159,7 +159,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/core/commands/keys': [...forCommands, ...base('rdb net'), ...commands('json')],
   'server/core/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
   'server/core/commands/sync': [...forCommands, ...base('rdb'), ...core('lua')],
-  'server/core/commands/import': [...forCommands, ...commands('streams')],
+  'server/core/commands/import': [...forCommands, ...commands('json streams')],
   'server/core/commands/indexes': [...forCommands, ...internal('indexes')],
   'server/core/commands/sessions': forCommands,
   'server/core/commands/pubsub': forCommands,

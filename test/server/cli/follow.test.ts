@@ -40,6 +40,12 @@ test.each([1, 5_000])('a batch of %i commands is stored once and with its state,
   expect([await wire.call('LLEN', 'list'), await wire.call('DBSIZE')]).toEqual([count, 1])
 })
 
+test('a batch can delete from a document as RedisJSON 2 does', async () => {
+  await using target = await claimed()
+  await target.apply(1, ['JSON.SET a $ [1]', 'AOF.JSON.DEL a $[0]', 'JSON.ARRAPPEND a $ 2'])
+  expect(String(await target.wire.call('JSON.GET', 'a'))).toBe('[2]')
+})
+
 test('an end that was interrupted is completed, and no time is released twice', async () => {
   await using target = await claimed()
   const { wire, apply, importing } = target
@@ -94,7 +100,7 @@ test('options that would leave keys out or rename them are refused', async () =>
 test('a time that cannot be held exactly is refused, and a value is never taken for an option', () => {
   const sent = (line: string): string[] => {
     const [name = '', ...words] = line.split(' ')
-    return requestsOfCommand({ name, args: words.map((word) => Buffer.from(word)) }, 12).map(({ args }) =>
+    return requestsOfCommand({ name, args: words.map((word) => Buffer.from(word)) }, { rdb: 12 }).map(({ args }) =>
       args.join(' ')
     )
   }

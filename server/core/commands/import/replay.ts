@@ -1,10 +1,11 @@
-// For imports that replay the commands of Redis: what some of its versions do to streams in another way than varve.
+// For imports that replay the commands of Redis: what some of its versions do to streams and documents in another way than varve.
 import { findGroup } from '../../../../lib/internal/collections.ts'
 import { argument, oneKey } from '../../../base/protocol/description.ts'
-import { ok } from '../../../base/protocol/reply.ts'
+import { ok, type Reply } from '../../../base/protocol/reply.ts'
 import { save, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { deletion } from '../json/set.ts'
 import { claimIds, pendingCommands } from '../streams/pending.ts'
 
 const claimCreating: Command = {
@@ -32,4 +33,7 @@ const setRead: Command = {
   }
 }
 
-export const replayCommands: readonly Command[] = [claimCreating, setRead]
+/** The reply of AOF.JSON.DEL if the document is empty after it. */
+export const leftEmpty: Reply = { kind: 'simple', text: 'EMPTY' }
+
+export const replayCommands: readonly Command[] = [claimCreating, setRead, deletion('AOF.JSON.DEL', leftEmpty)]

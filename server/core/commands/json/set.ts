@@ -170,7 +170,8 @@ export const jsonStores: readonly Command[] = [set, mset, merge]
 
 const emptyValues = { array: Buffer.from('[]'), object: Buffer.from('{}'), number: Buffer.from('0') } as const
 
-const deletion = (name: string): Command =>
+/** With `leftEmpty` it keeps a document that it empties, as RedisJSON 2 does, and then gives that reply. */
+export const deletion = (name: string, leftEmpty?: Reply): Command =>
   jsonCommand({
     name,
     arity: -2,
@@ -183,16 +184,19 @@ const deletion = (name: string): Command =>
       const entry = yield* entryToChange(call)
       if (entry === undefined) return integerReply(0)
       const edits = yield* editsOf(call, entry.value)
-      for (const node of yield* path.find(edits.document, meter)) {
+      const nodes = yield* path.find(edits.document, meter)
+      for (const node of nodes) {
         edits.remove(node)
         if (meter.add(200)) yield
       }
       if (edits.count === 0) return integerReply(0)
       const text = yield* edits.apply(meter)
       // The key goes with the root, or with the root's last child.
-      if (text.length <= emptyValues.object.length) db.del(key, 'json.del')
+      const isEmpty = text.length <= emptyValues.object.length
+      const kept = isEmpty && !nodes.includes(rootNode) ? leftEmpty : undefined
+      if (isEmpty && kept === undefined) db.del(key, 'json.del')
       else db.put(key, text, entry.expiresAt, 'json.del')
-      return integerReply(edits.appliedCount)
+      return kept ?? integerReply(edits.appliedCount)
     }
   })
 

@@ -5,8 +5,10 @@ import { atOnce } from '../../../../lib/base/source.ts'
 import { open } from '../../../../lib/index.ts'
 import { checksumOf } from '../../../../server/base/rdb/checksum.ts'
 import { CoveredStrings } from '../../../../server/cli/import/covered-strings.ts'
+import { versionOf } from '../../../../server/cli/import/redis/follow/apply.ts'
 import { differenceOf } from '../../../../server/cli/import/redis/follow/compare.ts'
 import { requestsOfCommand } from '../../../../server/cli/import/redis/follow/requests.ts'
+import { infoIn } from '../../../../server/cli/import/redis/live/nodes.ts'
 import { Report } from '../../../../server/cli/import/report.ts'
 import { decodeDump } from '../../../../server/core/commands/keys/dump-format.ts'
 import { serve } from '../../../../server/start/index.ts'
@@ -85,11 +87,58 @@ test.each([
   expect([await ask('JSON.GET d n'), await ask('PEXPIRETIME d')]).toEqual([`$3 ${number}`, ':4000000000000'])
 })
 
+function baseOf(version: string, release: string): Buffer {
+  const fields = Buffer.concat([hex('fa'), records.string('redis-ver', release).subarray(1)])
+  return Buffer.concat([Buffer.from(`REDIS00${version}`), rdbOf(fields).subarray(9)])
+}
+
+async function importLog(base: Buffer, ...lines: (string | (string | Buffer)[])[]) {
+  await using server = await startServer()
+  const { stderr } = await run(['import', directoryOf(partsOf(base, logOf(...lines))), '--port', String(server.port)])
+  return { stderr, values: await (await connectTo({ port: server.port }))('MGET a b c d') }
+}
+
+test.each([
+  ['Redis 7.4', baseOf('12', '7.4.2'), true],
+  ['an unknown version', logOf('SELECT 0'), true],
+  ['Redis 8.0', baseOf('12', '8.0.0'), false],
+  ['Redis 8.10', baseOf('15', '8.10.0'), false]
+])('JSON.DEL of the last member is replayed as by %s', async (_, base, keeps) => {
+  const { stderr, values } = await importLog(
+    base,
+    'JSON.MSET a $ {"x":1} b $ [1] c $ {"x":1} d $ {}',
+    ...['JSON.DEL a $.x', 'JSON.FORGET b $[*]', 'JSON.DEL c .x', 'JSON.SET c $ 5 NX', 'JSON.DEL d $']
+  )
+  expect(values).toBe(`*4 ${keeps ? '$2 {} $2 []' : '$-1 $-1'} $1 5 $-1`)
+  expect(/Kept documents that JSON.DEL has emptied.*: 3, the first is "a"/.test(stderr)).toBe(keeps)
+  expect(/may differ.*: 1, the first is "JSON.FORGET"/.test(stderr)).toBe(base[8] !== 0x35)
+})
+
+test('a log of Redis 8.10 is refused at HIMPORT and LMOVEM', async () => {
+  const base = baseOf('15', '8.10.0')
+  const { stderr } = await importLog(base, ['RESTORE', 'a', '0', hex(`1f 01 01 0166 0176 0f00 ${'00'.repeat(8)}`)])
+  expect(stderr).toMatch(/"a" .*RESTORE cannot be replayed: varve does not read hashes with a template/)
+  expect((await importLog(base, 'RPUSH a 1', 'LMOVEM a b LEFT LEFT', 'DEL a')).stderr).toContain('LMOVEM cannot')
+})
+
+test.each([
+  ['redis_version:7.2.4', 'AOF.JSON.DEL'],
+  ['redis_version:7.2.4\nvalkey_version:9.0.0', 'AOF.JSON.DEL'],
+  ['redis_version:8.10.0', 'JSON.DEL'],
+  ['redis_version:8.0.0\nmodule:name=ReJSON,ver=20819,api=1\nmodule:name=search,ver=80000', 'AOF.JSON.DEL'],
+  ['redis_version:7.4.0\nmodule:name=ReJSON,ver=80001,api=1', 'JSON.DEL']
+])('--follow takes the meaning of JSON.DEL from %j', (info, name) => {
+  const args = [Buffer.from('a'), Buffer.from('$.x')]
+  expect(requestsOfCommand({ name: 'JSON.DEL', args }, versionOf(infoIn(Buffer.from(info))))).toEqual([{ name, args }])
+})
+
 const covered = /Kept strings with JSON text, which the index "i" covers .*: (\d+), the first (.*)\./
 const strings = [records.string('d1', '{}'), records.string('d2', '{'), records.string('x', '{}')]
 const later = logOf('PERSIST d', 'PERSIST d1', 'SET d3 [1]', 'JSON.SET d4 $ {}')
+const copies = logOf('COPY x d3', 'RENAME x d4', ['RESTORE', 'd5', '0', dumpOf('[]')], 'RENAME d d6')
 
 test.each([
+  ['', partsOf(rdbOf(document, ...strings), copies), ['4', 'is "d1"']],
   ['a.rdb', { 'a.rdb': rdbOf(document, ...strings) }, ['1', 'is "d1"']],
   ['', partsOf(rdbOf(document, ...strings), later), ['2', 'is "d1"']],
   ['a.redis', { 'a.redis': 'JSON.SET d $ {}\nMSET x {} d1 [] d2 1\nSELECT 1\nSET d {}\n' }, ['1', 'in line 2']],
@@ -134,7 +183,7 @@ test('the JSON commands of a file get the prefix before their keys', async () =>
 
 test('--follow passes on the JSON commands, and compares documents by their meaning', () => {
   const counts = ['JSON.SET', 'FT._DROPINDEXIFX', '_FT.CREATE'].map(
-    (name) => requestsOfCommand({ name, args: [] }, 12).length
+    (name) => requestsOfCommand({ name, args: [] }, {}).length
   )
   expect(counts).toEqual([1, 0, 0])
   const source = ['ReJSON-RL', -1, payloadOf(valueIn(3, text('{"b":[0.3],"a":100.0}')))]

@@ -15,6 +15,7 @@ import { encodeMark } from './marks.ts'
 import { UsedKeys } from './plan.ts'
 import { slotOf } from './replay.ts'
 import { scratchFault } from './scratch.ts'
+import { rdbVersions, type SourceVersion, versionOfRedis } from './source-version.ts'
 import { scratchTimeMs } from './translate.ts'
 
 const kept = (expiresAt: number | undefined): number | undefined =>
@@ -24,7 +25,7 @@ export class Base {
   readonly used = new UsedKeys()
   /** The keys that `loadUsed` has written, except documents of RedisJSON. */
   readonly plainKeys = new UsedKeys()
-  readonly version: number
+  readonly version: SourceVersion
   /** The offset of the first command. */
   readonly end: number
   /** These two are set by `loadUsed`. */
@@ -37,8 +38,8 @@ export class Base {
   constructor({ file, name }: NamedFile, options: RdbOptions) {
     this.#file = file
     this.#name = name
-    this.version = Number(file.bytesAt(0, headerBytes).toString('latin1', headerBytes - 3))
     this.#options = { ...options, mayGoOn: !name.endsWith('.rdb') }
+    this.version = this.#findVersion()
     this.end = name.endsWith('.rdb') ? file.length : this.#findEnd()
   }
 
@@ -93,6 +94,19 @@ export class Base {
   #isUsed({ key, database }: KeyRecord): boolean {
     const fits = key.length <= keyBytesMax && slotOf(database, this.#options) < databaseIndexes.length
     return fits && this.used.has(key)
+  }
+
+  #findVersion(): SourceVersion {
+    const rdb = Number(this.#file.bytesAt(0, headerBytes).toString('latin1', headerBytes - 3))
+    if (rdb < rdbVersions.redis8 || rdb >= rdbVersions.valkey) return { rdb }
+    const walk = new RdbWalk(this.#file, this.#name, this.#options)
+    try {
+      for (let record = walk.next(); record?.kind === 'field'; record = walk.next())
+        if (record.name === 'redis-ver') return versionOfRedis(record.value.toString('latin1', 0, 32))
+      return rdb > rdbVersions.redis8 ? versionOfRedis('8') : { rdb }
+    } catch (error) {
+      throw walk.explained(error)
+    }
   }
 
   #findEnd(): number {

@@ -32,7 +32,7 @@ export async function openAof(path: string, options: RdbOptions): Promise<Input>
     const unused = await base?.unused(findings)
     scratch = await Scratch.open(options.nowMs, async (database) => base?.loadUsed(database))
     scratch.hasMarks = base?.hasMarks === true
-    const replay = new Replay(scratch, options, base?.version, base?.plainKeys)
+    const replay = new Replay(scratch, options, base?.version ?? {}, base?.plainKeys)
     replay.beginFile(first.name)
     await replay.run(base?.libraryLoads ?? [])
     await replayAll(replay, logs)

@@ -12,7 +12,8 @@ import type { Command } from '../../../../core/commands/base/command.ts'
 import { commands } from '../../../../core/commands/table.ts'
 import { scratchCommands } from './commands.ts'
 import { hasPatterns } from './marks.ts'
-import { type RdbVersion, translate } from './translate.ts'
+import type { SourceVersion } from './source-version.ts'
+import { translate } from './translate.ts'
 
 export interface Step extends CommandRequest {
   readonly command: Command
@@ -25,10 +26,10 @@ export interface Refused {
   readonly key: Buffer | undefined
 }
 
-/** These delete the keys of hash slots. */
-const keyless = new Set(['TRIMSLOTS', 'SFLUSH'])
+/** These change other keys than their first argument. */
+const keyless = new Set(['TRIMSLOTS', 'SFLUSH', 'LMOVEM', 'BLMOVEM'])
 
-export function planOf(logged: CommandRequest, version?: RdbVersion): readonly Step[] | Refused {
+export function planOf(logged: CommandRequest, version: SourceVersion = {}): readonly Step[] | Refused {
   const [key] = logged.args
   const requests = logged.name.startsWith('AOF.') ? 'varve does not have it' : translate(logged, version)
   if (typeof requests === 'string') return { reason: requests, key }

@@ -2,10 +2,12 @@
 // of a command that varve cannot execute are marked (marks.ts).
 import { createHash } from 'node:crypto'
 import { type Arguments, type CommandRequest, keysOf, wordOf } from '../../../../base/protocol/description.ts'
+import { stringType } from '../../../../base/rdb/read-value.ts'
 import { printable } from '../../../../cli/connection/range.ts'
 import { type Exit, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
 import type { AdmittedRequest } from '../../../../core/commands/base/command.ts'
 import { smallNumberOf } from '../../../../core/commands/base/number.ts'
+import { leftEmpty } from '../../../../core/commands/import/replay.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../core/store/store.ts'
 import { shown } from '../../entry.ts'
 import type { RdbOptions } from '../rdb-check.ts'
@@ -14,9 +16,14 @@ import type { LoggedCommand } from './log.ts'
 import { encodeMark, type Mark, markCommand, usesOf } from './marks.ts'
 import { planOf, type Step, UsedKeys } from './plan.ts'
 import { failsInRedisToo, type Scratch, scratchFault } from './scratch.ts'
-import { ownPrefix, type RdbVersion } from './translate.ts'
+import { mayDiffer, type SourceVersion, unsureCommands } from './source-version.ts'
+import { ownPrefix } from './translate.ts'
 
 export const rewriteAdvice = 'BGREWRITEAOF in Redis, or an import from redis://…, may avoid this.'
+
+/** A later version may have added to the files, so not even their base tells which one has run JSON.DEL. */
+const emptiedDocuments =
+  'documents that JSON.DEL has emptied, as RedisJSON 2 does (Redis 8 deletes them, so after it run BGREWRITEAOF and import again)'
 
 const lastSlot = databaseIndexes.length - 1
 
@@ -44,7 +51,7 @@ export class Replay {
   readonly plainKeys: UsedKeys
   readonly #scratch: Scratch
   readonly #options: RdbOptions
-  readonly #version: RdbVersion
+  readonly #version: SourceVersion
   /** By the keys that stand in for long ones. */
   readonly #longKeys = new Map<string, Mark>()
   #file = ''
@@ -53,7 +60,7 @@ export class Replay {
   #requests: AdmittedRequest[] = []
   #origins: LoggedCommand[] = []
 
-  constructor(scratch: Scratch, options: RdbOptions, version: RdbVersion, plainKeys = new UsedKeys()) {
+  constructor(scratch: Scratch, options: RdbOptions, version: SourceVersion, plainKeys = new UsedKeys()) {
     this.plainKeys = plainKeys
     this.#version = version
     this.#scratch = scratch
@@ -96,10 +103,18 @@ export class Replay {
       return
     }
     if (plan.length === 0 && isIndexCommand(logged.name)) this.#options.report.assume(searchIndexesNote)
+    if (mayDiffer(logged, this.#version)) this.#options.report.note(unsureCommands, this.#placeOf(logged))
     for (const step of plan) {
-      if (step.command.group === 'string') for (const key of keysOf(step.command, step.args)) this.plainKeys.add(key)
+      for (const key of this.#stringsOf(step)) this.plainKeys.add(key)
       this.#push(this.#scratch.admit({ name: step.name, args: this.#withShortKeys(step, logged) }), logged)
     }
+  }
+
+  /** The keys at which a step may store a string that is no document. */
+  #stringsOf({ name, command, args }: Step): readonly Uint8Array[] {
+    if (command.group === 'string') return keysOf(command, args)
+    if (name === 'RESTORE') return args[2]?.[0] === stringType ? args.slice(0, 1) : []
+    return /^(RENAME(NX)?|COPY)$/.test(name) && this.plainKeys.has(args[0] as Buffer) ? args.slice(1, 2) : []
   }
 
   #push(request: AdmittedRequest, logged: LoggedCommand): void {
@@ -143,6 +158,7 @@ export class Replay {
       const first = at
       at += replies.length
       for (const [i, reply] of replies.entries()) {
+        if (reply === leftEmpty) this.#options.report.note(emptiedDocuments, shown(requests[first + i]?.args[0] ?? ''))
         if (reply.kind !== 'error') continue
         const [request, logged] = [requests[first + i] as AdmittedRequest, origins[first + i] as LoggedCommand]
         if (reply.code === 'MISCONF' || request.name === markCommand.name) throw scratchFault(reply.message)

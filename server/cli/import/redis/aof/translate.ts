@@ -4,19 +4,16 @@
 // Redis logs a conditional write only if its condition held, so the conditions are left out.
 import { randomBytes } from 'node:crypto'
 import { type Arguments, type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
+import { hasTemplate, noTemplates } from '../../../../base/rdb/read-value.ts'
 import { smallNumberOf } from '../../../../core/commands/base/number.ts'
 import { isIndexCommand } from '../search-indexes.ts'
+import { deletesEmptyDocuments, rdbVersions, type SourceVersion } from './source-version.ts'
 
 /** The beginning of the keys and values that the replay makes for itself. No file can know it. */
 export const ownPrefix = randomBytes(16)
 
-/** The version of the RDB base, which is all that tells the server. Undefined if there is none. */
-export type RdbVersion = number | undefined
-
-const rdbVersions = { redis72: 11, redis8: 12, valkey: 80 } as const
-
 /** Undefined if the command needs no translation. A text is the reason why there is none. */
-type Translation = (args: Arguments, version: RdbVersion) => readonly CommandRequest[] | string | undefined
+type Translation = (args: Arguments, version: SourceVersion) => readonly CommandRequest[] | string | undefined
 
 const request = (name: string, ...words: (Buffer | string | Arguments)[]): CommandRequest => ({
   name,
@@ -119,15 +116,27 @@ const optionWidths: ReadonlyMap<string, number> = new Map(
 )
 
 /** Since Redis 7.2, XCLAIM creates its consumer also if the entry has been deleted. */
-const xclaim: Translation = (args, version = rdbVersions.redis72) =>
-  version >= rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
+const xclaim: Translation = (args, { rdb = rdbVersions.redis72 }) =>
+  rdb >= rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
 
 /** Only Redis 8 lowers ENTRIESREAD to the number of all entries that were added, as varve does. */
-const xgroup: Translation = (args, version = 0) => {
+const xgroup: Translation = (args, { rdb = 0 }) => {
   const at = args.findLastIndex((_, i) => i > 3 && wordAt(args, i - 1) === 'ENTRIESREAD')
-  if (at < 5 || (version >= rdbVersions.redis8 && version < rdbVersions.valkey)) return undefined
+  if (at < 5 || (rdb >= rdbVersions.redis8 && rdb < rdbVersions.valkey)) return undefined
   return [{ name: 'XGROUP', args }, request('AOF.XSETREAD', [...args.slice(1, 3), ...args.slice(at, at + 1)])]
 }
+
+const jsonDel: Translation = (args, version) =>
+  args.length < 2 || deletesEmptyDocuments(version) ? undefined : [{ name: 'AOF.JSON.DEL', args }]
+
+/** The key may hold an empty document that the source has deleted. At another path, NX selects among the matches. */
+const jsonSet: Translation = (args) =>
+  args.length === 4 && wordAt(args, 3) === 'NX' && /^[$.]$/.test(wordAt(args, 1))
+    ? [{ name: 'JSON.SET', args: args.slice(0, 3) }]
+    : undefined
+
+/** Redis logs HIMPORT as RESTORE, with a payload that has no checksum. */
+const restore: Translation = (args) => (hasTemplate(args[2]?.[0] ?? 0) ? noTemplates : undefined)
 
 const all = (names: string, translation: Translation): [string, Translation][] =>
   names.split(' ').map((name) => [name, translation])
@@ -145,6 +154,9 @@ const translations: ReadonlyMap<string, Translation> = new Map([
   ['XTRIM', trimming('XTRIM')],
   ['XCLAIM', xclaim],
   ['XGROUP', xgroup],
+  ['RESTORE', restore],
+  ['JSON.SET', jsonSet],
+  ...all('JSON.DEL JSON.FORGET', jsonDel),
   ['XNACK', () => 'varve has no pending entries without a consumer'],
   ...all('DELEX DELIFEQ', (args) => [request('DEL', args.slice(0, 1))]),
   // These change nothing that varve stores.
@@ -152,5 +164,5 @@ const translations: ReadonlyMap<string, Translation> = new Map([
 ])
 
 /** Returns the requests that have the effect of the command, or the reason why there are none. */
-export const translate = (command: CommandRequest, version: RdbVersion): readonly CommandRequest[] | string =>
+export const translate = (command: CommandRequest, version: SourceVersion): readonly CommandRequest[] | string =>
   translations.get(command.name)?.(command.args, version) ?? (isIndexCommand(command.name) ? [] : [command])

@@ -12,7 +12,7 @@ import { isLastPart } from '../../entry.ts'
 import type { Input } from '../../input.ts'
 import { isEntry } from '../../read.ts'
 import { Report } from '../../report.ts'
-import type { RdbVersion } from '../aof/translate.ts'
+import { mayDiffer, rdbVersions, type SourceVersion, unsureCommands, versionOfRedis } from '../aof/source-version.ts'
 import type { Info } from '../live/nodes.ts'
 import { OpenFile } from '../open-file.ts'
 import { RdbWalk } from '../rdb-check.ts'
@@ -126,10 +126,12 @@ const ofMoves: ReadonlySet<string> = new Set(['RESTORE-ASKING', 'CLUSTER', 'TRIM
 /** The commands that Redis sends for expired keys and fields, also while no client writes. */
 const ofExpiry: ReadonlySet<string> = new Set(['DEL', 'UNLINK', 'HDEL'])
 
-/** The version of RDB by which `translate` knows the server. */
-function versionOf(info: Info): RdbVersion {
-  const release = Number.parseFloat(info.get('redis_version') ?? '')
-  return info.has('valkey_version') ? 80 : release >= 8 ? 12 : release >= 7.2 ? 11 : 10
+export function versionOf(info: Info): SourceVersion {
+  const server = info.has('valkey_version')
+    ? { rdb: rdbVersions.valkey }
+    : versionOfRedis(info.get('redis_version') ?? '')
+  const json = /\bver=(\d+)/.exec(info.get('module ReJSON') ?? '')?.[1]
+  return json === undefined ? server : { ...server, json: Number(json) }
 }
 
 /**
@@ -148,7 +150,8 @@ export class Applier {
   readonly #writers: Writers
   readonly #attempt: Attempt
   readonly #display: Display
-  readonly #version: RdbVersion
+  readonly #version: SourceVersion
+  #hasWarnedOfJson = false
   #database: number
 
   /** `start` is the position after which the spool begins. */
@@ -203,6 +206,10 @@ export class Applier {
     if (requests.length === 0) {
       if (isIndexCommand(name)) this.#display.notice('warning', searchIndexesNote)
       return []
+    }
+    if (!this.#hasWarnedOfJson && mayDiffer(command, this.#version)) {
+      this.#hasWarnedOfJson = true
+      this.#display.notice('warning', `The source sends ${unsureCommands}. --compare full checks all documents.`)
     }
     this.writes++
     if (!ofExpiry.has(name)) this.clientWrites++

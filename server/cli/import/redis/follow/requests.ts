@@ -11,7 +11,8 @@ import { type Exit, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
 import { type Expiring, heldTime, isHeld } from '../../../../core/store/import-record.ts'
 import { type FileEntry, shown } from '../../entry.ts'
 import { requestsOf } from '../../targets/server.ts'
-import { type RdbVersion, translate } from '../aof/translate.ts'
+import type { SourceVersion } from '../aof/source-version.ts'
+import { translate } from '../aof/translate.ts'
 
 export const notApplied = (what: string): Exit =>
   exit(
@@ -31,7 +32,7 @@ export const requestsOfEntry = (entry: FileEntry): CommandRequest[] =>
     })
   )
 
-export function requestsOfCommand(command: CommandRequest, version: RdbVersion): readonly CommandRequest[] {
+export function requestsOfCommand(command: CommandRequest, version: SourceVersion): readonly CommandRequest[] {
   if (command.name === 'REPLCONF' || command.name === 'SCRIPT') return []
   if (command.name === 'RESTORE') return restoring(command)
   const requests = translate(command, version)

@@ -78,7 +78,9 @@ const singleAdvice = 'To read the masters one by one, run the command with --sin
 
 export function infoIn(reply: ReplyValue): Info {
   const lines = Buffer.isBuffer(reply) ? reply.toString().split(/\r?\n/) : []
-  const fields = lines.map((line) => /^([^#:][^:]*):(.*)$/.exec(withoutControls(line)))
+  // The lines of all modules have the same name.
+  const named = lines.map((line) => withoutControls(line).replace(/^module:name=([^,:]*),/, 'module $1:'))
+  const fields = named.map((line) => /^([^#:][^:]*):(.*)$/.exec(line))
   return new Map(fields.flatMap((field) => (field === null ? [] : [[field[1] as string, field[2] as string]])))
 }
 
