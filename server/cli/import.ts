@@ -40,6 +40,7 @@ interface ImportFlags extends ClientFlags, SourceFlags, FollowFlags, Pick<Mappin
   readonly sourceDb?: number
   readonly method?: Method
   readonly allowPartial?: boolean
+  readonly users?: boolean
   readonly dir?: string
   readonly space?: string
 }
@@ -78,6 +79,7 @@ export function importCommand(): Command {
         'varve import dump.rdb --dir ./data',
         'varve import redis://cache.internal:6379 --port 9001',
         'varve import redis://cache.internal:6379 --port 9001 --follow',
+        'varve import redis://cache.internal:6379 --port 9001 --user root --users',
         'varve import --from level ./old --dir ./data',
         'zcat cities.jsonl.gz | varve import - --format jsonl'
       )
@@ -109,6 +111,10 @@ const importOptions = (): Option[] => [
   ).choices(timeUnits),
   new Option('--skip-unsupported', 'from Redis: leave out what varve cannot hold, such as the types of modules'),
   new Option('--source-db <number>', 'from Redis: import only this database (default: all)').argParser(parseSourceDb),
+  new Option('--users', 'import the users of a running Redis or of an ACL file, and no keys').conflicts(
+    `format from compressed value keyColumn prefix encoding separator ttlUnit timeUnit skipUnsupported sourceDb db dir
+      space method allowPartial follow finish detach compare`.split(/\s+/)
+  ),
   new Option('--dir <dir>', 'write into this data directory, which must be closed or shared, instead of to a server'),
   new Option('--space <name>', 'with --dir: write into this space')
 ]
@@ -159,6 +165,7 @@ function parseSourceDb(text: string): number {
 }
 
 async function run(file: string, flags: ImportFlags): Promise<void> {
+  if (flags.users) return (await import('./import/redis/users.ts')).importUsers(file, flags)
   if (flags.compare !== undefined && !flags.follow && !flags.finish)
     throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
   if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))

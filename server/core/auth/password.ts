@@ -1,6 +1,9 @@
 // Password hashes, made with scrypt on the thread pool: one hash takes tens of milliseconds and 16 MiB. The parameters
 // are stored with each user, so that the cost can be raised for new users.
-import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
+//
+// Redis gives only the SHA-256 of a password, which is fast to guess from. It is never stored: an *imported hash* is the
+// scrypt hash of that digest, with a mark before it. Earlier versions keep such a hash, and find no password that matches it.
+import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 
 /** The scrypt parameters of a user's hashes. */
 export interface Hashing {
@@ -33,12 +36,24 @@ export function hashOf(password: Buffer, { cost, blockSize, parallelization, sal
   })
 }
 
+const importedMark = 'sha256:'
+
+export const isImported = (hash: string): boolean => hash.startsWith(importedMark)
+
+export const sha256Of = (password: Buffer): Buffer => createHash('sha256').update(password).digest()
+
+/** It has a salt of its own, so that the digest is no password. */
+export async function importedHashOf(sha256: Buffer, hashing: Hashing): Promise<string> {
+  const salt = Buffer.concat([Buffer.from(importedMark), Buffer.from(hashing.salt, 'base64')]).toString('base64')
+  return importedMark + (await hashOf(sha256, { ...hashing, salt }))
+}
+
 /** Whether `hash` is one of `hashes`. It compares in constant time, so that the duration reveals nothing. */
 export function isAmong(hash: string, hashes: readonly string[]): boolean {
-  const wanted = Buffer.from(hash, 'base64')
+  const wanted = Buffer.from(hash)
   let isFound = false
   for (const each of hashes) {
-    const bytes = Buffer.from(each, 'base64')
+    const bytes = Buffer.from(each)
     if (bytes.length === wanted.length && timingSafeEqual(bytes, wanted)) isFound = true
   }
   return isFound

@@ -3,24 +3,29 @@
 //
 //   on off reset                             allow logins, forbid them, restore the state of a new user
 //   >password <password resetpass            add a password, remove one, remove all
+//   #sha256 !sha256                          add or remove a password by its SHA-256 in hexadecimal digits
 //   ~app:* allkeys resetkeys                 grant keys by prefix (without the star: one key), grant all, revoke all
 //   %R~app:* %W~app:* %RW~app:*              grant keys only for reading, only for writing, or for both
 //   &news:* allchannels resetchannels        the same for channels
 //   +@read +@write +@admin +@all -@all       set the role; each role includes the ones before it
 //   -@admin -@write -@read                   lower the role to the one before it
 //   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-rules.ts)
+//   sanitize-payload skip-sanitize-payload   nothing, because RESTORE checks every payload
+//   clearselectors alldbs                    nothing, because a user has no selectors, and has all databases
+//
+// Rules with a hash or a flag about payloads were written by Redis, so those for commands then mean what they mean there
+// (redis-rules.ts).
 import { setImmediate } from 'node:timers/promises'
 import { type CommandTable, commandNamed, withSubcommands } from '../../base/protocol/description.ts'
 import { refusalNamed } from '../../base/protocol/refusals.ts'
 import { type Grant, grantText, keyRuleOf, parseGrant, parseKeyRule } from './access.ts'
 import { type Role, roleFor } from './categories.ts'
 import { concerns, isAllowing, isRule, roleIn } from './command-rules.ts'
-import { hashOf, isAmong, newHashing, passwordBytesMax } from './password.ts'
+import { hashOf, importedHashOf, isAmong, isImported, newHashing, passwordBytesMax, sha256Of } from './password.ts'
+import { afterRedisRules } from './redis-rules.ts'
 import type { User } from './user.ts'
 
 type Ruled = { readonly user: User } | { readonly fault: string }
-
-type Hash = (password: Buffer) => Promise<string>
 
 /** Each grant is compared with all earlier ones, so a long list would hold the event loop. */
 const rulesPerTurn = 32
@@ -43,23 +48,51 @@ export async function applyRules(
   table: CommandTable = new Map()
 ): Promise<Ruled> {
   let changed = user
-  const hash: Hash = (password) => hashOf(password, user.hashing)
+  const isOfRedis = rules.some((rule) => marksOfRedis.test(textOf(rule)))
+  const ofRedis = isOfRedis && isBlank(user) ? ['-@all'] : []
   for (const [i, rule] of rules.entries()) {
     if (i % rulesPerTurn === rulesPerTurn - 1) await setImmediate()
-    const next = await applyRule(changed, rule, hash, table)
+    const forCommands = isOfRedis ? commandRuleIn(textOf(rule)) : undefined
+    const next =
+      forCommands === undefined || textOf(rule) === 'reset'
+        ? await applyRule(changed, rule, table)
+        : ((categoriesOfRedis.test(forCommands) ? undefined : commandFault(forCommands, table)) ?? changed)
     if (typeof next === 'string') return { fault: next }
+    if (forCommands !== undefined) ofRedis.push(forCommands)
     changed = next
   }
-  return { user: changed }
+  const { role, rules: commandRules } = afterRedisRules(changed, ofRedis, table)
+  return { user: { ...changed, role, rules: commandRules } }
 }
 
-async function applyRule(user: User, rule: Buffer, hash: Hash, table: CommandTable): Promise<User | string> {
+const textOf = (rule: Buffer): string => rule.toString('latin1', 0, 128).toLowerCase()
+
+const marksOfRedis = /^(#|(skip-)?sanitize-payload$)/
+/** All commands, and the categories of types that varve lacks. */
+const categoriesOfRedis = /^[+-]@(all|array|bloom|cuckoo|cms|topk|tdigest|timeseries|vectorset)$/
+
+const isBlank = ({ isOn, role, rules, hashes }: User): boolean =>
+  !isOn && role === 'none' && rules.length + hashes.length === 0
+
+/** What a rule in lower case says about commands, with a sign; undefined if it says nothing about them. */
+export function commandRuleIn(rule: string): string | undefined {
+  if (rule === 'allcommands') return '+@all'
+  if (rule === 'nocommands' || rule === 'reset') return '-@all'
+  return /^[+-]/.test(rule) ? rule : undefined
+}
+
+async function applyRule(user: User, rule: Buffer, table: CommandTable): Promise<User | string> {
   const body = rule.subarray(1)
   switch (String.fromCharCode(rule[0] ?? 0)) {
     case '>':
-      return addPassword(user, body, hash)
+      return addPassword(user, body)
     case '<':
-      return removePassword(user, body, hash)
+      return removePassword(user, body)
+    case '#':
+    case '!':
+      return changeImported(user, rule)
+    case '(':
+      return 'varve has no selectors: leave out the rules in parentheses, or make a second user of them'
     case '~':
     case '%':
       return grantKeys(user, rule)
@@ -67,24 +100,39 @@ async function applyRule(user: User, rule: Buffer, hash: Hash, table: CommandTab
       return grantChannels(user, body)
     case '+':
     case '-':
-      return changeCommands(user, rule.toString('latin1', 0, 128).toLowerCase(), table)
+      return changeCommands(user, textOf(rule), table)
     default:
-      return changeState(user, rule.toString('latin1', 0, 128).toLowerCase(), table)
+      return changeState(user, textOf(rule), table)
   }
 }
 
-async function addPassword(user: User, password: Buffer, hash: Hash): Promise<User | string> {
+async function addPassword(user: User, password: Buffer): Promise<User | string> {
   if (password.length === 0) return 'a password is not empty: write >password'
   if (password.length > passwordBytesMax) return `a password has at most ${passwordBytesMax} bytes, as a login has`
-  const made = await hash(password)
-  if (isAmong(made, user.hashes)) return user
-  return { ...user, hashes: [...user.hashes, made] }
+  return withHash(user, await hashOf(password, user.hashing))
 }
 
-async function removePassword(user: User, password: Buffer, hash: Hash): Promise<User | string> {
-  const gone = await hash(password)
-  if (!isAmong(gone, user.hashes)) return 'the user has no such password'
-  return { ...user, hashes: user.hashes.filter((each) => each !== gone) }
+const withHash = (user: User, hash: string): User =>
+  isAmong(hash, user.hashes) ? user : { ...user, hashes: [...user.hashes, hash] }
+
+function withoutHashes(user: User, gone: readonly string[]): User | undefined {
+  const hashes = user.hashes.filter((each) => !isAmong(each, gone))
+  return hashes.length < user.hashes.length ? { ...user, hashes } : undefined
+}
+
+async function removePassword(user: User, password: Buffer): Promise<User | string> {
+  const gone = [await hashOf(password, user.hashing)]
+  if (user.hashes.some(isImported)) gone.push(await importedHashOf(sha256Of(password), user.hashing))
+  return withoutHashes(user, gone) ?? 'the user has no such password'
+}
+
+async function changeImported(user: User, rule: Buffer): Promise<User | string> {
+  const [, sign, digits] = /^([#!])([\da-f]{64})$/.exec(rule.toString('latin1', 0, 66)) ?? []
+  if (digits === undefined) return 'the hash of a password is its SHA-256, as 64 hexadecimal digits in lower case'
+  const hash = await importedHashOf(Buffer.from(digits, 'hex'), user.hashing)
+  if (sign === '#') return withHash(user, hash)
+  const advice = 'after its first login, remove a password with <password or resetpass'
+  return withoutHashes(user, [hash]) ?? `the user has no such hash; ${advice}`
 }
 
 const grantFault = 'a grant is a prefix with a star at its end, or one whole name: app:* or app:counter'
@@ -125,17 +173,22 @@ function changeCommands(user: User, rule: string, table: CommandTable): User | s
     const rules = user.rules.filter((each) => !isAllowing(each) && free.some((command) => concerns(each, command)))
     return { ...user, role: 'none', rules }
   }
-  const name = rule.slice(1)
-  // The rules of a user of Redis may name commands that varve refuses, as `-debug` does.
-  if (!isRule(rule) || !(name.startsWith('@') || (commandNamed(table, name) ?? refusalNamed(name)) !== undefined)) {
-    const shown = /^[!-~]+$/.test(name) ? `'${name}'` : 'this'
-    return `${shown} is no command or category; ACL CAT lists the categories, and COMMAND LIST the commands`
-  }
+  const [name, fault] = [rule.slice(1), commandFault(rule, table)]
+  if (fault !== undefined) return fault
   const changeRole = roleRules[rule]
   if (changeRole !== undefined && user.rules.length === 0) return { ...user, role: changeRole(user.role) }
   // A rule replaces the earlier one for the same commands, which bounds their number.
   const isReplaced = (each: string): boolean => (roleIn(rule) === undefined ? each.slice(1) === name : each === rule)
   return { ...user, rules: [...user.rules.filter((each) => !isReplaced(each)), rule] }
+}
+
+function commandFault(rule: string, table: CommandTable): string | undefined {
+  const name = rule.slice(1)
+  // The rules of a user of Redis may name commands that varve refuses, as `-debug` does.
+  if (isRule(rule) && (name.startsWith('@') || (commandNamed(table, name) ?? refusalNamed(name)) !== undefined))
+    return undefined
+  const shown = /^[!-~]+$/.test(name) ? `'${name}'` : 'this'
+  return `${shown} is no command or category; ACL CAT lists the categories, and COMMAND LIST the commands`
 }
 
 const all = Buffer.from('*')
@@ -161,9 +214,16 @@ function changeState(user: User, rule: string, table: CommandTable): User | stri
       return { ...user, hashes: [] }
     case 'reset':
       return { ...newUser(user.name), hashing: user.hashing }
+    case 'sanitize-payload':
+    case 'skip-sanitize-payload':
+    case 'clearselectors':
+    case 'alldbs':
+      return user
     case 'nopass':
       return 'every user of varve has a password: write >password'
     default:
+      if (rule === 'resetdbs' || rule.startsWith('db='))
+        return 'varve cannot limit a user to some databases, as db= does'
       return 'there is no such rule; there are on off >password <password ~key* %R~key* %W~key* &channel* +@category -command'
   }
 }

@@ -8,14 +8,16 @@
 //    Repeating a login costs only an HMAC.
 // 5. A login that is known to be right passes the throttle, and a wrong one counts against its address only once. A
 //    client with an old password therefore does not lock out the other clients at its address.
+// 6. A login replaces the imported hash of its password (password.ts) without waiting for that write. If the write fails,
+//    as on a follower or a full disk, the imported hash stays valid. Only a user with both kinds of hashes costs two.
 import type { CommandTable } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import type { SystemRecords } from '../store/store.ts'
 import { type Access, fullAccess, noAccess } from './access.ts'
 import { canRun, standIn } from './command-rules.ts'
 import { Denials } from './denials.ts'
-import { Logins, passwordsOf } from './logins.ts'
-import { hashOf, isAmong, newHashing, passwordBytesMax } from './password.ts'
+import { Logins } from './logins.ts'
+import { hashOf, importedHashOf, isAmong, isImported, newHashing, passwordBytesMax, sha256Of } from './password.ts'
 import { applyRules, newUser } from './rules.ts'
 import { Throttle } from './throttle.ts'
 import { accessOfUser, decodeUser, encodeUser, isName, keyOfUser, needsVersion2, type User, userKeys } from './user.ts'
@@ -49,6 +51,15 @@ export interface ChangeContext {
 interface KnownUser {
   user: User
   readonly identity: { readonly name: string; access: Access }
+  /** For the hashes that logins here have found for imported ones, those imported hashes. */
+  readonly predecessors: Map<string, string>
+}
+
+/** The hashes of a right password. */
+interface Match {
+  readonly hash: string
+  /** Undefined unless the user has this hash. */
+  readonly imported: string | undefined
 }
 
 /** The user name of a connection that has not logged in, and the one that `AUTH password` uses. */
@@ -65,6 +76,8 @@ function versionFault(users: readonly User[], clusterVersion = Number.POSITIVE_I
     return `single commands, categories other than roles, %R~ and %W~ need cluster version 3: ${advice}`
   if (clusterVersion < 5 && users.some(({ rules }) => rules.some((rule) => /^[+-]@(json|search)$/.test(rule))))
     return `the categories @json and @search need cluster version 5: ${advice}`
+  if (clusterVersion < 6 && users.some(({ hashes }) => hashes.some(isImported)))
+    return `the SHA-256 of a password needs cluster version 6: ${advice}`
   return undefined
 }
 
@@ -176,6 +189,12 @@ export class Users {
     return this.#known.get(name)?.user
   }
 
+  /** A text that changes with the passwords of a user, but not when a login here has replaced an imported hash. */
+  passwordsOf(name: string): string | undefined {
+    const known = this.#known.get(name)
+    return known && [...new Set(known.user.hashes.map((hash) => known.predecessors.get(hash) ?? hash))].join()
+  }
+
   /** All users, sorted by name. */
   list(): readonly User[] {
     return [...this.#known.values()].map(({ user }) => user).sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -216,31 +235,55 @@ export class Users {
 
   async #attempt(known: KnownUser | undefined, password: Buffer, address: string, digest: string): Promise<Login> {
     const user = known?.user
-    if (!(await this.#isCorrect(user, password)) || known === undefined || user === undefined) {
+    const match = await this.#match(user, password)
+    if (match === undefined || known === undefined) {
       this.#logins.wrong.add(digest, user)
       this.#repetitions.count(digest)
       return { fault: 'wrong' }
     }
-    // The user may have changed while the hash was computed. A reload replaces its object even if it has not.
-    if (this.#known.get(user.name) !== known || passwordsOf(known.user) !== passwordsOf(user)) {
-      return { fault: 'wrong' }
-    }
+    // The user may have changed while the hash was computed.
+    const { name, isOn, hashes } = known.user
+    const hasPassword = hashes.some((each) => each === match.hash || each === match.imported)
+    if (this.#known.get(name) !== known || !isOn || !hasPassword) return { fault: 'wrong' }
     this.#throttle.forgive(address)
-    this.#logins.right.add(digest, user)
+    this.#logins.right.add(digest, known.user)
+    if (match.imported !== undefined) {
+      known.predecessors.set(match.hash, match.imported)
+      this.#replaceHash(name, match.imported, match.hash).catch(() => {})
+    }
     return { identity: known.identity }
   }
 
-  async #isCorrect(user: User | undefined, password: Buffer): Promise<boolean> {
-    const isTooLong = password.length > passwordBytesMax
-    const hash = await this.#hash(isTooLong ? password.subarray(0, passwordBytesMax) : password, user)
-    return user?.isOn === true && isAmong(hash, user.hashes) && !isTooLong
+  /** Undefined if the password is wrong, or the user cannot log in. */
+  async #match(user: User | undefined, password: Buffer): Promise<Match | undefined> {
+    const { hashes = [], hashing = this.#decoyHashing, isOn = false } = user ?? {}
+    const start = password.subarray(0, passwordBytesMax)
+    const plain = (): Promise<string> => this.#limited(() => hashOf(start, hashing))
+    const importedCount = hashes.filter(isImported).length
+    const [hash, imported] = await Promise.all([
+      importedCount === 0 || importedCount < hashes.length ? plain() : undefined,
+      importedCount > 0 ? this.#limited(() => importedHashOf(sha256Of(start), hashing)) : undefined
+    ])
+    if (!isOn || password.length > passwordBytesMax) return undefined
+    if (imported !== undefined && isAmong(imported, hashes)) return { hash: hash ?? (await plain()), imported }
+    return hash !== undefined && isAmong(hash, hashes) ? { hash, imported: undefined } : undefined
   }
 
-  async #hash(password: Buffer, user: User | undefined): Promise<string> {
+  #replaceHash(name: string, imported: string, hash: string): Promise<void> {
+    return this.#serialize(async () => {
+      // A new leader may not have applied the last change of the user yet, which this write would undo.
+      await this.#records?.list(keyOfUser(name))
+      const user = this.get(name)
+      if (user?.hashes.includes(imported) !== true) return
+      await this.#store({ ...user, hashes: [...new Set(user.hashes.map((each) => (each === imported ? hash : each)))] })
+    })
+  }
+
+  async #limited(compute: () => Promise<string>): Promise<string> {
     while (this.#hashing >= hashingMax) await new Promise<void>((resolve) => this.#hashQueue.push(resolve))
     this.#hashing++
     try {
-      return await hashOf(password, user?.hashing ?? this.#decoyHashing)
+      return await compute()
     } finally {
       this.#hashing--
       this.#hashQueue.shift()?.()
@@ -297,7 +340,7 @@ export class Users {
         return `the password of ${name} has 1 to ${passwordBytesMax} bytes`
       }
       const user = this.get(name)
-      if (user !== undefined && accessOfUser(user).isUnrestricted && (await this.#isCorrect(user, password)))
+      if (user !== undefined && accessOfUser(user).isUnrestricted && (await this.#match(user, password)) !== undefined)
         return undefined
       const rules = ['reset', 'on', 'allkeys', 'allchannels', '+@all'].map((rule) => Buffer.from(rule))
       const ruled = await applyRules(user ?? newUser(name), [...rules, Buffer.concat([Buffer.from('>'), password])])
@@ -333,7 +376,8 @@ export class Users {
   #put(user: User): void {
     const access = accessOfUser(user)
     const known = this.#known.get(user.name)
-    if (known === undefined) this.#known.set(user.name, { user, identity: { name: user.name, access } })
+    if (known === undefined)
+      this.#known.set(user.name, { user, identity: { name: user.name, access }, predecessors: new Map() })
     else {
       known.user = user
       known.identity.access = access

@@ -34,7 +34,7 @@ export class Tokens {
     const token = randomBytes(32).toString('base64url')
     this.#logins.set(token, {
       name,
-      hashes: this.#users.get(name)?.hashes.join(),
+      hashes: this.#users.passwordsOf(name),
       untilMs: performance.now() + lifetimeMs
     })
     return token
@@ -48,7 +48,7 @@ export class Tokens {
   identityOf(token: string): Identity | undefined {
     const login = this.#logins.get(token)
     if (login === undefined || performance.now() > login.untilMs) return undefined
-    const user = this.#users.get(login.name)
-    return user?.isOn && user.hashes.join() === login.hashes ? this.#users.identityOf(login.name) : undefined
+    const isValid = this.#users.get(login.name)?.isOn === true && this.#users.passwordsOf(login.name) === login.hashes
+    return isValid ? this.#users.identityOf(login.name) : undefined
   }
 }

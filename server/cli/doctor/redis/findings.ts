@@ -176,7 +176,7 @@ function settings(inventory: Inventory): Finding[] {
   }
   const users = [...inventory.users].filter((name) => name !== 'default').length
   if (users > 0) {
-    const text = `${plural(users, 'user')} besides default; an import copies none. Add them with varve user add or ACL SETUSER`
+    const text = `${plural(users, 'user')} besides default; the import of the keys copies none. Bring them with varve import --users`
     findings.push(warning('users', text))
   }
   return findings

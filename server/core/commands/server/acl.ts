@@ -27,6 +27,7 @@ import {
 import { accessOf, fullAccess } from '../../auth/access.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import type { DenialEntry } from '../../auth/denials.ts'
+import { isImported } from '../../auth/password.ts'
 import { refusalOf } from '../../auth/permission.ts'
 import { rulesByKind, rulesOf } from '../../auth/rules.ts'
 import type { User } from '../../auth/user.ts'
@@ -47,7 +48,7 @@ const setuser: Command = {
   arity: -3,
   summary: 'Makes a user, or changes it by rules.',
   usage:
-    '<user> [on|off] [>password] [~prefix*] [%R~prefix*] [%W~prefix*] [&channel*] [+@category|-@category|+command|-command] ...',
+    '<user> [on|off] [>password] [#sha256] [~prefix*] [%R~prefix*] [%W~prefix*] [&channel*] [+@category|-@category|+command|-command] ...',
   serve: async ({ server: { users, commands, cluster } }, args) => {
     const fault = await users.change(nameIn(args), args.slice(1), { commands, clusterVersion: cluster?.view.version })
     return fault === undefined ? ok : errorReply(`Error in ACL SETUSER: ${fault}`)
@@ -95,7 +96,7 @@ function describe(user: Described, needsNoPassword: boolean): Reply {
     flags: arrayReply(
       [user.isOn ? 'on' : 'off', ...(needsNoPassword ? ['nopass'] : [])].map((flag) => textValue(flag))
     ),
-    passwords: arrayReply(user.hashes.map(() => textValue('(scrypt)'))),
+    passwords: arrayReply(user.hashes.map((hash) => textValue(isImported(hash) ? '(scrypt of SHA-256)' : '(scrypt)'))),
     commands: textValue(commands.join(' ')),
     keys: latin1Value(keys.join(' ')),
     channels: latin1Value(channels.join(' ')),
