@@ -42,6 +42,9 @@ export const isImported = (hash: string): boolean => hash.startsWith(importedMar
 
 export const sha256Of = (password: Buffer): Buffer => createHash('sha256').update(password).digest()
 
+/** The HMAC in scrypt takes a longer password by its SHA-256, so the digest would match the hash of such a password. */
+export const replacedBytesMax = 64
+
 /** It has a salt of its own, so that the digest is no password. */
 export async function importedHashOf(sha256: Buffer, hashing: Hashing): Promise<string> {
   const salt = Buffer.concat([Buffer.from(importedMark), Buffer.from(hashing.salt, 'base64')]).toString('base64')

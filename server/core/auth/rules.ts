@@ -131,8 +131,11 @@ async function changeImported(user: User, rule: Buffer): Promise<User | string> 
   if (digits === undefined) return 'the hash of a password is its SHA-256, as 64 hexadecimal digits in lower case'
   const hash = await importedHashOf(Buffer.from(digits, 'hex'), user.hashing)
   if (sign === '#') return withHash(user, hash)
+  const changed = withoutHashes(user, [hash])
   const advice = 'after its first login, remove a password with <password or resetpass'
-  return withoutHashes(user, [hash]) ?? `the user has no such hash; ${advice}`
+  if (changed === undefined) return `the user has no such hash; ${advice}`
+  // A hash that was given again after a login stands beside the hash of its password, which a digest cannot identify.
+  return changed.hashes.every(isImported) ? changed : `another hash of the user may be of the same password; ${advice}`
 }
 
 const grantFault = 'a grant is a prefix with a star at its end, or one whole name: app:* or app:counter'

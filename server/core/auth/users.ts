@@ -4,12 +4,12 @@
 //    logs in.
 // 2. As soon as users exist, at least one user with a password can log in and run ACL SETUSER.
 // 3. A connection holds the Identity of its user, so changed grants apply from its next command on.
-// 4. A failed login costs one scrypt hash whether or not the user exists, so its duration does not reveal names.
-//    Repeating a login costs only an HMAC.
+// 4. A failed login costs one scrypt hash whether or not the user exists, so its duration does not reveal names. It costs
+//    two while any user has both imported and other hashes. Repeating a login costs only an HMAC.
 // 5. A login that is known to be right passes the throttle, and a wrong one counts against its address only once. A
 //    client with an old password therefore does not lock out the other clients at its address.
 // 6. A login replaces the imported hash of its password (password.ts) without waiting for that write. If the write fails,
-//    as on a follower or a full disk, the imported hash stays valid. Only a user with both kinds of hashes costs two.
+//    as on a follower or a full disk, the imported hash stays valid.
 import type { CommandTable } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import type { SystemRecords } from '../store/store.ts'
@@ -17,7 +17,16 @@ import { type Access, fullAccess, noAccess } from './access.ts'
 import { canRun, standIn } from './command-rules.ts'
 import { Denials } from './denials.ts'
 import { Logins } from './logins.ts'
-import { hashOf, importedHashOf, isAmong, isImported, newHashing, passwordBytesMax, sha256Of } from './password.ts'
+import {
+  hashOf,
+  importedHashOf,
+  isAmong,
+  isImported,
+  newHashing,
+  passwordBytesMax,
+  replacedBytesMax,
+  sha256Of
+} from './password.ts'
 import { applyRules, newUser } from './rules.ts'
 import { Throttle } from './throttle.ts'
 import { accessOfUser, decodeUser, encodeUser, isName, keyOfUser, needsVersion2, type User, userKeys } from './user.ts'
@@ -58,7 +67,7 @@ interface KnownUser {
 /** The hashes of a right password. */
 interface Match {
   readonly hash: string
-  /** Undefined unless the user has this hash. */
+  /** The imported hash that `hash` is to replace, if any. */
   readonly imported: string | undefined
 }
 
@@ -102,6 +111,7 @@ export class Users {
   /** Login attempts in progress, by the digest of name and password. */
   readonly #attempts = new Map<string, Promise<Login>>()
   #hashing = 0
+  #isSeeded = false
   /** The end of the queue of changes, which run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve()
 
@@ -169,6 +179,11 @@ export class Users {
   /** Whether no users exist, so that every connection has full access. */
   get isOpen(): boolean {
     return this.#known.size === 0
+  }
+
+  /** Whether Redis would still be open after the same steps: no password is configured, and no user is named `default`. */
+  get isOpenInRedis(): boolean {
+    return !this.#isSeeded && !this.#known.has(defaultUser)
   }
 
   /** The identity of connections that have not logged in. */
@@ -259,13 +274,17 @@ export class Users {
     const { hashes = [], hashing = this.#decoyHashing, isOn = false } = user ?? {}
     const start = password.subarray(0, passwordBytesMax)
     const plain = (): Promise<string> => this.#limited(() => hashOf(start, hashing))
-    const importedCount = hashes.filter(isImported).length
+    const needsBoth = [...this.#known.values()].some((each) => hasBothKinds(each.user))
+    const hasImported = hashes.some(isImported)
     const [hash, imported] = await Promise.all([
-      importedCount === 0 || importedCount < hashes.length ? plain() : undefined,
-      importedCount > 0 ? this.#limited(() => importedHashOf(sha256Of(start), hashing)) : undefined
+      needsBoth || !hasImported ? plain() : undefined,
+      needsBoth || hasImported ? this.#limited(() => importedHashOf(sha256Of(start), hashing)) : undefined
     ])
     if (!isOn || password.length > passwordBytesMax) return undefined
-    if (imported !== undefined && isAmong(imported, hashes)) return { hash: hash ?? (await plain()), imported }
+    if (imported !== undefined && isAmong(imported, hashes)) {
+      if (password.length > replacedBytesMax) return { hash: imported, imported: undefined }
+      return { hash: hash ?? (await plain()), imported }
+    }
     return hash !== undefined && isAmong(hash, hashes) ? { hash, imported: undefined } : undefined
   }
 
@@ -334,6 +353,7 @@ export class Users {
    * the configuration owns the data, so the configured password takes precedence over the stored user.
    */
   seed(name: string, password: Buffer): Promise<string | undefined> {
+    this.#isSeeded = true
     return this.#serialize(async () => {
       if (!isName(name)) return 'a name of a user is 1 to 16384 printable characters without spaces'
       if (password.length === 0 || password.length > passwordBytesMax) {
@@ -404,6 +424,8 @@ export function loginFault(login: Exclude<Login, { readonly identity: Identity }
       return errorReply(`too many logins failed, try again in ${Math.ceil(login.waitMs / 1_000)} s`, 'BUSY')
   }
 }
+
+const hasBothKinds = ({ hashes }: User): boolean => hashes.some(isImported) && !hashes.every(isImported)
 
 const setUser = standIn('ACL SETUSER', 'admin')
 const isAdmin = (user: User): boolean => user.isOn && user.hashes.length > 0 && canRun(user, setUser)

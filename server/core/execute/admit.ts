@@ -44,6 +44,14 @@ export const unknown: ResolvedCommand = resolve({ name: '', arity: -1, flags: []
 const resolvedLineCommands = resolveAll(lineCommands)
 
 export const noAuth = errorReply('Authentication required.', 'NOAUTH')
+/**
+ * ioredis sends INFO when it connects, and holds back a call of AUTH until the reply. After an error it goes on only if
+ * the text has the word NOPERM, which Redis gives if its default user has no commands.
+ */
+const noAuthForInfo = errorReply(
+  'Authentication required. Once users exist, a connection has no permissions (NOPERM) until it sends AUTH.',
+  'NOAUTH'
+)
 const notInScriptsText = 'This Redis command is not allowed from script'
 const unknownInScriptsText = 'Unknown Redis command called from script'
 const notInScripts = errorReply(notInScriptsText)
@@ -61,7 +69,8 @@ export function admit(
   const command = (origin === 'line' ? resolvedLineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
   let reply: Reply | undefined
   // A client without a login does not learn whether a command exists.
-  if (caller.access === noAccess && !command.flags.includes('noauth')) reply = noAuth
+  if (caller.access === noAccess && !command.flags.includes('noauth'))
+    reply = command.name === 'INFO' && caller.server.users.isOpenInRedis ? noAuthForInfo : noAuth
   else if (command === unknown) reply = errorReply(unknownFault({ name, spelt, args }, caller, origin))
   else if (typeof origin !== 'string')
     reply = formRefusal(command, args, origin) ?? callRefusal(command, args, caller, origin)

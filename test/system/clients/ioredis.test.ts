@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { Redis as Redis6 } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { Users } from '../../../server/core/auth/users.ts'
 import type { ServerOptions } from '../../../server/start/server.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { atEnd, databaseStore, served } from '../../server/support/served.ts'
@@ -47,6 +48,22 @@ describe.each(versions)('%s', (_, Redis) => {
     expect(await client.hgetall('h')).toEqual({ a: '1', b: '2' })
     await expect(client.lpush('c', '1')).rejects.toThrow(/^WRONGTYPE/)
     expect(await client.quit()).toBe('OK')
+  })
+
+  test('logs in after it has connected, unless the server has a default user or a configured password', async () => {
+    vi.spyOn(console, 'warn').mockImplementation(() => {})
+    const users = new Users()
+    const { client, clientOf } = await connect({ users }, { protocol: 2, retryStrategy: null })
+    const late = () => clientOf().on('error', () => {})
+    await client.acl('SETUSER', 'root', 'on', '>root', '~*', '&*', '+@all')
+    await expect(late().info()).rejects.toThrow(/^NOAUTH Authentication required\./)
+    await expect(late().get('a')).rejects.toThrow(/^NOAUTH Authentication required\.$/)
+    expect(await late().auth('root', 'root')).toBe('OK')
+    await users.change('default', [])
+    await expect(late().auth('root', 'root')).rejects.toThrow(/^NOAUTH Authentication required\.$/)
+    await users.remove('default')
+    await users.seed('root', Buffer.from('root'))
+    await expect(late().auth('root', 'root')).rejects.toThrow(/^NOAUTH Authentication required\.$/)
   })
 
   test('a pipeline of 10 000', async () => {

@@ -1,4 +1,4 @@
-// Compares the commands of imported users with what ACL DRYRUN of their source says, for random rules.
+// Compares the commands, keys and channels of imported users with what ACL DRYRUN of their source says.
 import { createHash } from 'node:crypto'
 import { beforeAll, expect, test } from 'vitest'
 import { displayNameOf, withSubcommands } from '../../../server/base/protocol/description.ts'
@@ -16,6 +16,19 @@ const wordsIn = (reply: string): string[] => reply.split(' ').filter((word) => !
 const runnable = withSubcommands(commands).filter(({ subcommands, arity }) => subcommands === undefined || arity !== -2)
 const hash = `#${createHash('sha256').update('pw').digest('hex')}`
 const usual = ['+@all', '-@all', '+@write', '+@admin', '+@all -@read', '+@all -@dangerous', '+command -command|docs']
+
+const grants = ['~y* &y*', '%R~x', '%W~x*', '%R~x* %W~x', '~x?* &x?*']
+/** Requests with the name `x` at each position, and those in which an option names a key or changes its use. */
+const withName = [
+  ...runnable.flatMap(({ name, arity }) => {
+    // With an unknown option, MIGRATE is refused before it has keys.
+    const count = Math.abs(arity) - name.split(' ').length + (arity < 0 && name !== 'MIGRATE' ? 1 : 0)
+    return Array.from({ length: count }, (_, at) => `${name}${' 1'.repeat(at)} x${' 1'.repeat(count - at - 1)}`)
+  }),
+  ...['SET x 1 GET', 'SET x 1 NX', 'MSET 1 1 x 1', 'SORT 1 STORE x', 'BITFIELD x GET u8 0', 'BITFIELD x SET u8 0 1'],
+  ...['GEORADIUS 1 1 1 1 m STORE x', 'GEORADIUSBYMEMBER 1 1 1 m STOREDIST x', 'MIGRATE 1 1  0 1 KEYS 1 x'],
+  ...['XREAD STREAMS 1 x 0 0', 'XREADGROUP GROUP 1 1 STREAMS x >', 'LMPOP 2 1 x LEFT', 'ZUNIONSTORE 1 2 1 x']
+]
 
 beforeAll(useCheapHashes)
 
@@ -72,5 +85,23 @@ for (const product of products) {
       expect(differences(`line${i}`).filter(isWrong), text).toEqual([])
     }
     expect(await varve('AUTH u0 pw')).toBe('+OK')
+  })
+
+  test.runIf(product.isThere())(`the users of ${product.name} get no further key or channel`, options, async () => {
+    await using source = await product.start()
+    await using target = await startServer({ password: 'secret' })
+    const [redis, varve] = [await connectTo({ path: source.path }), await connectTo({ port: target.port })]
+    for (const [i, text] of grants.entries())
+      expect(await redis(`ACL SETUSER u${i} on ${hash} ~1 &1 ${text} +@all`)).toBe('+OK')
+    const flags = ['--users', '--port', String(target.port), '--user', 'root']
+    const url = `redis://127.0.0.1:${source.port}`
+    expect(await run(['import', url, ...flags], { env: { VARVE_PASSWORD: 'secret' } })).toMatchObject({ code: 0 })
+    await varve('AUTH root secret')
+    const requests = grants.flatMap((_, i) => withName.map((request) => `ACL DRYRUN u${i} ${request}`))
+    const replies = await askLines(redis.peer, ...requests)
+    const refused = requests.filter((_, at) => /no permissions/.test(replies[at] as string))
+    const own = await askLines(varve.peer, ...refused)
+    expect(refused.length).toBeGreaterThan(500)
+    expect(refused.filter((_, at) => own[at] === '+OK').join('\n')).toBe('')
   })
 }

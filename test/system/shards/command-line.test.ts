@@ -1,5 +1,6 @@
 // The commands for keys, users and functions against any member of a sharded cluster.
 import { spawn } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -69,6 +70,18 @@ test('users and functions reach all shards, also after a partial failure', async
   await at(site.member('b'), '--user', 'root', file)('function load')
   expect(await run('function list')).toMatch(/^lib \w{12} seven\n$/)
   expect(await run('function delete lib')).toBe('a: done\nb: done\nlib is removed\n')
+})
+
+test('imported users reach all shards, also after a partial failure', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  await at(site.member('a'))('user add root --role admin', 'secret\n')
+  const run = at(site.member('a'), '--user', 'root')
+  const line = `user ann on #${createHash('sha256').update('secret').digest('hex')} ~* +@all\n`
+  await site.member('b').stop()
+  expect(await run('import - --users', line, 3)).toMatch(/^a: done\nb: .*Nothing listens/)
+  await site.member('b').start()
+  expect(await run('import - --users', line)).toMatch(/^a: nothing to do\nb: done\n1 user imported/)
+  expect(await at(site.member('b'), '--user', 'ann')('user list')).toMatch(/^ann [^(]*\nroot [^(]*$/)
 })
 
 test('a member with an old map leads to all shards, and a shard that needs a login says so', async () => {

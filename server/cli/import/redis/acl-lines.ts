@@ -28,13 +28,17 @@ const noPattern = 'varve grants only a prefix or one whole name'
 
 /** `line` is latin1 text. Returns undefined if it describes no user. */
 export function userOfLine(line: string, catalogue: Catalogue | undefined): AclUser | undefined {
-  const [first, name, ...words] = line.match(/(?<![^ \t])\(.*?\)(?![^ \t])|[^ \t]+/g) ?? []
+  // As in Redis, only a space ends a word.
+  const [first, name, ...words] = line.replace(/^\t+|\t+$/g, '').match(/\(.*?\)(?![^ ])|[^ ]+/g) ?? []
   if (first !== 'user' || name === undefined) return undefined
   // With this flag the server reads the rules for commands as Redis does, also those of a user without a hash.
   const [rules, forCommands] = [['reset', 'sanitize-payload'], ['-@all']]
   const lost: LostRule[] = []
   let needsNoPassword = false
   for (const word of words) {
+    // A pattern that ends in a parenthesis has ended its selector early, so the rules before this one may belong to that.
+    if (/^[+-].*\)$/.test(word))
+      return { name, rules: undefined, lost: [{ rule: word, reason: 'it is not clear where its selector ends' }] }
     const lower = word.toLowerCase()
     const [commandRule, reason] = [commandRuleIn(lower), lossOf(word, catalogue)]
     if (/^([>#]|nopass$|reset(pass)?$)/.test(lower)) needsNoPassword = lower === 'nopass'

@@ -1,6 +1,7 @@
 // `varve import --users` with ACL files. test/system/redis/users.test.ts compares the rights with those in real servers.
 import { createHash } from 'node:crypto'
 import { beforeAll, expect, test } from 'vitest'
+import { userOfLine } from '../../../../server/cli/import/redis/acl-lines.ts'
 import { hasRole } from '../../../../server/core/auth/command-rules.ts'
 import { Users } from '../../../../server/core/auth/users.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
@@ -58,6 +59,14 @@ test('the users get no more rights, and each lost rule is reported', async () =>
   )
   expect(await codes('AUTH app pw', 'GET app:1', 'GET other', 'SELECT 0', 'RANGE app:a app:b')).toBe(
     `+OK $-1${' -NOPERM'.repeat(3)}`
+  )
+})
+
+test('the rules within a selector or a password do not become rules of the user', () => {
+  // Redis lists the selector with the patterns `f(1)` and `g` in this way.
+  expect(userOfLine('user a on ~* -@all (~f(1) ~g resetchannels -@all +set +get)', undefined)?.rules).toBeUndefined()
+  expect(userOfLine('\tuser a on >pw\t+@all\t', undefined)?.rules).toEqual(
+    expect.arrayContaining(['>pw\t+@all', '-get'])
   )
 })
 

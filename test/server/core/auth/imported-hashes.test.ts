@@ -1,7 +1,11 @@
 // Passwords that arrive as the SHA-256 of Redis.
-import { createHash } from 'node:crypto'
+import crypto, { createHash } from 'node:crypto'
 import { beforeAll, expect, test, vi } from 'vitest'
+import { withSubcommands } from '../../../../server/base/protocol/description.ts'
+import { canRun } from '../../../../server/core/auth/command-rules.ts'
 import { isImported } from '../../../../server/core/auth/password.ts'
+import { rulesOf } from '../../../../server/core/auth/rules.ts'
+import type { User } from '../../../../server/core/auth/user.ts'
 import { Users } from '../../../../server/core/auth/users.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
 import { Tokens } from '../../../../server/http/console/tokens.ts'
@@ -52,6 +56,52 @@ test('each way to remove a password also removes an imported one', async () => {
   expect(await change(`!${sha256('a')}`)).toMatch(/no such hash/)
   for (const digits of ['abc', `${sha256('a')}0`, sha256('a').toUpperCase()])
     expect(await change(`#${digits}`)).toMatch(/64 hexadecimal digits/)
+})
+
+test('the digest of a long password does not become a password at a login', async () => {
+  for (const length of [64, 65]) {
+    const password = 'x'.repeat(length)
+    const { users, isRight, kinds } = await start(`on #${sha256(password)}`)
+    expect([await isRight(password), await kinds()]).toEqual([true, [length > 64]])
+    expect(await users.login('ann', Buffer.from(sha256(password), 'hex'), '')).toEqual({ fault: 'wrong' })
+  }
+})
+
+test('the removal of a hash is refused if its password may stay valid', async () => {
+  const { change, isRight, kinds } = await start(`on #${sha256('a')}`)
+  expect([await isRight('a'), await change(`#${sha256('a')}`), await kinds()]).toEqual([true, undefined, [false, true]])
+  expect(await change(`!${sha256('a')}`)).toMatch(/<password or resetpass/)
+  expect([await change(`resetpass #${sha256('b')}`), await isRight('a')]).toEqual([undefined, false])
+})
+
+test('a failed login costs as many hashes for each name', async () => {
+  const { users, change } = await start(`on #${sha256('a')}`)
+  const costs = async (password: string) => {
+    const counts: number[] = []
+    for (const name of ['ann', 'root', 'nobody']) {
+      vi.mocked(crypto.scrypt).mockClear()
+      await users.login(name, bytes(password), name)
+      counts.push(vi.mocked(crypto.scrypt).mock.calls.length)
+    }
+    return counts
+  }
+  expect(await costs('x')).toEqual([1, 1, 1])
+  await change('>b')
+  expect(await costs('y')).toEqual([2, 2, 2])
+})
+
+test('the rights of a line outlast the login, a new password, and a copy by ACL LIST', async () => {
+  for (const line of ['+@write', '+@all -@dangerous +info', '']) {
+    const { users, change, isRight, kinds } = await start(`on #${sha256('a')} %W~a* &b ${line}`.trim())
+    const listed = (name: string) => rulesOf(users.get(name) as User).join(' ')
+    const allowed = (name: string) => withSubcommands(commands).map((each) => canRun(users.get(name) as User, each))
+    const before = listed('ann')
+    expect([await isRight('a'), await kinds(), listed('ann')]).toEqual([true, [false], before])
+    for (const rule of [`#${sha256('b')}`, 'resetpass off', `on #${sha256('c')}`, '>d', 'sanitize-payload'])
+      expect([await change(rule), listed('ann').replace(/^off/, 'on')], rule).toEqual([undefined, before])
+    expect(await users.change('copy', rules(`${before} >a`), { commands })).toBeUndefined()
+    expect(allowed('copy')).toEqual(allowed('ann'))
+  }
 })
 
 test('a login works if its write fails, as on a full disk', async () => {
