@@ -37,7 +37,7 @@ const forTransfers = [
   ...internal('base collections store tools'),
   ...base('protocol rdb files net topology config'),
   ...core('store auth lua commands execute'),
-  ...commands('base import'),
+  ...commands('base import hyperloglog'),
   ...cluster('shards/copies'),
   ...server('start'),
   ...cli('terminal local connection')
@@ -159,7 +159,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/core/commands/keys': [...forCommands, ...base('rdb net'), ...commands('json')],
   'server/core/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
   'server/core/commands/sync': [...forCommands, ...base('rdb'), ...core('lua')],
-  'server/core/commands/import': [...forCommands, ...commands('streams')],
+  'server/core/commands/import': [...forCommands, ...commands('json streams')],
   'server/core/commands/indexes': [...forCommands, ...internal('indexes')],
   'server/core/commands/sessions': forCommands,
   'server/core/commands/pubsub': forCommands,
