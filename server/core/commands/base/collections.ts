@@ -149,13 +149,20 @@ export function* store(db: Keyspace, result: Collection<unknown>, event: string)
   return integerReply(result.size)
 }
 
+/** For reading. The missing keys share one empty collection. */
 export function* openAll<Kind extends AnyCollection>(
   db: Keyspace,
   keys: readonly Buffer[],
   open: (db: Keyspace, key: Buffer) => Kind
 ): Steps<Kind[]> {
   const all: Kind[] = []
-  yield* eachKey(db, keys, (key) => all.push(open(db, key)))
+  let empty: Kind | undefined
+  yield* eachKey(db, keys, (key) => {
+    const collection = open(db, key)
+    if (collection.size === 0) empty ??= collection
+    else db.countHeldCollection()
+    all.push(collection.size === 0 ? (empty as Kind) : collection)
+  })
   return all
 }
 

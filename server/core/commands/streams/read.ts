@@ -127,9 +127,14 @@ function* streamsReply<Found extends { readonly stream: StoredStream }>(
     const outcome = entriesOf(found)
     pair.add(isSteps(outcome) ? yield* outcome : outcome)
     if (pair !== outer) outer.add(pair.end())
+    db.collections.spend(streamUnits)
+    if (db.isSliceOver) yield
   }
   return outer.end()
 }
+
+/** The work for a stream in a reply, without its entries. */
+const streamUnits = 30
 
 /** Without COUNT, a request that has waited gets at most this many entries. */
 const wokenCountMax = 1_000
@@ -167,8 +172,10 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
     const [stream, given] = [streams.read(db, key), argument(ids, i)]
     const after = startOf(stream, given)
     const ranks = stream.ranksAfter(after, countMax)
-    if (ranks.start < ranks.end) found.push({ stream, ...ranks })
     resolved.push(after)
+    if (ranks.start >= ranks.end) return
+    found.push({ stream, ...ranks })
+    db.countHeldCollection()
   })
   if (found.length > 0)
     return yield* streamsReply(db, found, (one) => replyWith(db, entries, one.end - one.start, one.stream.reader(one)))
@@ -252,6 +259,7 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const group =
       groups.get(name) ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
     reads.push({ group, after: groupStartOf(argument(ids, i)) })
+    db.countHeldCollection()
     groups.set(name, group)
   })
   const found: { readonly stream: StoredStream; readonly reply: Reply }[] = []
