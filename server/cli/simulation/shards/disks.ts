@@ -137,7 +137,8 @@ export class Disks {
   #start(shardId: string, site: Site, disks: readonly DirectoryCopy[]): Promise<ProductionCluster> {
     const copy = this.#cluster.newGroup(shardId, (node, store, clock) => {
       const links = this.#channels.start(site, node, store, clock)
-      return { map: links.map, calls: links.calls, start: noop, publish: noop, close: () => void links.close() }
+      const { map, calls } = links
+      return { map, calls, start: noop, publish: noop, isDisplaced: () => false, close: () => void links.close() }
     })
     this.copies.push(copy)
     return new Promise((resolve) =>
