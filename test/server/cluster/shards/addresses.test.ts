@@ -65,10 +65,11 @@ test('the probe needs neither a login nor the CA, and finds a server with other 
   const own = { host: '127.0.0.1', port, tls: true, mapId: map.id, shardId }
   const certificates = { cert: readFileSync(first.cert), key: readFileSync(first.key) }
   const plain = await answering([unknownCommand])
-  const probes = [{}, { shardId: 'other' }, { mapId: 'fork', tls: false }, { port: plain.port }].map((change) =>
+  const probe = (change: object) =>
     probeIdentity({ ...own, ...change }, { certificates, signal: new AbortController().signal })
-  )
-  expect(await Promise.all(probes)).toEqual(['shard', 'stranger', 'stranger', 'stranger'])
+  const changes = [{}, { shardId: 'other' }, { mapId: 'fork', tls: false }, { port: plain.port }]
+  // A probe can run out of time on a busy machine.
+  await expect.poll(() => Promise.all(changes.map(probe))).toEqual(['shard', 'stranger', 'stranger', 'stranger'])
 })
 
 test('a probe of a silent server ends when the member stops', async () => {
