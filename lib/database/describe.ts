@@ -35,6 +35,7 @@ export function describeVersion(version: Version): string[] {
   lines.push(`flushed: index ${index}, term ${term}, sequence ${sequence}`)
   if (version.dataFormat === 3) lines.push('format: 3, for collections')
   if (version.dataFormat === 4) lines.push('format: 4, for hash fields with an expiry')
+  if (version.dataFormat === 5) lines.push('format: 5, for neighbouring long integers in a unique index')
   const { member } = version
   if (member !== undefined)
     lines.push(`member: ${member.memberId} of cluster ${member.clusterId}, since index ${member.sinceIndex}`)

@@ -54,7 +54,7 @@ export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../i
 export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
 export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
-export { Derivation } from '../indexes/write/derive.ts'
+export { type BeforeNeighbours, Derivation } from '../indexes/write/derive.ts'
 export type { Unfinished } from '../indexes/write/document-build.ts'
 export { entriesOfDocument, type IndexEntry } from '../indexes/write/entries.ts'
 export { rangeOf, retried, stepCounter, stepUnits } from '../indexes/write/slices.ts'

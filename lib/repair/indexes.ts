@@ -10,8 +10,8 @@ import { recordsNow } from '../indexes/local/catalog.ts'
 import { readInSlices } from '../indexes/local/steps.ts'
 import { IndexStore } from '../indexes/local/store.ts'
 import { readCatalog } from '../indexes/model/catalog.ts'
-import { formatOfDeclaration } from '../indexes/model/declaration.ts'
 import type { IndexSource } from '../indexes/model/document.ts'
+import { formatOfRecord } from '../indexes/model/logged-format.ts'
 import { type IndexRecord, noteOutdated } from '../indexes/model/records.ts'
 import { sinkOf } from '../indexes/model/sink.ts'
 import { retried } from '../indexes/write/slices.ts'
@@ -117,7 +117,7 @@ async function examine(
   const checked = isLossy ? [] : (await checkIndexes(database, checkGoesOn)).checked
   const isDamaged = (record: IndexRecord): boolean =>
     checked.some(({ ok, space, name }) => !ok && space === record.space && name === record.name)
-  const format = records.map(({ definition }) => formatOfDeclaration(definition)).reduce<DataFormat>(laterFormat, 1)
+  const format = records.map(formatOfRecord).reduce<DataFormat>(laterFormat, 1)
   return {
     outdated: isLossy ? records : records.filter(isDamaged),
     format: format > database.dataFormat ? format : undefined

@@ -1,5 +1,6 @@
 // Derives the index writes of a batch of the library. REQUIRES, for all functions: earlier writes are applied.
 
+import { noop } from '../../base/empty.ts'
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
 import { CacheMiss, putFlags, type Range } from '../../base/source.ts'
@@ -10,6 +11,7 @@ import type { IndexSource } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
 import { Derivation } from '../write/derive.ts'
 import type { LiveIndex } from './live-index.ts'
+import type { IndexContext } from './store.ts'
 
 /** The keys and ranges that a batch changes in a space, with the states before and after it. */
 export interface Changes {
@@ -68,13 +70,24 @@ export function fetching(fetches: Fetches | undefined, read: () => unknown): voi
   }
 }
 
+// A write that a synchronous read has brought forward cannot wait, so the manifest follows it. Until then, and after a
+// crash until the next `open`, the fingerprint of the record keeps earlier versions from taking the index as it is.
+function raiseFormat(context: IndexContext, mayWait: boolean): void {
+  if (context.dataFormat >= 5) return
+  if (mayWait) throw new CacheMiss(() => context.prepareFormat(5))
+  context.prepareFormat(5).catch(noop)
+}
+
 export function deriveChanges(
   indexes: readonly LiveIndex[],
   { before, after, keys, ranges }: Changes,
   sink: Sink,
-  fetches: Fetches | undefined
+  fetches: Fetches | undefined,
+  mayWait = fetches !== undefined
 ): void {
-  const derivation = new Derivation(indexes, before, after, sink)
+  const derivation = new Derivation(indexes, before, after, sink, () =>
+    raiseFormat((indexes[0] as LiveIndex).store.context, mayWait)
+  )
   for (const range of ranges) {
     fetching(fetches, () => {
       const listed = derivation.range(range)

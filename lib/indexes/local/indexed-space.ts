@@ -68,6 +68,8 @@ export class IndexedSpace implements Derived {
   static async maintainAll(context: IndexContext): Promise<void> {
     for (const indexed of IndexedSpace.#all(context)) {
       for (const name of indexed.names()) {
+        // The process may have ended between the first neighbour and the manifest (batch-changes.ts).
+        if (indexed.#records.get(name)?.neighbours === true) await context.prepareFormat(5).catch(noop)
         indexed.#maintain(name)
         await context.turn.spend(sampleWeight)
       }
@@ -348,7 +350,7 @@ export class IndexedSpace implements Derived {
     const before = this.#latest(mayBlock)
     const records = [...this.#records.values()].filter(({ definition }) => coversHashes(definition))
     const indexes = this.#maintained(records, before, batch, workspace.grows)
-    deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined)
+    deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined, !mayBlock)
   }
 
   // Returns the indexes that a write has to update, and marks the others as outdated.

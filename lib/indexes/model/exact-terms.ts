@@ -9,7 +9,7 @@ import type { Attribute } from './attribute.ts'
 import type { Document } from './document.ts'
 import { behind, type Span, type TermCoder, termBytesOf, termOf, termPrefixOf } from './spans.ts'
 
-const tags = { number: 0x30, string: 0x40, bytes: 0x50 } as const
+const tags = { number: 0x30, string: 0x40, bytes: 0x50, array: 0x60 } as const
 const arrayTag = '\x60'
 const digitsEnd = '\x01'
 const floatBytes = 9
@@ -65,6 +65,18 @@ function longFloatEnd(term: string, from = 0): number {
     }
   }
   return -1
+}
+
+/** Returns the term with which the key of an index entry begins. */
+export function leadingTermOf(storedKey: string): string {
+  let [at, depth] = [0, 0]
+  do {
+    const tag = storedKey.charCodeAt(at)
+    if (tag === tags.string || tag === tags.bytes) at = storedKey.indexOf('\0', at) + 1 || storedKey.length
+    else at += tag === tags.number ? floatBytes : 1
+    depth += tag === tags.array ? 1 : tag === 0 ? -1 : 0
+  } while (depth > 0 && at < storedKey.length)
+  return storedKey.slice(0, at)
 }
 
 /** Whether a stored term of the attribute may stand for several index keys. */

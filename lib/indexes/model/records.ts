@@ -2,6 +2,7 @@
 //
 //   term · primary key  →  primary key       in an index that is not unique, or whose build has found duplicates
 //   term                →  primary key       in other unique indexes
+//   term · 00 · primary key → primary key    there, for a *neighbour*: a long integer whose term another one holds
 //   prefix · primary key → 32-bit floats    for a vector
 //
 // A term is an index key in the encoding 'ordered'. An index entry expires together with the entry that it refers to.
@@ -19,6 +20,8 @@
 // build has found duplicates has "duplicates":"found" or "removed", and a "+" after its fingerprint. varve 0.2.0 knows
 // neither. No declaration there has these fingerprints, so its writes withdraw the mark 'complete'.
 // The record of a unique index by function has "unique":true, unless varve 0.3.0 or earlier has built it.
+// With its first neighbour, a record gets "neighbours":true, which needs data format 5. It gets the "+" too, so an
+// earlier version that opens the directory before the manifest states that format builds the index again.
 //
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.
@@ -47,6 +50,8 @@ export interface IndexRecord {
   /** Whether an index by function is unique. Older records lack it, so read it with `isStoredAsUnique`. */
   readonly unique?: true
   readonly duplicates?: 'found' | 'removed'
+  /** Whether the index may have entries of neighbours. A record in memory may lack it, so read it with `storedRecordOf`. */
+  readonly neighbours?: true
 }
 
 export interface Progress {
@@ -141,17 +146,30 @@ export function noteDuplicates(
   record: IndexRecord,
   duplicates: 'found' | 'removed'
 ): IndexRecord {
-  const changed = {
-    ...record,
-    fingerprint: record.fingerprint + (record.duplicates === undefined ? '+' : ''),
-    duplicates
-  }
+  const changed = { ...record, fingerprint: changedFingerprintOf(record), duplicates }
   putRecord(sink, system, changed)
   return changed
 }
 
+export function noteNeighbours(sink: Sink, system: number, { id, ...record }: IndexRecord): void {
+  const changed = { ...record, fingerprint: changedFingerprintOf(record), neighbours: true }
+  put(sink, system, `${recordPrefix}${id}`, changed, putFlags.shrinking)
+}
+
+const isChanged = (record: Omit<IndexRecord, 'id'>): boolean => (record.duplicates ?? record.neighbours) !== undefined
+
+const changedFingerprintOf = (record: Omit<IndexRecord, 'id'>): string =>
+  record.fingerprint + (isChanged(record) ? '' : '+')
+
 export const isBuiltFor = (record: IndexRecord, fingerprint: string): boolean =>
-  record.fingerprint === (record.duplicates === undefined ? fingerprint : `${fingerprint}+`)
+  record.fingerprint === (isChanged(record) ? `${fingerprint}+` : fingerprint)
+
+/** It may throw a CacheMiss. */
+export function storedRecordOf({ source, system }: IndexSource, id: number): IndexRecord | undefined {
+  const key = `${recordPrefix}${id}`
+  const entry = source.get(system, bytesOf(key), true)
+  return entry && recordOf(key, entry.value)
+}
 
 export function eraseIndex(sink: Sink, at: Pick<IndexSource, 'system' | 'entriesOf'>, id: number): void {
   sink.deleteRange(at.entriesOf(id), {})

@@ -1,12 +1,13 @@
 // StoredIndex: an index in one state of the database, and the keys of its entries (records.ts).
 
+import { bytesOf } from '../../base/key-text.ts'
 import { allocateKey } from '../../base/slab-buffer.ts'
 import { unsliced, type WorkCounter } from '../../base/slices.ts'
 import { atOnce, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms, termsInSteps } from './attribute.ts'
 import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
-import { exactTermsOf, isShared, storedTermOf } from './exact-terms.ts'
+import { exactTermsOf, isShared, leadingTermOf, storedTermOf } from './exact-terms.ts'
 import { DocumentTooLarge } from './heap-bound.ts'
 import type { IndexRecord, Progress } from './records.ts'
 
@@ -21,7 +22,7 @@ export interface StoredIndex {
   readonly progress?: Progress | undefined
 }
 
-/** Whether the key of an index entry is only its term. */
+/** Whether the key of an index entry is only its term, except for neighbours. */
 export const isKeyedByTerm = ({ definition, record }: StoredIndex): boolean =>
   definition.isUnique && record.duplicates === undefined
 
@@ -35,8 +36,17 @@ export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint
   return bytes
 }
 
-export const termIn = (index: StoredIndex, storedKey: string, primary: string): string =>
-  isKeyedByTerm(index) ? storedKey : storedKey.slice(0, storedKey.length - primary.length)
+/** Whether other documents may have this term too, in an index that is keyed by term. */
+export const allowsNeighbours = (index: StoredIndex, term: string): boolean =>
+  isKeyedByTerm(index) && isShared(index.definition.attributes[0] as Attribute, term)
+
+/** Returns the key of a neighbour's index entry. The byte 00 keeps it from being the term if the primary key is empty. */
+export const neighbourKeyOf = (term: string, primary: string): Buffer => bytesOf(`${term}\0${primary}`)
+
+export function termIn(index: StoredIndex, storedKey: string, primary: string): string {
+  if (!isKeyedByTerm(index)) return storedKey.slice(0, storedKey.length - primary.length)
+  return storedKey.endsWith(primary) ? leadingTermOf(storedKey) : storedKey
+}
 
 /** Returns the key of the document to which an index entry refers. */
 export function primaryOf({ definition }: StoredIndex, storedKey: string, value: Buffer): string {

@@ -38,7 +38,7 @@ export function spansOf(condition: Condition, { keys, order, query, reverse }: S
     const group = term === query.after.term ? undefined : groupOf(term, condition.fixedIntegers)
     // The key of the cursor is included, because it may be a term that another entry has taken since.
     const key = group ?? storedKeyOf(index, term, query.after.key)
-    const end = group === undefined ? `${key}\0` : behind(group)
+    const end = group === undefined && !isKeyedByTerm(index) ? `${key}\0` : behind(key)
     const rest = reverse ? { start: '', end } : { start: key, end: undefined }
     spans = spans.map((span) => intersection(span, rest))
   }

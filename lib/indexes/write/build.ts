@@ -5,21 +5,20 @@ import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Work } from '../../disk/attempts.ts'
-import type { Attribute } from '../model/attribute.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import type { IndexSource } from '../model/document.ts'
-import { isShared } from '../model/exact-terms.ts'
 import {
   type BuildState,
   type IndexRecord,
   newBuild,
   noteComplete,
   noteDuplicates,
-  putBuildState
+  putBuildState,
+  storedRecordOf
 } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
-import { intersection, isEmpty } from '../model/spans.ts'
-import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
+import { behind, intersection, isEmpty } from '../model/spans.ts'
+import { allowsNeighbours, hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
 import { DocumentBuild, type StepContext, type Unfinished } from './document-build.ts'
 import { holderOf, type IndexEntry } from './entries.ts'
 import { costOf, passStep, rangeOf, stepCounter } from './slices.ts'
@@ -93,7 +92,6 @@ export function addDocuments(
   const [span, following] = spans.filter((one) => !isEmpty(one))
   if (span === undefined) return { state, isDone: true }
   const claimed = isKeyedByTerm(index) ? new Set<string>() : undefined
-  const attribute = definition.attributes[0] as Attribute
   let hasDuplicate = false
   // The build continues after a refusal, so that a unique index holds for the other documents.
   const onRefusal = (error: Error): void => {
@@ -101,9 +99,8 @@ export function addDocuments(
     options.onRefusal?.(error)
   }
   const add = ({ term, key, value, expiresAt }: IndexEntry, primary: string): boolean => {
-    // Different long integers may share a term, so they need the keys that allow duplicates too.
-    hasDuplicate =
-      claimed !== undefined && (claimed.has(term) || isShared(attribute, term) || isTaken(index, at, term, primary))
+    // Neighbours count as duplicates here, so a build needs no data format for them.
+    hasDuplicate = claimed !== undefined && (claimed.has(term) || isTaken(index, at, term, primary))
     if (hasDuplicate) return false
     claimed?.add(term)
     sink.put(at.entriesOf(record.id), key, value, expiresAt)
@@ -143,5 +140,10 @@ function endOf({ source, documents }: IndexSource): string {
 
 function isTaken(index: StoredIndex, at: IndexSource, term: string, key: string): boolean {
   const holder = holderOf(index, at, term)
-  return holder !== undefined && holder !== key && hasTerm(index, at, holder, term)
+  if (holder !== undefined && holder !== key && hasTerm(index, at, holder, term)) return true
+  if (!allowsNeighbours(index, term) || storedRecordOf(at, index.record.id)?.neighbours !== true) return false
+  // A write during the build may have added a neighbour.
+  const range = { ...rangeOf({ start: `${term}\0`, end: behind(term) }), values: false }
+  const { entries, rest } = at.source.page(at.entriesOf(index.record.id), range, { entriesMax: 1, bytesMax: 1 })
+  return entries.length > 0 || rest !== undefined
 }

@@ -14,21 +14,23 @@ import { CacheMiss, type PageRange, putFlags, type Range, type Steps } from '../
 import { type Attribute, noTerms, termsInSteps } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
 import { isShared } from '../model/exact-terms.ts'
-import { noteOrphans } from '../model/records.ts'
+import { type IndexRecord, noteNeighbours, noteOrphans, storedRecordOf } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import { contains, everything, prefixed } from '../model/spans.ts'
 import {
+  allowsNeighbours,
   coveredBy,
   exactTermsAt,
   indexedTermsInSteps,
   indexedTermsOf,
   isKeyedByTerm,
+  neighbourKeyOf,
   type StoredIndex,
   storedKeyBytesOf,
   unknownTerms
 } from '../model/stored-index.ts'
-import { duplicateError, neighboursError, neighboursMax, sharedTermError } from './duplicates.ts'
-import { holderOf } from './entries.ts'
+import { duplicateError, neighboursError, neighboursMax } from './duplicates.ts'
+import { asNeighbour, holderOf } from './entries.ts'
 import { costOf, DocumentCounter, entryUnitsOf, rangeOf, retried, termCost } from './slices.ts'
 
 /** The state of the derivation for one changed key. */
@@ -61,7 +63,11 @@ const listedPagesMax = 16
 const unpausedUnitsMax = 10_000
 /** The most rivals whose exact terms a batch remembers. */
 const heldMax = 4_096
+const noKeys: ReadonlySet<string> = new Set()
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
+
+/** Is called before an index gets its first neighbour, which needs data format 5. It may refuse, or throw a CacheMiss. */
+export type BeforeNeighbours = (record: IndexRecord) => void
 
 export class Derivation {
   /** Whether a damaged hash, or a document that is too large, may have left index entries behind. */
@@ -70,18 +76,28 @@ export class Derivation {
   readonly #before: IndexSource
   readonly #after: IndexSource
   readonly #sink: Sink
+  readonly #beforeNeighbours: BeforeNeighbours
   #isCleared = false
-  /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
+  /** Whether an index may have neighbours, by its id. */
+  #withNeighbours: Map<number, boolean> | undefined
+  /** The keys that have taken a term of a unique index in this batch, by `claimOf`. Neighbours claim the term and 00. */
   #claims: Map<string, string[]> | undefined
   #claimedBytes = 0
   #held: Map<string, readonly string[]> | undefined
 
   /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
-  constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
+  constructor(
+    indexes: readonly StoredIndex[],
+    before: IndexSource,
+    after: IndexSource,
+    sink: Sink,
+    beforeNeighbours: BeforeNeighbours
+  ) {
     this.#indexes = indexes
     this.#before = before
     this.#after = after
     this.#sink = sink
+    this.#beforeNeighbours = beforeNeighbours
   }
 
   /**
@@ -244,10 +260,11 @@ export class Derivation {
     }
   }
 
-  #remove(term: string, { terms }: Difference, { index, key, keyBytes, counter }: Change): void {
+  #remove(term: string, { terms }: Difference, change: Change): void {
+    const { index, counter } = change
     counter.spend(termCost)
-    if (terms.has(term) || !this.#holds(index, term, key)) return
-    const storedKey = storedKeyBytesOf(index, term, keyBytes)
+    const storedKey = terms.has(term) ? undefined : this.#oldKeyOf(term, change)
+    if (storedKey === undefined) return
     this.#sink.del(this.#after.entriesOf(index.record.id), storedKey)
     counter.spend(entryUnitsOf(storedKey, undefined))
   }
@@ -256,18 +273,19 @@ export class Derivation {
     const { index, key, keyBytes, counter } = change
     const { isUnique } = index.definition
     counter.spend(termCost)
+    let storedKey: Buffer | undefined
     // Duplicates from the time before the index may keep their term.
     if (old.has(term)) {
-      const isChecked = isUnique && !isKeyedByTerm(index) && isShared(attribute, term)
       // A long integer may have changed without its term. The put then makes a claim, which later keys see.
-      const hasChanged = isChecked && this.#checkUnique(term, change, change.before)
-      if (!hasChanged && (isSame || !this.#holds(index, term, key))) return
-    } else if (isUnique) this.#checkUnique(term, change)
-    const storedKey = storedKeyBytesOf(index, term, keyBytes)
+      if (isUnique && (isKeyedByTerm(index) ? this.#mayHaveNeighbours(index, term) : isShared(attribute, term)))
+        storedKey = this.#checkedKeyOf(term, change, change.before)
+      if (!isSame) storedKey ??= this.#oldKeyOf(term, change)
+    } else storedKey = isUnique ? this.#checkedKeyOf(term, change) : storedKeyBytesOf(index, term, keyBytes)
+    if (storedKey === undefined) return
     this.#sink.put(this.#after.entriesOf(index.record.id), storedKey, value, expiresAt, putFlags.shrinking)
     counter.spend(entryUnitsOf(storedKey, value))
     if (!isUnique) return
-    const claim = claimOf(index, term)
+    const claim = claimOf(index, isKeyedByTerm(index) && storedKey.length > term.length ? `${term}\0` : term)
     this.#claims ??= new Map()
     const keys = this.#claims.get(claim)
     if (keys === undefined) this.#claims.set(claim, [key])
@@ -276,23 +294,63 @@ export class Derivation {
     if (this.#claims.size % 64 === 0) checkHeap('write', this.#claimedBytes, this.#claims.size * heapCosts.mapEntry)
   }
 
-  // Whether the index entry of an old term is still that of this key. A build may have given it to a duplicate.
-  #holds(index: StoredIndex, term: string, key: string): boolean {
-    if (!isKeyedByTerm(index)) return true
-    if (this.#claims?.has(claimOf(index, term)) === true) return false
-    return index.isComplete || holderOf(index, this.#before, term) === key
+  #mayHaveNeighbours(index: StoredIndex, term: string): boolean {
+    if (!allowsNeighbours(index, term)) return false
+    const { id } = index.record
+    this.#withNeighbours ??= new Map()
+    const may = this.#withNeighbours.get(id) ?? storedRecordOf(this.#before, id)?.neighbours === true
+    this.#withNeighbours.set(id, may)
+    return may
   }
 
-  // Throws if another document has an index key with this term that is new in this one, and returns whether one is new.
-  // It misses a document that the build has not reached, which the build reports.
-  #checkUnique(term: string, change: Change, before?: Document): boolean {
+  #asNeighbour(term: string, { index, key }: Change): Buffer | undefined {
+    if (this.#isCleared || !this.#mayHaveNeighbours(index, term)) return undefined
+    return asNeighbour(index, this.#before, term, key)
+  }
+
+  // Returns the key of an old term's index entry; undefined if this batch or a build has given that to another document.
+  #oldKeyOf(term: string, change: Change): Buffer | undefined {
+    const { index, key, keyBytes } = change
+    if (isKeyedByTerm(index)) {
+      const neighbour = this.#asNeighbour(term, change)
+      if (neighbour !== undefined) return neighbour
+      if (this.#claims?.has(claimOf(index, term)) === true) return undefined
+      if (!index.isComplete && holderOf(index, this.#before, term) !== key) return undefined
+    }
+    return storedKeyBytesOf(index, term, keyBytes)
+  }
+
+  // Returns the key for the index entry of a term, after `#checkUnique`; undefined if no index key with the term is new.
+  #checkedKeyOf(term: string, change: Change, before?: Document): Buffer | undefined {
+    const { index, key, keyBytes } = change
+    const neighbours = this.#checkUnique(term, change, before)
+    if (neighbours === undefined) return undefined
+    // A document keeps the entry that it has as a neighbour, also if that is an orphan. So it never has two for a term.
+    const kept = this.#asNeighbour(term, change)
+    if (kept !== undefined) return kept
+    if (neighbours.size === 0 || !isKeyedByTerm(index)) return storedKeyBytesOf(index, term, keyBytes)
+    const claimant = this.#claims?.get(claimOf(index, term))?.at(-1)
+    const holder = claimant ?? (this.#isCleared ? undefined : holderOf(index, this.#before, term))
+    if (holder === undefined || !neighbours.has(holder)) return storedKeyBytesOf(index, term, keyBytes)
+    if (!this.#mayHaveNeighbours(index, term)) {
+      const record = storedRecordOf(this.#before, index.record.id) ?? index.record
+      this.#beforeNeighbours(record)
+      noteNeighbours(this.#sink, this.#after.system, record)
+      this.#withNeighbours?.set(record.id, true)
+    }
+    return neighbourKeyOf(term, key)
+  }
+
+  // Throws if another document has an index key with this term that is new in this one. Returns the other documents with
+  // the term; undefined if no index key is new. It misses a document that the build has not reached, which that reports.
+  #checkUnique(term: string, change: Change, before?: Document): ReadonlySet<string> | undefined {
     const { index, counter } = change
     const after = change.after as Document
     let added: string[] | undefined
     if (before !== undefined) {
       const kept = new Set(exactTermsAt(index, before, term))
       added = exactTermsAt(index, after, term).filter((exact) => !kept.has(exact))
-      if (added.length === 0) return false
+      if (added.length === 0) return undefined
     }
     let neighbours: Set<string> | undefined
     this.#visitRivals(index, term, (rival) => {
@@ -301,11 +359,10 @@ export class Derivation {
       added ??= exactTermsAt(index, after, term)
       const same = added.find((exact) => held.includes(exact) || held[0] === term)
       if (same !== undefined) throw duplicateError(index.definition, same, rival, after.key)
-      if (isKeyedByTerm(index)) throw sharedTermError(index.definition, held[0] as string, added[0] as string)
       neighbours ??= new Set()
       if (neighbours.add(rival).size === neighboursMax) throw neighboursError(index.definition, added[0] as string)
     })
-    return true
+    return neighbours ?? noKeys
   }
 
   // Returns the exact terms that a key has at a term after the batch. Many keys of a batch may have the same rivals.
@@ -326,8 +383,9 @@ export class Derivation {
   // duplicates, so it reads a page only when `visit` has accepted the keys before it.
   #visitRivals(index: StoredIndex, term: string, visit: (rival: string) => void): void {
     this.#claims?.get(claimOf(index, term))?.forEach(visit)
+    if (isKeyedByTerm(index)) this.#claims?.get(claimOf(index, `${term}\0`))?.forEach(visit)
     if (this.#isCleared) return
-    if (isKeyedByTerm(index)) {
+    if (isKeyedByTerm(index) && !this.#mayHaveNeighbours(index, term)) {
       const holder = holderOf(index, this.#before, term)
       if (holder !== undefined) visit(holder)
       return

@@ -73,14 +73,6 @@ export function duplicateError(definition: Definition, term: string, ...primarie
   )
 }
 
-/** Returns the error for two different index keys that an index which is keyed by term cannot both hold. */
-export function sharedTermError(definition: Definition, held: string, refused: string): VarveError {
-  return new VarveError(
-    'VARVE_TOO_LARGE',
-    `The unique index '${definition.name}' cannot hold both ${shownTerm(held)} and ${shownTerm(refused)}: it was built without room for integers beyond 2^53 that round to the same 64-bit float. Declare it with another version while it has such an integer, which builds it with that room, and repeat the write.`
-  )
-}
-
 /** The most entries with one term that a write accepts, because it reads them all. No more 64-bit integers share one. */
 export const neighboursMax = 2_049
 

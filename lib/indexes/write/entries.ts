@@ -4,7 +4,7 @@ import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { Attribute } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import type { Document, IndexSource } from '../model/document.ts'
-import { type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
+import { allowsNeighbours, neighbourKeyOf, type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
 
 export interface IndexEntry {
   readonly term: string
@@ -46,9 +46,17 @@ export function* entriesOfTerms(
   for (const term of terms) yield { term, key: storedKeyBytesOf(index, term, primary), value, expiresAt }
 }
 
-export function isStored({ record }: StoredIndex, at: IndexSource, { key, value, expiresAt }: IndexEntry): boolean {
-  const stored = at.source.get(at.entriesOf(record.id), key, true)
+export function isStored(index: StoredIndex, at: IndexSource, entry: IndexEntry, primary: string): boolean {
+  const { term, key, value, expiresAt } = entry
+  const stored = at.source.get(at.entriesOf(index.record.id), asNeighbour(index, at, term, primary) ?? key, true)
   return stored?.value.equals(value) === true && stored.expiresAt === expiresAt
+}
+
+/** Returns the key of the index entry that a document has as a neighbour; undefined if it has none. */
+export function asNeighbour(index: StoredIndex, at: IndexSource, term: string, primary: string): Buffer | undefined {
+  if (!allowsNeighbours(index, term)) return undefined
+  const key = neighbourKeyOf(term, primary)
+  return at.source.get(at.entriesOf(index.record.id), key, false) && key
 }
 
 /** Returns the key of the document that holds a term. REQUIRES: the index is keyed by term. */

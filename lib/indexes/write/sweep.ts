@@ -21,7 +21,7 @@ import {
   termIn,
   termsBeside
 } from '../model/stored-index.ts'
-import { holderOf } from './entries.ts'
+import { asNeighbour, holderOf } from './entries.ts'
 import { costOf, entryCost, passStep, rangeOf, stepCounter, termCost } from './slices.ts'
 
 /** Makes one step from the stored position, which `noteOrphans` resets. Returns whether the sweep has ended. */
@@ -86,10 +86,13 @@ export function sweepDeleted(
     for (const attribute of index.definition.attributes) {
       const terms = countedTermsOf(attribute, old, counter)
       const kept = countedTermsOf(attribute, present, counter)
-      // Another document may have taken the term of a unique index.
-      for (const term of terms)
-        if (!mayInclude(kept, term) && (!isKeyedByTerm(index) || holderOf(index, at, term) === primary))
-          sink.del(space, storedKeyBytesOf(index, term, keyBytes))
+      for (const term of terms) {
+        if (mayInclude(kept, term)) continue
+        const neighbour = asNeighbour(index, at, term, primary)
+        // Another document may have taken the term of a unique index.
+        if (neighbour !== undefined || !isKeyedByTerm(index) || holderOf(index, at, term) === primary)
+          sink.del(space, neighbour ?? storedKeyBytesOf(index, term, keyBytes))
+      }
       counter.spend(entryCost * terms.size + termCost * kept.size)
     }
     onDocument()

@@ -45,7 +45,7 @@ export function* verifyIndex(
     const terms = yield* steps ?? retried(() => attribute.termsOf(document))
     for (const entry of entriesOfTerms(index, attribute, document, terms)) {
       if (counter.isSliceOver) yield
-      if (yield* retried(() => isStored(index, at, entry))) extra--
+      if (yield* retried(() => isStored(index, at, entry, document.key))) extra--
       else missing++
       counter.spend(2 * (termCost + entryCost))
     }

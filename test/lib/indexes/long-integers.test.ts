@@ -1,7 +1,11 @@
 // Indexes by field tell apart the integers that round to the same 64-bit float.
 
-import { expect, onTestFinished, test } from 'vitest'
-import { open } from '../../../lib/index.ts'
+import { readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Database } from '../../../lib/database/database.ts'
+import { open, repair, restore } from '../../../lib/index.ts'
 import { randomOf } from '../../server/support/random.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
@@ -81,19 +85,20 @@ test('a number finds what JSON has written for it, and hashes keep their digits'
   expect(await index.get(Number(id))).toBeUndefined()
 })
 
-test('a unique index names its limit, and holds neighbouring integers once its build has met one', async () => {
+test.each(['before', 'after'])('a unique index that is declared %s its first neighbours holds them', async (when) => {
   const path = scratch()
   let db = await opened(path)
   const put = (key: string, n: bigint) => db.put(key, `{"n":${n}}`, asText)
   const putAll = (values: Record<string, bigint>) =>
     db.batch(Object.entries(values).map(([key, n]) => ({ type: 'put', key, value: `{"n":${n}}`, ...asText })))
   const duplicate = { code: 'VARVE_DUPLICATE_KEY' }
+  if (when === 'after') await putAll({ a: id, b: id + 1n })
   await db.index('n', 'n', { unique: true }).ready
   await put('a', id)
-  await expect(put('b', id)).rejects.toThrow(`cannot both have the key ${id}n`)
-  await expect(put('b', id + 1n)).rejects.toMatchObject({ code: 'VARVE_TOO_LARGE', message: /another version/ })
-  await db.index('n', 'n', { unique: true, version: 2 }).ready
+  await expect(put('c', id)).rejects.toThrow(`cannot both have the key ${id}n`)
+  expect(db.dataFormat).toBe(1)
   await putAll({ b: id + 1n, c: id + 2n })
+  expect(db.dataFormat).toBe(when === 'before' ? 5 : 1)
   await db.close()
   db = await opened(path)
   await expect(put('d', id + 1n)).rejects.toMatchObject(duplicate)
@@ -117,4 +122,107 @@ test('a unique index holds all neighbours of 64 bits, and refuses more', async (
   await expect(db.put('more', textOf(2_049), asText)).rejects.toThrow(/at most 2049 integers.*as strings/)
   await expect(db.put('more', textOf(2_048), asText)).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
   await db.put('last', textOf(2_049), asText)
+})
+
+test.each([['a'], [['a', 'b']]])('random writes to a unique index on %j agree with a model', async (fields) => {
+  const random = randomOf(seedOf(`neighbours ${fields}`))
+  const integer = (): bigint => random.pick([id, id, -id, 7n]) + BigInt(random.below(5))
+  const db = await opened()
+  const index = db.index('n', fields, { unique: true })
+  const keyOf = (n: bigint) => (fields === 'a' ? n : [n, 'x'])
+  let model = new Map<string, bigint[]>()
+  for (let round = campaign('neighbours', { short: 120, long: 5_000 }); round > 0; round--) {
+    const next = new Map(model)
+    const batch = Array.from({ length: 1 + random.below(3) }, () => {
+      const key = random.pick(['', '\0', 'a', 'b', 'c', 'd'])
+      const kept = random.below(4) === 0 ? next.get(key) : undefined
+      const integers = kept ?? [...new Set(Array.from({ length: random.below(3) }, integer))]
+      next.set(key, integers)
+      if (integers.length === 0) return { type: 'del' as const, key }
+      const expiry = random.below(3) === 0 ? { ttl: 3_600_000 + round } : {}
+      return { type: 'put' as const, key, value: `{"a":[${integers}],"b":"x"}`, ...asText, ...expiry }
+    })
+    const all = [...next.values()].flat()
+    const isUnique = new Set(all).size === all.length
+    expect(await db.batch(batch).catch((error) => error.code)).toBe(isUnique ? undefined : 'VARVE_DUPLICATE_KEY')
+    if (isUnique) model = next
+    const entries = [...model].flatMap(([key, integers]) => integers.map((n) => ({ key, n })))
+    const reverse = round % 2 === 0
+    entries.sort((x, y) => (x.n < y.n === reverse ? 1 : -1))
+    const keys = entries.map(({ key }) => key)
+    expect((await index.iterator({ reverse }).all()).map(([key]) => key)).toEqual(keys)
+    const asked = integer()
+    const found = await db.query({ where: { n: { eq: keyOf(asked) } } })
+    expect(found.map(([key]) => key)).toEqual(entries.filter(({ n }) => n === asked).map(({ key }) => key))
+    const paged: string[] = []
+    let cursor: string | undefined
+    do {
+      const page = await db.page({ orderBy: 'n', reverse, cursor, limit: 2 })
+      paged.push(...page.entries.map(([key]) => key))
+      cursor = page.cursor
+    } while (cursor !== undefined)
+    expect(paged).toEqual([...new Set(keys)])
+    expect(await index.verify()).toMatchObject({ ok: true, missing: 0, extra: 0 })
+  }
+  expect(db.dataFormat).toBe(5)
+})
+
+test('a sweep removes neighbours, and their keys may return meanwhile', async () => {
+  const db = await opened()
+  const index = db.index('n', 'n', { unique: true })
+  const put = (i: number) => ({ type: 'put' as const, key: `k${i}`, value: `{"n":${id + BigInt(i * 100)}}`, ...asText })
+  await db.batch(Array.from({ length: 400 }, (_, i) => put(i)))
+  await Promise.all([db.clear({ gte: 'k' }), db.batch([put(5), put(4), put(3), put(2)])])
+  expect(await index.verify()).toEqual({ ok: true, entries: 4, missing: 0, extra: 0 })
+})
+
+test('a neighbour that is written during the build is stored once', async () => {
+  const db = await opened()
+  const put = (key: string, n: bigint) => ({ type: 'put' as const, key, value: `{"n":${n}}`, ...asText })
+  await db.batch([put('a', 1n), put('z', 2n)])
+  // A server's program is not held back by the build.
+  Database.componentsOf(db).skipsUnbuiltIndexes = true
+  await db.prepareFormat(5)
+  const index = db.index('n', 'n', { unique: true })
+  await Promise.all([db.batch([put('b', id), put('c', id + 1n)]), db.del('b'), index.ready])
+  expect(await index.verify()).toEqual({ ok: true, entries: 3, missing: 0, extra: 0 })
+})
+
+test('copies, archives and repairs keep the format of neighbours', async () => {
+  const [path, backups, url] = [scratch(), scratch(), pathToFileURL(scratch()).href]
+  {
+    await using db = await open<string, unknown>(path, { valueEncoding: 'json', archive: { url } })
+    await db.index('n', 'n', { unique: true, hashes: true, numeric: true }).ready
+    await db.hash('a').set('n', String(id))
+    await db.flushArchive()
+    expect(db.dataFormat).toBe(4)
+    await db.hash('b').set('n', String(id + 1n))
+    expect(db.dataFormat).toBe(5)
+    await db.flushArchive()
+    await db.backup(backups)
+  }
+  const restored = [scratch(), scratch()] as const
+  await Promise.all([restore(backups, restored[0]), restore(url, restored[1])])
+  for (const name of readdirSync(path)) if (name.startsWith('MANIFEST')) rmSync(join(path, name))
+  await repair(path)
+  for (const directory of [...restored, path]) {
+    await using db = await open(directory, { readOnly: true, valueEncoding: 'json' })
+    expect(db.dataFormat).toBe(5)
+    if (directory !== path) expect(await db.index('n').count({ gte: id })).toBe(2)
+  }
+})
+
+test('a synchronous read sees the first neighbour, and the next open states a format that it has missed', async () => {
+  const path = scratch()
+  const db = await opened(path)
+  await db.index('n', 'n', { unique: true }).ready
+  await db.put('a', `{"n":${id}}`, asText)
+  vi.spyOn(Database.componentsOf(db), 'prepareFormat').mockRejectedValue(new Error('The test holds the manifest.'))
+  const written = db.put('b', `{"n":${id + 1n}}`, asText)
+  expect(db.getSync('b', asText)).toBe(`{"n":${id + 1n}}`)
+  await written
+  expect(db.dataFormat).toBe(1)
+  await db.close()
+  const again = await opened(path)
+  expect([again.dataFormat, await again.index('n').count({ gte: id })]).toEqual([5, 2])
 })

@@ -52,6 +52,6 @@ test('the sweep of a deleted document that was written again computes the terms 
 
 test('a write counts the terms that it keeps', async () => {
   const { live, at, sink } = await start()
-  expect(new Derivation([live], at, at, sink).key(Buffer.from('a'))).toBeGreaterThan(2 * count)
+  expect(new Derivation([live], at, at, sink, () => undefined).key(Buffer.from('a'))).toBeGreaterThan(2 * count)
   expect(sink.put.mock.calls).toEqual([])
 })

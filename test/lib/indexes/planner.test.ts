@@ -187,7 +187,7 @@ describe('the reader of a source', () => {
     await using all = await filled()
     const { index, model, at } = all
     const source = new Workspace(at.source)
-    const derivation = new Derivation([index], at, { ...at, source }, source)
+    const derivation = new Derivation([index], at, { ...at, source }, source, () => undefined)
     change(model, (key, value) => {
       if (value === undefined) source.del(at.documents, Buffer.from(key))
       else source.put(at.documents, Buffer.from(key), Buffer.from(value))

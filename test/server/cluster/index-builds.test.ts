@@ -73,3 +73,23 @@ test('finalize has the indexes built again that an earlier version has not maint
   await until(() => indexOn(1)?.isComplete)
   expect(await ask(3, 'VARVE.INDEX VERIFY n')).toContain(`ok,1,entries,${size},missing,0,extra,0`)
 })
+
+test('neighbours in a unique index wait for cluster version 6, and their format reaches all members', async () => {
+  const { cluster, ask, indexOn, until } = await start()
+  const id = 1234567890123456789n
+  const formats = () => [1, 2, 3].map((member) => cluster.members.store(member).databases.dataFormat)
+  await ask(1, 'FLUSHDB')
+  await ask(1, 'VARVE.INDEX CREATE n UNIQUE')
+  await until(() => indexOn(1)?.isComplete)
+  expect(await ask(1, `SET a {"n":${id}}`)).toBe('OK')
+  expect(await ask(2, `SET b {"n":${id + 1n}}`)).toMatch(/'n' need cluster version 6.*upgrade finalize/)
+  cluster.version = 6
+  expect(formats()).toEqual([1, 1, 1])
+  expect(await ask(2, `SET b {"n":${id + 1n}}`)).toBe('OK')
+  await until(() => [2, 3].every((member) => indexOn(member)?.record.neighbours))
+  expect(formats()).toEqual([5, 5, 5])
+  await cluster.kill(1)
+  await cluster.members.elected()
+  expect(await ask(3, `SET c {"n":${id + 1n}}`)).toContain(`cannot both have the key ${id + 1n}n`)
+  expect(await ask(3, `VARVE.QUERY WHERE n = ${id + 1n} KEYS`)).toMatch(/,b$/)
+})

@@ -1,6 +1,6 @@
 // Release 0.3.0 (commit c1a56ded) beside eviction, expiring fields and remote indexes: what it refuses, and upgrades from it.
 // RELEASED_VARVE_0_3 names a checkout of that commit in which `npm run build` has run.
-import { execFile, execFileSync, fork } from 'node:child_process'
+import { execFileSync, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -17,29 +17,14 @@ import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
 import { formatOf } from './support/collections.ts'
-import { ask, hashesOf, lead } from './support/members.ts'
+import { commandLineOf, hashesOf, lead, say } from './support/members.ts'
 
 const checkout = process.env['RELEASED_VARVE_0_3']
 const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
 const patiently = { timeout: 120_000, interval: 100 }
 const later = 4_000_000_000_000
 
-/** The exit code and the output of the old command line. */
-const old = (...args: string[]): Promise<string> =>
-  new Promise((resolve) =>
-    execFile(process.execPath, [released, ...args], (error, out, errors) =>
-      resolve(`${error?.code ?? 0} ${out}${errors}`)
-    )
-  )
-
-/** Only an election is a reason to ask again. */
-async function say(node: Node, line: string): Promise<string> {
-  let last = ''
-  await expect
-    .poll(async () => (last = await ask(node, ...line.split(' '))), patiently)
-    .not.toMatch(/LEADER|leader|closed/)
-  return last
-}
+const old = commandLineOf(released)
 
 const finalize = ({ port }: Node) => varve(['cluster', 'upgrade', 'finalize', '--port', String(port)])
 

@@ -7,7 +7,8 @@
 //
 // A log object is a checked line (disk/checked-line.ts) with `"format":1` and the fields of LogObjectHeader as JSON. In
 // one of the kind 'records', packed records follow (native/core/archive/packed_records.h). In place of `dataFormat`
-// it has `allowsCollections`. With data format 4 it has `"format":2`, so that version 0.3.0 refuses to replay it.
+// it has `allowsCollections`. With data format 4 it has `"format":2`, and with 5 `"format":3`, so that earlier versions
+// refuse to replay it.
 //
 // 1. A log object is only created if its name is free, and never changes. So only one writer can continue a log object.
 // 2. Each header has the checksum of the header before it, and that of its own records.
@@ -182,7 +183,7 @@ export function encodeLogObject(
 ): { readonly link: Link; readonly bytes: Buffer } {
   const { dataFormat, ...rest } = header
   const json = Buffer.from(
-    JSON.stringify({ format: dataFormat === 4 ? 2 : 1, ...rest, allowsCollections: dataFormat > 1 })
+    JSON.stringify({ format: Math.max(1, dataFormat - 2), ...rest, allowsCollections: dataFormat > 1 })
   )
   const line = checkedLine(json)
   assert(line.length <= headerBytesMax, `the header of a log object has ${line.length} bytes`)
@@ -200,12 +201,13 @@ export function decodeLogObject(url: string, number: number, bytes: Buffer): Log
   const json = end < 0 ? undefined : contentOf(bytes.subarray(0, end))
   if (json === undefined) throw damagedLogObject(url, 'does not match its checksum')
   const { format, allowsCollections, ...rest } = parsed(json)
-  if (isCount(format) && format !== 1 && format !== 2) {
-    const text = `The archive has format ${format}; this varve reads 1 and 2 (${url}).`
+  if (isCount(format) && (format < 1 || format > 3)) {
+    const text = `The archive has format ${format}; this varve reads 1 to 3 (${url}).`
     throw new VarveError('VARVE_UNSUPPORTED', text, { file: url })
   }
   const body = bytes.subarray(end + 1)
-  const header: Partial<LogObjectHeader> = { ...rest, dataFormat: format === 2 ? 4 : allowsCollections ? 3 : 1 }
+  const dataFormat = format === 3 ? 5 : format === 2 ? 4 : allowsCollections ? 3 : 1
+  const header: Partial<LogObjectHeader> = { ...rest, dataFormat }
   const statesFormat = isCount(format) && typeof allowsCollections === 'boolean'
   if (!statesFormat || !isHeader(header) || (header.kind === 'records') !== body.length > 0) {
     throw damagedLogObject(url, 'is malformed')

@@ -156,7 +156,12 @@ export class MemberLog implements LogStorage {
     const { dataFormat } = this.#member.database
     if (dataFormat === newestFormat) return undefined
     let needed: DataFormat = dataFormat
-    for (const entry of entries) needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), isOfSystem(entry)))
+    for (const entry of entries) {
+      const mayHaveRecords = isOfSystem(entry)
+      // Only the record of an index needs a format above 4.
+      if (mayHaveRecords || dataFormat < 4)
+        needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), mayHaveRecords))
+    }
     return needed > dataFormat ? needed : undefined
   }
 

@@ -1,6 +1,6 @@
 // Finds the documents that the last writes of a workspace have changed, and derives their index entries in slices.
 import { CacheMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
-import { Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
+import { type BeforeNeighbours, Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace, Write } from '../../../../lib/internal/workspace.ts'
 import { type Key, systemDatabase } from '../store.ts'
 import { indexSourceOf, WorkspaceSink } from './catalog.ts'
@@ -39,16 +39,21 @@ export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounte
   return all
 }
 
-export function derivationOn(workspace: Workspace, database: number, indexes: readonly StoredIndex[]): Derivation {
+export function derivationOn(
+  workspace: Workspace,
+  database: number,
+  indexes: readonly StoredIndex[],
+  beforeNeighbours: BeforeNeighbours
+): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
-  return new Derivation(indexes, before, after, new WorkspaceSink(workspace))
+  return new Derivation(indexes, before, after, new WorkspaceSink(workspace), beforeNeighbours)
 }
 
 export function* deriveAll(
   workspace: Workspace,
   { database, keys, ranges }: Changed,
-  indexes: readonly StoredIndex[],
+  derivation: Derivation,
   budget: WorkCounter
 ): Steps<void> {
   let [taken, prefetched] = [0, 0]
@@ -56,7 +61,7 @@ export function* deriveAll(
     while (taken < keys.length) yield keys[taken++] as Key
   }
   const { source } = workspace.beneath(systemDatabase)
-  for (const awaited of derivationOn(workspace, database, indexes).all(counted(), ranges, budget)) {
+  for (const awaited of derivation.all(counted(), ranges, budget)) {
     if (!(awaited instanceof CacheMiss) || awaited.isLong || taken <= prefetched) yield awaited
     else {
       prefetched = taken + prefetchedKeys

@@ -29,7 +29,7 @@ import {
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import type { Databases } from '../databases.ts'
-import { type Key, StoreError, systemDatabase } from '../store.ts'
+import { allowedFormat, type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
 import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
@@ -222,14 +222,26 @@ export class StoreIndexes implements Indexes {
     }
     if (only === undefined) return undefined
     const indexes = this.#maintainedIn(workspace, only.space)
-    return indexes.length > 0 ? derivationOn(workspace, only.space, indexes).keyInSteps(only.key, budget) : undefined
+    if (indexes.length === 0) return undefined
+    return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours).keyInSteps(only.key, budget)
   }
 
   *#updateAll(workspace: Workspace, budget: WorkCounter): Steps<void> {
     for (const changed of yield* changedIn(workspace, budget)) {
       const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
-      if (indexes.length > 0) yield* deriveAll(workspace, changed, indexes, budget)
+      if (indexes.length === 0) continue
+      const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours)
+      yield* deriveAll(workspace, changed, derivation, budget)
     }
+  }
+
+  readonly #beforeNeighbours = ({ name }: IndexRecord): void => {
+    const { databases, member } = this.#context
+    if (allowedFormat(member?.cluster?.version) < 5) {
+      const text = `Two integers beyond 2^53 that round to the same 64-bit float in the unique index '${name}' need cluster version 6: upgrade all members, then run \`varve cluster upgrade finalize\``
+      throw new StoreError('TOO_LARGE', text)
+    }
+    if (databases.dataFormat < 5) throw new CacheMiss(() => databases.prepareFormat(5))
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */

@@ -1,8 +1,10 @@
 // What the tests of upgrades do with a member and its directory.
+import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { expect } from 'vitest'
 import { Wire } from '../../../../server/cli/connection/wire.ts'
 import type { ClusterProcesses, Node } from '../../cluster/support/nodes.ts'
 
@@ -19,6 +21,25 @@ export async function ask({ port }: Node, ...request: string[]): Promise<string>
   await using wire = await Wire.connect({ host: '127.0.0.1', port })
   return await wire.call(...request).then(String, String)
 }
+
+/** Only an election is a reason to ask again. */
+export async function say(node: Node, line: string): Promise<string> {
+  let last = ''
+  await expect
+    .poll(async () => (last = await ask(node, ...line.split(' '))), { timeout: 120_000, interval: 100 })
+    .not.toMatch(/LEADER|leader|closed/)
+  return last
+}
+
+/** The function resolves to the exit code and the output of a command of this program. */
+export const commandLineOf =
+  (program: string) =>
+  (...args: string[]): Promise<string> =>
+    new Promise((resolve) =>
+      execFile(process.execPath, [program, ...args], (error, out, errors) =>
+        resolve(`${error?.code ?? 0} ${out}${errors}`)
+      )
+    )
 
 export async function lead(cluster: ClusterProcesses, node: Node): Promise<void> {
   for (let leader = await cluster.leader(); leader !== node; leader = await cluster.leader())
