@@ -82,6 +82,14 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
   return result
 }
 
+const nothingWritten = 'Nothing was written;'
+
+/** Corrects the refusal of a request that has stored a part. It loses its code, which promises the same to clients. */
+const afterFlush = (error: unknown): unknown =>
+  error instanceof Error && error.message.includes(nothingWritten)
+    ? new Error(error.message.replace(nothingWritten, 'A part of it is written; check the keys, and'))
+    : error
+
 export class SlicedExecution {
   readonly #job: SlicedJob
   /** Only for a script. Its signal aborts the execution, as after SCRIPT KILL. */
@@ -186,6 +194,8 @@ export class SlicedExecution {
         await commit(execution)
         return replies
       })
+    } catch (error) {
+      throw this.#isPartlyStored ? afterFlush(error) : error
     } finally {
       isolation?.end()
       flushed?.close()

@@ -47,3 +47,14 @@ test('a request is not refused while its writes are being stored', async () => {
   expect([await send('FT.DROPINDEX i DD'), await send('DBSIZE')]).toEqual(['OK', 0])
   expect(commits).toBeGreaterThan(1)
 })
+
+test('a refusal after a part is stored says so', async () => {
+  const store = await databaseStore()
+  const { send } = await searching({ store })
+  await send('FT.CREATE i SCHEMA tag TAG')
+  await Promise.all(Array.from({ length: 1_200 }, (_, i) => send(`HSET k${i} tag a`)))
+  const decide = vi.spyOn(store, 'decide')
+  fillHeap(() => decide.mock.calls.some(([{ workspace }]) => workspace?.writes.some(({ space }) => space === 0)))
+  expect(String(await send('FT.DROPINDEX i DD'))).toMatch(/ERR The \w+ fills the heap .* A part of it is written/)
+  expect(await send('DBSIZE')).toBeLessThan(1_200)
+})
