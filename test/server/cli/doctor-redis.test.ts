@@ -107,6 +107,11 @@ test('the module and the type of RedisJSON are no problem', async () => {
   expect(await checkMock(options)).toMatchObject({ code: 0, problems: [] })
 })
 
+test("varve's own search module is no problem", async () => {
+  const { problems } = await checkMock({ info: { varve_version: '0.5.0', module: 'name=search,ver=20600' } })
+  expect(problems).toEqual([])
+})
+
 test('the sample is bounded, covers each database, and is whole on request', async () => {
   const keys = [...keysNamed(...Array.from({ length: 500 }, (_, i) => `k${i}`)), { database: 1, key: 'c', value: 'v' }]
   const few = await checkMock({ keys }, '--sample', '20')

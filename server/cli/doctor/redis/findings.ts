@@ -121,7 +121,7 @@ function modules(inventory: Inventory): Finding[] {
 }
 
 function search(inventory: Inventory): Finding[] {
-  if (!inventory.modules.has('search')) return []
+  if (!inventory.modules.has('search') || inventory.nodes[0]?.info.has('varve_version')) return []
   const advice = 'If you use it, send FT.CREATE again after an import, and run your tests against varve'
   return [
     warning('modules', `this server has search. varve searches without stemming, ranking or aggregation. ${advice}`)
