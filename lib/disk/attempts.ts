@@ -108,6 +108,14 @@ export class Attempts {
     }
   }
 
+  /** Precedes a pause of work. The returned function follows it, and restores the mark. */
+  keep(): () => void {
+    const mark = this.#marks[0] as number
+    return () => {
+      if (mark !== 0 && this.#mayWrite) this.#mark(mark)
+    }
+  }
+
   /** `isOwner` is false if another process has taken the directory. */
   async close(isOwner: boolean): Promise<void> {
     const hasFile = this.#file !== undefined || this.#marksAllPlaces

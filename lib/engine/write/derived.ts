@@ -4,14 +4,20 @@
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
+import type { Turn } from '../read/turn.ts'
 import type { Workspace } from './workspace/workspace.ts'
 
 /** Collects reads from the disk instead of waiting for them. If there are any, the result is void. */
 export type Fetches = Promise<unknown>[]
 
+export type Slices = Generator<undefined, void, void>
+
 export interface Derived {
-  /** Adds the operations that follow from those of a batch. If it throws, nothing of the batch is written. */
-  derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): void
+  /**
+   * Adds the operations that follow from those of a batch. If it throws, nothing of the batch is written. With `fetches`
+   * it yields after each slice of a long document.
+   */
+  derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): Slices
   /** `derive` for a long write of one hash, without decoding its batch. After a CacheMiss, the batch has to be rewound. */
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void
   /** Whether the writes of hashes have derived operations, and so may be refused. */
@@ -27,17 +33,26 @@ export interface Derived {
 export type Deriving = Pick<Derived, 'derive'>
 
 /** Completes the open batch, which writes into these spaces. REQUIRES: all earlier writes are applied. */
-function addDerived(batch: Batch, spaces: ReadonlyMap<number, Deriving>, fetches: Fetches | undefined): void {
+function* addDerived(batch: Batch, spaces: ReadonlyMap<number, Deriving>, fetches: Fetches | undefined): Slices {
   const operations: LoggedOperation[] = []
   for (const operation of operationsOf(batch.openPayload(), true))
     checkHeapAt('batch', operations.push(operation), heapCosts.write)
   for (const [id, derived] of spaces) {
-    if (operations.some(({ space }) => space === id)) derived.derive(operations, batch, fetches)
+    if (operations.some(({ space }) => space === id)) yield* derived.derive(operations, batch, fetches)
   }
 }
 
 /** After this many rounds the disk is read synchronously: the cache drops the blocks before they are used. */
 const roundsMax = 4
+/** The cost of a slice in point reads. */
+const sliceWeight = 256
+
+/** One attempt to derive the operations. */
+interface Round {
+  readonly mark: ReturnType<Batch['mark']>
+  readonly fetches: Fetches
+  readonly slices: Slices
+}
 
 /**
  * Completes a batch with its *derived* operations, which update the indexes of the spaces that it writes.
@@ -45,51 +60,77 @@ const roundsMax = 4
  * To remove the old index entries, it has to read the values that the batch replaces. `prepare` tries that without
  * waiting. If a value is not in memory, it starts a fetch and takes the added operations back, and the batch waits in
  * the write queue for the next round. `finish` is called just before the batch is written.
+ *
+ * A round pauses within a long document. The batch is then at the front of the write queue, so no value changes meanwhile.
  */
 export class Completion {
   readonly batch: Batch
   readonly #spaces: ReadonlyMap<number, Deriving>
-  #fetching: Promise<unknown> | undefined
+  readonly #turn: Turn
+  #waiting: Promise<unknown> | undefined
+  #paused: Round | undefined
   #rounds = 0
   #isDone = false
   /** The error of the last round, such as a duplicate in a unique index. Only that of the final round counts. */
   #failure: { readonly error: unknown } | undefined
 
-  constructor(batch: Batch, spaces: ReadonlyMap<number, Deriving>) {
+  constructor(batch: Batch, spaces: ReadonlyMap<number, Deriving>, turn: Turn) {
     this.batch = batch
     this.#spaces = spaces
+    this.#turn = turn
   }
 
   /**
-   * Makes one round. Returns a promise if it has to be called again after a fetch. `isNext` says that all earlier
-   * writes are applied. Without it the values may still change, so the round only warms the cache.
+   * Makes one round, or continues it. Returns a promise if it has to be called again after a fetch or a pause. `isNext`
+   * says that all earlier writes are applied. Without it the values may still change, so the round only warms the cache.
    */
   prepare(isNext: boolean): Promise<unknown> | undefined {
-    if (this.#fetching !== undefined || this.#rounds++ >= roundsMax) return this.#fetching
-    const fetches: Fetches = []
-    const mark = this.batch.mark()
-    this.#derive(fetches)
+    if (this.#waiting !== undefined) return this.#waiting
+    if (this.#paused === undefined && this.#rounds++ >= roundsMax) return undefined
+    const round = this.#paused ?? this.#newRound()
+    const { mark, fetches, slices } = round
+    this.#paused = undefined
+    while (this.#advance(slices) && isNext && fetches.length === 0) {
+      const pause = this.#turn.spend(sliceWeight)
+      if (pause === undefined) continue
+      this.#paused = round
+      return this.#waitFor(pause)
+    }
     this.#isDone = isNext && fetches.length === 0
     if (!this.#isDone) this.batch.rewind(mark)
-    if (fetches.length === 0) return undefined
-    this.#fetching = Promise.allSettled(fetches).then(() => {
-      this.#fetching = undefined
-    })
-    return this.#fetching
+    return fetches.length === 0 ? undefined : this.#waitFor(Promise.allSettled(fetches))
   }
 
-  /** Blocks if the disk is still needed. Throws if the batch is refused. REQUIRES: earlier writes are applied. */
+  /**
+   * Blocks if the disk is still needed, and begins a paused round again. Throws if the batch is refused. REQUIRES:
+   * earlier writes are applied.
+   */
   finish(): void {
-    if (!this.#isDone) this.#derive(undefined)
+    if (this.#paused !== undefined) this.batch.rewind(this.#paused.mark)
+    if (!this.#isDone) this.#advance(addDerived(this.batch, this.#spaces, undefined))
     if (this.#failure !== undefined) throw this.#failure.error
   }
 
-  #derive(fetches: Fetches | undefined): void {
+  #newRound(): Round {
+    const fetches: Fetches = []
+    return { mark: this.batch.mark(), fetches, slices: addDerived(this.batch, this.#spaces, fetches) }
+  }
+
+  #waitFor(awaited: Promise<unknown>): Promise<unknown> {
+    this.#waiting = awaited.then(() => {
+      this.#waiting = undefined
+    })
+    return this.#waiting
+  }
+
+  /** Returns whether there is a further slice. */
+  #advance(slices: Slices): boolean {
     this.#failure = undefined
     try {
-      addDerived(this.batch, this.#spaces, fetches)
+      return slices.next().done !== true
     } catch (error) {
       this.#failure = { error }
+      return false
     }
   }
 }

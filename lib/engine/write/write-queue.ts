@@ -79,16 +79,17 @@ export class WriteQueue {
         continue
       }
       this.#queue.shift()
-      if (record.start !== undefined) {
+      const { start } = record
+      if (start !== undefined) {
         this.#onThread = next
-        const end = await record.start()
+        const end = await start()
         this.#onThread = undefined
         this.#end(next, end)
         for (const work of this.#between.splice(0)) work()
       } else this.#end(next, () => record.writeNow())
       // This lets the event loop continue after much work. In any case it yields one microtask, in which the code that
       // awaits this record continues before the next record is written.
-      await this.#turn.spend(record.start === undefined ? record.weight : 1)
+      await this.#turn.spend(start === undefined ? record.weight : 1)
     }
     this.#isProcessing = false
   }

@@ -13,6 +13,7 @@
 // front.
 
 import native from '#native'
+import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Spans } from '../../base/spans.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -21,7 +22,7 @@ import { Completion, type Deriving } from './derived.ts'
 import type { WriteObservers } from './observer.ts'
 import { durablePart, newRecord, type PendingRecord } from './pending-record.ts'
 import { RecordWriter, type RecordWriterContext } from './record-writer.ts'
-import { WriteQueue } from './write-queue.ts'
+import { type QueuedRecord, WriteQueue } from './write-queue.ts'
 
 export interface WriterContext extends RecordWriterContext {
   /** Why all direct writes are refused: in a cluster member, writes go through Raft. */
@@ -34,6 +35,9 @@ const resolved = Promise.resolve()
 
 /** The cost of an operation on an indexed space. A weight of 1 is the cost of reading one key (read/turn.ts). */
 const deferredWeight = 8
+
+const isLarge = ({ operations, payloadBytes }: Batch): boolean =>
+  operations > limits.slicedOperations || payloadBytes > limits.slicedBytes
 
 export class Writer {
   readonly #context: WriterContext
@@ -165,7 +169,7 @@ export class Writer {
       const { refusal: full } = this.#context.health
       if (full !== undefined && batch.puts > 0) throw full
       if (spaces !== undefined) {
-        const completion = new Completion(batch, spaces)
+        const completion = new Completion(batch, spaces, this.#context.turn)
         if (!this.#isAtFront && (completion.prepare(isNext) !== undefined || !isNext))
           return this.#defer(completion, sync)
         completion.finish()
@@ -202,26 +206,36 @@ export class Writer {
     record.isOwn = this.#isOwn
     record.weight = batch.operations * deferredWeight
     const result = record.isDurable ? durablePart(record) : record.written
-    const writeNow = (): void => {
+    // Returns whether the batch is accepted.
+    const complete = (): boolean => {
       this.#deferred--
       try {
         if (this.failure !== undefined) throw this.failure
         completion.finish()
         batch.finish()
         this.#queuedSequence += batch.operations
-        this.#recordWriter.write(record, batch)
+        return true
       } catch (error) {
         record.reject(error as Error)
         record.rejectDurable(error as Error)
+        return false
       }
+    }
+    const start = async () => (complete() ? this.#recordWriter.writeOnThread(record, batch) : noop)
+    const queued: QueuedRecord = {
+      weight: record.weight,
+      prepare: () => completion.prepare(true),
+      // The size is known only after `prepare`.
+      get start() {
+        return isLarge(batch) ? start : undefined
+      },
+      writeNow: () => void (complete() && this.#recordWriter.write(record, batch))
     }
     // The queue keeps the old batch. The new one starts small, because many deferred batches may wait at once.
     this.#batch = new Batch(512)
     this.#queuedSequence = this.#submittedSequence()
     this.#deferred++
-    this.#recordWriter.track(
-      this.#queue.add({ weight: record.weight, prepare: () => completion.prepare(true), writeNow })
-    )
+    this.#recordWriter.track(this.#queue.add(queued))
     return result
   }
 
@@ -385,18 +399,17 @@ export class Writer {
       this.#recordWriter.answer(record)
       return
     }
-    const isLarge = batch.operations > limits.slicedOperations || batch.payloadBytes > limits.slicedBytes
     if (this.#isAtFront) this.#queuedSequence += batch.operations
-    if (!this.#isAtFront && (isLarge || this.#queue.last !== undefined)) this.#enqueue(record, batch, isLarge)
+    if (!this.#isAtFront && (isLarge(batch) || this.#queue.last !== undefined)) this.#enqueue(record, batch)
     else this.#recordWriter.write(record, batch)
   }
 
-  #enqueue(record: PendingRecord, batch: Batch, isLarge: boolean): void {
+  #enqueue(record: PendingRecord, batch: Batch): void {
     this.#batch = new Batch()
     this.#queuedSequence = this.#submittedSequence() + batch.operations
     const written = this.#queue.add({
       weight: batch.operations,
-      start: isLarge ? () => this.#recordWriter.writeOnThread(record, batch) : undefined,
+      start: isLarge(batch) ? () => this.#recordWriter.writeOnThread(record, batch) : undefined,
       writeNow: () => this.#recordWriter.write(record, batch)
     })
     this.#recordWriter.track(written)

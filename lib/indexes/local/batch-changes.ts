@@ -3,9 +3,10 @@
 import { noop } from '../../base/empty.ts'
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
+import { SliceCounter, unsliced } from '../../base/slices.ts'
 import { CacheMiss, putFlags, type Range } from '../../base/source.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
-import type { Fetches } from '../../engine/write/derived.ts'
+import type { Fetches, Slices } from '../../engine/write/derived.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { IndexSource } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
@@ -60,14 +61,10 @@ export function changesOfCollection(before: IndexSource, workspace: Workspace, k
   return { before, after: { ...before, source }, keys: [key], ranges: [] }
 }
 
-/** Runs a read. With `fetches`, a CacheMiss starts its fetch and is not thrown, so all keys are fetched together. */
-export function fetching(fetches: Fetches | undefined, read: () => unknown): void {
-  try {
-    read()
-  } catch (error) {
-    if (fetches === undefined || !(error instanceof CacheMiss)) throw error
-    fetches.push(error.fetch())
-  }
+/** With `fetches`, a CacheMiss starts its fetch, so all keys are fetched together. Anything else is thrown. */
+export function noteMiss(error: unknown, fetches: Fetches | undefined): void {
+  if (fetches === undefined || !(error instanceof CacheMiss)) throw error
+  fetches.push(error.fetch())
 }
 
 // A write that a synchronous read has brought forward cannot wait, so the manifest follows it. Until then, and after a
@@ -78,28 +75,42 @@ function raiseFormat(context: IndexContext, mayWait: boolean): void {
   context.prepareFormat(5).catch(noop)
 }
 
-export function deriveChanges(
+/** With `fetches`, it pauses within long documents. REQUIRES: there is an index. */
+export function* deriveChanges(
   indexes: readonly LiveIndex[],
   { before, after, keys, ranges }: Changes,
   sink: Sink,
   fetches: Fetches | undefined,
   mayWait = fetches !== undefined
-): void {
-  const derivation = new Derivation(indexes, before, after, sink, () =>
-    raiseFormat((indexes[0] as LiveIndex).store.context, mayWait)
-  )
+): Slices {
+  const { context } = (indexes[0] as LiveIndex).store
+  const derivation = new Derivation(indexes, before, after, sink, () => raiseFormat(context, mayWait))
   for (const range of ranges) {
-    fetching(fetches, () => {
+    try {
       const listed = derivation.range(range)
       if (listed !== undefined) keys.push(...listed)
       else for (const live of indexes) live.orphanGc.addRange(range, before.source.nowMs)
-    })
+    } catch (error) {
+      noteMiss(error, fetches)
+    }
   }
   const seen = keys.length < 2 ? undefined : new Set<string>()
+  const counter = fetches && new SliceCounter()
   for (const key of keys) {
     if (seen !== undefined && seen.size === seen.add(textOf(key)).size) continue
     checkHeapAt('batch', seen?.size ?? 1, heapCosts.write)
-    fetching(fetches, () => derivation.key(key))
+    try {
+      const steps = derivation.keyInSteps(key, counter ?? unsliced, counter !== undefined)
+      for (let step = steps.next(); step.done !== true; step = steps.next()) {
+        if (step.value !== undefined) throw step.value
+        const resume = context.attempts.keep()
+        yield
+        resume()
+        counter?.renew()
+      }
+    } catch (error) {
+      noteMiss(error, fetches)
+    }
   }
   if (derivation.hasLeftOrphans) for (const live of indexes) live.orphanGc.addWholeIndex()
 }

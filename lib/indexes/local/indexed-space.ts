@@ -7,7 +7,7 @@ import { invalid, VarveError } from '../../base/errors.ts'
 import { nearest } from '../../base/nearest.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
-import type { Derived, Fetches } from '../../engine/write/derived.ts'
+import type { Derived, Fetches, Slices } from '../../engine/write/derived.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'
@@ -19,7 +19,7 @@ import { eraseIndex, type IndexRecord, isBuiltFor, newRecord, noteOutdated, putN
 import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
 import { allowWorkOn } from '../write/work.ts'
-import { changesOf, changesOfCollection, deriveChanges, fetching } from './batch-changes.ts'
+import { changesOf, changesOfCollection, deriveChanges, noteMiss } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
@@ -331,26 +331,29 @@ export class IndexedSpace implements Derived {
     return { derive: (operations, batch, fetches) => this.derive(operations, batch, fetches, functions()) }
   }
 
-  derive(
+  *derive(
     operations: readonly LoggedOperation[],
     batch: Batch,
     fetches: Fetches | undefined,
     records: Iterable<IndexRecord> = this.#records.values()
-  ): void {
+  ): Slices {
     const before = this.#latest(fetches === undefined)
     const hasPuts = operations.some(({ type, space }) => type === 'put' && space === this.space.id)
-    fetching(fetches, () => {
+    try {
       const indexes = this.#maintained(records, before, batch, hasPuts)
       if (indexes.length > 0)
-        deriveChanges(indexes, changesOf(before, operations, this.coversHashes), sinkOf(batch), fetches)
-    })
+        yield* deriveChanges(indexes, changesOf(before, operations, this.coversHashes), sinkOf(batch), fetches)
+    } catch (error) {
+      noteMiss(error, fetches)
+    }
   }
 
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void {
     const before = this.#latest(mayBlock)
     const records = [...this.#records.values()].filter(({ definition }) => coversHashes(definition))
     const indexes = this.#maintained(records, before, batch, workspace.grows)
-    deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined, !mayBlock)
+    if (indexes.length > 0)
+      deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined, !mayBlock).next()
   }
 
   // Returns the indexes that a write has to update, and marks the others as outdated.

@@ -12,6 +12,7 @@ import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
+import { SweptTerms } from '../write/swept-terms.ts'
 import { workOn } from '../write/work.ts'
 import { report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
@@ -103,12 +104,19 @@ export class IndexOrphanGc {
     const onDocument = (): void => {
       if (store.context.isClosed) this.#closingEntries++
     }
+    const [terms, onLongDocument] = [new SweptTerms(), () => this.addWholeIndex()]
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
       next = await this.#runner.write((at, sink, counter, mayBlock) => {
-        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, { start, work }, counter)
+        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, { start, terms, work }, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
-        return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, counter)
+        return sweepDeleted(
+          this.#index,
+          at,
+          sink,
+          { span: { ...span, start }, before, onDocument, onLongDocument },
+          counter
+        )
       })
     }
   }

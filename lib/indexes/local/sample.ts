@@ -41,7 +41,7 @@ function compareWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean {
     const entries = entriesOfDocument(live, visitedDocument(work, at, primary), (error) => refusals.push(error))
     let [left, isComplete] = [documentEntriesMax, true]
     for (const entry of entries) {
-      isComplete = isStored(live, at, entry)
+      isComplete = isStored(live, at, entry, primary)
       if (!isComplete || --left === 0) break
     }
     // A process with a larger heap has indexed it.

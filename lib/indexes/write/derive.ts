@@ -2,14 +2,15 @@
 //
 // 1. Only the states before and after the whole batch count, so two documents can exchange their unique keys.
 // 2. `range` reads before it writes, so it can be repeated after a CacheMiss. After any other error, such as
-//    VARVE_DUPLICATE_KEY, and after a CacheMiss of `key`, the caller has to undo the batch.
+//    VARVE_DUPLICATE_KEY, and if it abandons `keyInSteps`, the caller has to undo the batch.
 // 3. A term that a document keeps needs no write, even during a build, which has added it or will add it.
 // 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the batch.
 // 5. It holds the terms of one attribute at a time, and passes each write to the sink at once.
 
 import { checkHeap, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
-import { unsliced, type WorkCounter } from '../../base/slices.ts'
+import { keyBytesMax } from '../../base/keys.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms, termsInSteps } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
@@ -29,7 +30,7 @@ import {
   storedKeyBytesOf,
   unknownTerms
 } from '../model/stored-index.ts'
-import { duplicateError, neighboursError, neighboursMax } from './duplicates.ts'
+import { duplicateError, longNeighbourError, neighboursError, neighboursMax } from './duplicates.ts'
 import { asNeighbour, holderOf } from './entries.ts'
 import { costOf, DocumentCounter, entryUnitsOf, rangeOf, retried, termCost } from './slices.ts'
 
@@ -101,8 +102,8 @@ export class Derivation {
   }
 
   /**
-   * Handles a deleted range, and returns its keys, which the caller passes to `key`. Returns undefined if there are too
-   * many, and leaves their index entries to a sweep. REQUIRES: `key` was not called yet.
+   * Handles a deleted range, and returns its keys, which the caller passes to `keyInSteps`. Returns undefined if there are too
+   * many, and leaves their index entries to a sweep. REQUIRES: `keyInSteps` was not called yet.
    */
   range(range: Range): Uint8Array[] | undefined {
     if (this.#isCleared) return []
@@ -123,14 +124,6 @@ export class Derivation {
     if (rest === undefined && keys.length <= listedKeysMax) return keys
     this.#noteOrphans()
     return undefined
-  }
-
-  /** `keyInSteps` without a pause. Returns the units of work. */
-  key(keyBytes: Uint8Array): number {
-    const counter = new DocumentCounter(unsliced, 0)
-    const awaited = this.keyInSteps(keyBytes, counter, false).next().value
-    if (awaited !== undefined) throw awaited
-    return counter.units
   }
 
   /** Derives the index writes of a changed key. The sink keeps `keyBytes`. */
@@ -332,6 +325,7 @@ export class Derivation {
     const claimant = this.#claims?.get(claimOf(index, term))?.at(-1)
     const holder = claimant ?? (this.#isCleared ? undefined : holderOf(index, this.#before, term))
     if (holder === undefined || !neighbours.has(holder)) return storedKeyBytesOf(index, term, keyBytes)
+    if (term.length + key.length >= keyBytesMax) throw longNeighbourError(index.definition, key)
     if (!this.#mayHaveNeighbours(index, term)) {
       const record = storedRecordOf(this.#before, index.record.id) ?? index.record
       this.#beforeNeighbours(record)

@@ -2,6 +2,7 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
+import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { shown } from '../../bytes/explained.ts'
@@ -82,6 +83,12 @@ export function neighboursError(definition: Definition, refused: string): VarveE
     `The unique index '${definition.name}' cannot hold ${shownTerm(refused)}: it holds at most ${neighboursMax} integers that round to the same 64-bit float. Store integers of more than 64 bits as strings.`
   )
 }
+
+export const longNeighbourError = (definition: Definition, primary: string): VarveError =>
+  new VarveError(
+    'VARVE_TOO_LARGE',
+    `The unique index '${definition.name}' cannot take the entry ${definition.shownKey(primary)}: an index key with an integer beyond 2^53 and the key of its entry are limited to ${keyBytesMax - 1} bytes together. Shorten one of them.`
+  )
 
 /** Returns the error that reports the duplicates that were written before the index existed. */
 export function oldDuplicatesError(definition: Definition, duplicates: Duplicates): VarveError {

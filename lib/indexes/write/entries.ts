@@ -1,10 +1,14 @@
 // The index entries of one document.
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
-import type { Attribute } from '../model/attribute.ts'
+import { keyBytesMax } from '../../base/keys.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import type { Steps } from '../../base/source.ts'
+import { type Attribute, termsInSteps } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import type { Document, IndexSource } from '../model/document.ts'
 import { allowsNeighbours, neighbourKeyOf, type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
+import { entryUnitsOf, retried } from './slices.ts'
 
 export interface IndexEntry {
   readonly term: string
@@ -32,6 +36,31 @@ export function* entriesOfDocument(
   }
 }
 
+/** `entriesOfDocument` in slices. It ignores a refusal. */
+export function* visitEntries(
+  index: StoredIndex,
+  document: Document | undefined,
+  counter: WorkCounter,
+  visit: (entry: IndexEntry) => void
+): Steps<void> {
+  const { definition } = index
+  yield* definition.parsing(document, counter) ?? []
+  if (document === undefined || !definition.covers(document)) return
+  try {
+    for (const attribute of definition.attributes) {
+      const steps = yield* retried(() => termsInSteps(attribute, document, counter))
+      const terms = yield* steps ?? retried(() => attribute.termsOf(document))
+      for (const entry of entriesOfTerms(index, attribute, document, terms)) {
+        visit(entry)
+        counter.spend(entryUnitsOf(entry.key, entry.value))
+        if (counter.isSliceOver) yield
+      }
+    }
+  } catch (error) {
+    if (!isRefusal(error)) throw error
+  }
+}
+
 /** REQUIRES: the terms are those of the attribute, so that the document has read all that it needs. */
 export function* entriesOfTerms(
   index: StoredIndex,
@@ -54,7 +83,7 @@ export function isStored(index: StoredIndex, at: IndexSource, entry: IndexEntry,
 
 /** Returns the key of the index entry that a document has as a neighbour; undefined if it has none. */
 export function asNeighbour(index: StoredIndex, at: IndexSource, term: string, primary: string): Buffer | undefined {
-  if (!allowsNeighbours(index, term)) return undefined
+  if (!allowsNeighbours(index, term) || term.length + primary.length >= keyBytesMax) return undefined
   const key = neighbourKeyOf(term, primary)
   return at.source.get(at.entriesOf(index.record.id), key, false) && key
 }

@@ -6,7 +6,7 @@ import type { WorkCounter } from '../../base/slices.ts'
 import { putFlags } from '../../base/source.ts'
 import type { Work } from '../../disk/attempts.ts'
 import { markIn } from '../model/catalog.ts'
-import { documentAt, type IndexSource } from '../model/document.ts'
+import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import { markKey, noteSwept } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import type { Span } from '../model/spans.ts'
@@ -18,23 +18,35 @@ import {
   primaryOf,
   type StoredIndex,
   storedKeyBytesOf,
-  termIn,
-  termsBeside
+  termIn
 } from '../model/stored-index.ts'
 import { asNeighbour, holderOf } from './entries.ts'
 import { costOf, entryCost, passStep, rangeOf, stepCounter, termCost } from './slices.ts'
+import type { SweptTerms } from './swept-terms.ts'
+
+/** What the steps of one sweep share. */
+export interface Sweep {
+  readonly terms: SweptTerms
+  readonly work?: Work | undefined
+}
 
 /** Makes one step from the stored position, which `noteOrphans` resets. Returns whether the sweep has ended. */
 export function sweepStep(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  counter: WorkCounter = stepCounter(),
-  work?: Work
+  sweep: Sweep,
+  counter: WorkCounter = stepCounter()
 ): boolean {
   const { id } = index.record
   const position = markIn(at.source, at.system, id, 'sweep')
-  const next = sweepEntries(index, at, sink, { start: position === undefined ? '' : textOf(position), work }, counter)
+  const next = sweepEntries(
+    index,
+    at,
+    sink,
+    { ...sweep, start: position === undefined ? '' : textOf(position) },
+    counter
+  )
   if (next === undefined) noteSwept(sink, at.system, id)
   else sink.put(at.system, bytesOf(markKey(id, 'sweep')), bytesOf(next), undefined, putFlags.shrinking)
   return next === undefined
@@ -45,21 +57,23 @@ export function sweepEntries(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  { start, work }: { readonly start: string; readonly work?: Work | undefined },
+  { start, terms: swept, work }: Sweep & { readonly start: string },
   counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
-  const visit = (key: string, keyBytes: Buffer, value: Buffer): void => {
+  let unfinished: string | undefined
+  const visit = (key: string, keyBytes: Buffer, value: Buffer): boolean => {
     const primary = primaryOf(index, key, value)
-    const document = documentAt(at, primary)
-    // A document has many index entries, and healthy work must not return to a place.
-    work?.visit(key, document?.size ?? 0)
     const term = termIn(index, key, primary)
-    const terms = termsBeside(index, document, term, counter)
-    if (!mayInclude(terms, term)) sink.del(space, keyBytes)
-    counter.spend(costOf(document) + termCost * terms.size + entryCost)
+    // A document has many index entries, and healthy work must not return to a place.
+    const terms = swept.beside(index, at, { primary, term }, counter, (bytes) => work?.visit(key, bytes))
+    if (terms === undefined) unfinished = key
+    else if (!mayInclude(terms, term)) sink.del(space, keyBytes)
+    counter.spend(entryCost)
+    return terms !== undefined
   }
-  return passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, counter)
+  const next = passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, counter)
+  return unfinished ?? next
 }
 
 /** A deleted range, and a snapshot that still shows its documents. */
@@ -67,6 +81,16 @@ export interface Deleted {
   readonly span: Span
   readonly before: IndexSource
   onDocument(): void
+  /** The step has skipped a document that would take too long, so the whole index has to be swept. */
+  onLongDocument(): void
+}
+
+const longDocumentBytes = 2 ** 16
+
+function isLong({ definition }: StoredIndex, document: Document | undefined): boolean {
+  // This reads the fields of a hash, which then count in its size.
+  if (document?.kind === 'hash') for (const attribute of definition.attributes) attribute.expiryOf(document)
+  return (document?.size ?? 0) > longDocumentBytes
 }
 
 /** Makes a step as `sweepEntries` does, but examines only the index entries of the deleted documents. */
@@ -74,14 +98,21 @@ export function sweepDeleted(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  { span, before, onDocument }: Deleted,
+  { span, before, onDocument, onLongDocument }: Deleted,
   counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
   const visit = (primary: string, keyBytes: Buffer): void => {
     const document = documentAt(before, primary, keyBytes)
+    const rewritten = documentAt(at, primary, keyBytes)
+    counter.spend(costOf(rewritten))
+    if (isLong(index, document) || isLong(index, rewritten)) {
+      counter.spend(costOf(document))
+      onLongDocument()
+      return
+    }
     const old = coveredBy(index.definition, document)
-    const present = coveredBy(index.definition, documentAt(at, primary, keyBytes))
+    const present = coveredBy(index.definition, rewritten)
     // After a CacheMiss the next step repeats these deletes, which does no harm.
     for (const attribute of index.definition.attributes) {
       const terms = countedTermsOf(attribute, old, counter)

@@ -6,6 +6,7 @@ import {
   needsBuild,
   rangeOf,
   type StoredIndex,
+  SweptTerms,
   stepCounter,
   stepUnits,
   sweepStep,
@@ -25,6 +26,7 @@ interface Task {
   total?: number
   /** The document within which the last step has ended. */
   unfinished?: Unfinished | undefined
+  readonly terms: SweptTerms
 }
 
 const hasWork = (index: StoredIndex): boolean => needsBuild(index) || !index.isOrphanFree
@@ -64,7 +66,11 @@ export class IndexBuilds {
       for (const index of catalog.of(database).filter(hasWork)) {
         if (this.#tasks.has(index.record.id)) continue
         const needsTotal = needsBuild(index) && index.progress?.total === undefined
-        this.#tasks.set(index.record.id, { database, uncounted: needsTotal ? index : undefined })
+        this.#tasks.set(index.record.id, {
+          database,
+          uncounted: needsTotal ? index : undefined,
+          terms: new SweptTerms()
+        })
       }
     }
   }
@@ -98,7 +104,7 @@ export class IndexBuilds {
   }
 
   /** Returns false if the index needs no work, or is not in this database any more. */
-  #step({ workspace }: DecisionView, id: number, { database, total, unfinished }: Task): Unfinished | boolean {
+  #step({ workspace }: DecisionView, id: number, { database, total, unfinished, terms }: Task): Unfinished | boolean {
     const indexes = this.#store.indexes.catalogIn(workspace).of(database)
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
@@ -107,7 +113,7 @@ export class IndexBuilds {
     if (needsBuild(index))
       return buildStep(index, at, new WorkspaceSink(workspace), { counter, work, total, unfinished }).unfinished ?? true
     if (work.stopReason() !== undefined) return false
-    sweepStep(index, at, workspace, counter, work)
+    sweepStep(index, at, workspace, { terms, work }, counter)
     return true
   }
 }

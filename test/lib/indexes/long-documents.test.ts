@@ -1,8 +1,10 @@
 // Work that pauses within a document has the results of work that does not.
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { renewingCounter, unsliced } from '../../../lib/base/slices.ts'
 import { atOnce } from '../../../lib/base/source.ts'
+import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
+import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
 import { ValueDocument } from '../../../lib/indexes/model/document.ts'
 import { parseLongJson } from '../../../lib/indexes/model/long-json.ts'
 import { CompiledField } from '../../../lib/indexes/schema/attributes.ts'
@@ -10,6 +12,9 @@ import { piecesOf } from '../../../lib/indexes/schema/pieces.ts'
 import type { SchemaField } from '../../../lib/indexes/schema/schema.ts'
 import { tagsIn } from '../../../lib/indexes/schema/values.ts'
 import { wordsIn } from '../../../lib/indexes/schema/words.ts'
+import { stepCounter } from '../../../lib/indexes/write/slices.ts'
+import { sweepEntries } from '../../../lib/indexes/write/sweep.ts'
+import { SweptTerms } from '../../../lib/indexes/write/swept-terms.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -89,4 +94,67 @@ test.each([0, 1, 1_000])('a build that pauses within a document is right if it i
   await built
   expect(written).toBeLessThan(1_000)
   expect(await index.verify()).toEqual({ ok: true, entries: 1, missing: 0, extra: 0 })
+})
+
+const tagsFrom = (first: number, length = 4_000) => ({ tags: Array.from({ length }, (_, i) => first + i) })
+
+async function indexed(options = {}) {
+  const db = await open<string, unknown>(scratch(), { valueEncoding: 'json' })
+  onTestFinished(() => db.close())
+  const index = db.index('tags', 'tags', options)
+  await index.ready
+  return { db, index, live: index.live }
+}
+
+test.each([false, true])('a write pauses within a document, and keeps its place; forced: %s', async (isForced) => {
+  const { db, index } = await indexed({ unique: true })
+  const { turn, writer } = Database.componentsOf(db)
+  const spend = vi.spyOn(turn, 'spend').mockImplementation(() => new Promise((resolve) => setImmediate(resolve)))
+  const writes = [db.put('a', tagsFrom(0)), db.put('b', tagsFrom(3_999)), db.put('c', tagsFrom(-1, 1))]
+  const outcomes = Promise.all(writes.map((write) => write.catch((error) => error.code)))
+  for (let i = 0; i < 3; i++) await new Promise(setImmediate)
+  expect(writer.counts.operations).toBeLessThan(100)
+  if (isForced) expect(db.getSync('c')).toEqual({ tags: [-1] })
+  expect(await outcomes).toEqual([undefined, 'VARVE_DUPLICATE_KEY', undefined])
+  spend.mockRestore()
+  expect(await index.verify()).toEqual({ ok: true, entries: 2, missing: 0, extra: 0 })
+})
+
+test.each([0, 1, 100])(
+  'a sweep pauses within a document that is written %i times, and keeps its terms',
+  async (writes) => {
+    const { db, live } = await indexed()
+    await db.put('a', tagsFrom(0, 16_000))
+    const sliced = vi.spyOn(
+      (live.definition.attributes[0] as Attribute).sliced as NonNullable<Attribute['sliced']>,
+      'termsOf'
+    )
+    const [terms, sink] = [new SweptTerms(), { put: vi.fn(), del: vi.fn(), deleteRange: vi.fn() }]
+    let [pauses, computations] = [0, 0]
+    for (let start: string | undefined = ''; start !== undefined; ) {
+      sliced.mockClear()
+      const next: string | undefined = sweepEntries(
+        live,
+        live.store.sourceOf(live.space.id, true),
+        sink,
+        { start, terms },
+        stepCounter()
+      )
+      computations += sliced.mock.calls.length
+      if (next?.endsWith('a') === true && pauses++ < writes) await db.put('a', { ...tagsFrom(0, 16_000), pauses })
+      start = next
+    }
+    expect([computations, sink.del.mock.calls]).toEqual([1 + Math.min(writes, 2), []])
+    expect(pauses).toBeGreaterThanOrEqual(2)
+  }
+)
+
+test('a long document in a deleted range is left to a sweep of the whole index', async () => {
+  const { db, index, live } = await indexed()
+  await db.batch(Array.from({ length: 300 }, (_, i) => ({ type: 'put', key: `k${i}`, value: tagsFrom(i, 1) })))
+  await db.put('k', { ...tagsFrom(0, 10), text: 'x'.repeat(70_000) })
+  const addWholeIndex = vi.spyOn(live.orphanGc, 'addWholeIndex')
+  await db.clear({ gte: 'k' })
+  expect(await index.verify()).toEqual({ ok: true, entries: 0, missing: 0, extra: 0 })
+  expect(addWholeIndex).toHaveBeenCalledOnce()
 })

@@ -167,6 +167,16 @@ test.each([['a'], [['a', 'b']]])('random writes to a unique index on %j agree wi
   expect(db.dataFormat).toBe(5)
 })
 
+test('a neighbour needs room for its key in the key of its index entry', async () => {
+  const db = await opened()
+  const long = 'k'.repeat(65_530)
+  await db.index('n', 'n', { unique: true }).ready
+  await Promise.all([db.put('a', `{"n":${id}}`, asText), db.put('b', `{"n":${id + 1n}}`, asText)])
+  await expect(db.put(long, `{"n":${id + 2n}}`, asText)).rejects.toThrow(/limited to 65534 bytes together/)
+  await db.put(long, `{"n":${-id}}`, asText)
+  expect(await db.index('n').verify()).toMatchObject({ ok: true, entries: 3 })
+})
+
 test('a sweep removes neighbours, and their keys may return meanwhile', async () => {
   const db = await opened()
   const index = db.index('n', 'n', { unique: true })

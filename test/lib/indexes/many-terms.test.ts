@@ -1,13 +1,14 @@
 // The work for a document with many terms.
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SliceCounter } from '../../../lib/base/slices.ts'
-import { CacheMiss } from '../../../lib/base/source.ts'
+import { atOnce, CacheMiss } from '../../../lib/base/source.ts'
 import { open } from '../../../lib/index.ts'
 import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
 import { everything } from '../../../lib/indexes/model/spans.ts'
 import { Derivation } from '../../../lib/indexes/write/derive.ts'
 import { stepCounter } from '../../../lib/indexes/write/slices.ts'
 import { sweepDeleted, sweepEntries } from '../../../lib/indexes/write/sweep.ts'
+import { SweptTerms } from '../../../lib/indexes/write/swept-terms.ts'
 import { verifyIndex } from '../../../lib/indexes/write/verify.ts'
 import { scratch } from '../../support/directory.ts'
 
@@ -40,18 +41,26 @@ test('verify computes the terms once, also if each index entry needs the disk', 
 
 test('a step of a sweep counts the terms that it computes', async () => {
   const { live, termsOf, at, sink } = await start()
-  sweepEntries(live, at, sink, { start: '' }, new SliceCounter(2 * count))
+  sweepEntries(live, at, sink, { start: '', terms: new SweptTerms() }, new SliceCounter(2 * count))
   expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
 })
 
 test('the sweep of a deleted document that was written again computes the terms of each version once', async () => {
   const { live, termsOf, at, sink } = await start()
-  sweepDeleted(live, at, sink, { span: everything, before: at, onDocument: vi.fn() }, stepCounter())
+  sweepDeleted(
+    live,
+    at,
+    sink,
+    { span: everything, before: at, onDocument: vi.fn(), onLongDocument: vi.fn() },
+    stepCounter()
+  )
   expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
 })
 
 test('a write counts the terms that it keeps', async () => {
   const { live, at, sink } = await start()
-  expect(new Derivation([live], at, at, sink, () => undefined).key(Buffer.from('a'))).toBeGreaterThan(2 * count)
+  const counter = new SliceCounter(2 * count + 1)
+  atOnce(new Derivation([live], at, at, sink, () => undefined).keyInSteps(Buffer.from('a'), counter))
+  expect(counter.isSliceOver).toBe(true)
   expect(sink.put.mock.calls).toEqual([])
 })

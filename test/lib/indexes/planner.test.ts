@@ -1,7 +1,8 @@
 // Random queries on both readers of the planner give what testing every document gives.
 import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
-import { CacheMiss, type Steps } from '../../../lib/base/source.ts'
+import { unsliced } from '../../../lib/base/slices.ts'
+import { atOnce, CacheMiss, type Steps } from '../../../lib/base/source.ts'
 import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import { LocalReader } from '../../../lib/indexes/local/reader.ts'
 import { Index } from '../../../lib/indexes/local/secondary-index.ts'
@@ -191,7 +192,7 @@ describe('the reader of a source', () => {
     change(model, (key, value) => {
       if (value === undefined) source.del(at.documents, Buffer.from(key))
       else source.put(at.documents, Buffer.from(key), Buffer.from(value))
-      derivation.key(Buffer.from(key))
+      atOnce(derivation.keyInSteps(Buffer.from(key), unsliced))
     })
     await compare(index, model, readerOn({ ...at, source }, slices))
   })

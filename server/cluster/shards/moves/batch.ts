@@ -14,7 +14,7 @@
 // - The timer of a hash whose fields expire is left out. The target makes it from the head.
 // - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
 //   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
-import { type DataFormat, type Entry, laterFormat, putFlags } from '../../../../lib/internal/base.ts'
+import { type DataFormat, type Entry, laterFormat, putFlags, textOf } from '../../../../lib/internal/base.ts'
 import {
   deleteOrphans,
   formatOfHead,
@@ -26,7 +26,7 @@ import {
   shiftedHead,
   withTimerFor
 } from '../../../../lib/internal/collections.ts'
-import { Batch, type LoggedOperation, movedBrackets, operationsOf } from '../../../../lib/internal/store.ts'
+import { Batch, type LoggedOperation, movedBrackets, operationsOf, type Work } from '../../../../lib/internal/store.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { ownsKey } from '../../../base/topology/shards/move-steps.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
@@ -35,14 +35,19 @@ import { subEntriesIn } from '../../member/writes/leader-orphan-gc.ts'
 
 type Value = Partial<Pick<Entry, 'expiresAt' | 'isTyped'>> & { readonly value?: Uint8Array }
 
+/** The source only copies values, so a shorter one cannot end its process. */
+const markedBytes = 2 ** 20
+
 export class BatchContent {
   readonly batch: Batch
   readonly leadMs: number
   /** What the target needs to store the batch. */
   format: DataFormat = 1
+  readonly #work: Work
   #deletedCollections = 0
 
-  constructor(leadMs: number, expectedBytes: number) {
+  constructor(leadMs: number, expectedBytes: number, work: Work) {
+    this.#work = work
     this.batch = new Batch(expectedBytes + 16 * 2 ** 10)
     this.leadMs = leadMs
     this.batch.beginBatch()
@@ -58,6 +63,7 @@ export class BatchContent {
     if (isTyped) this.format = laterFormat(this.format, formatOfHead(value as Uint8Array))
     const atMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - this.leadMs)
     const bytes = value as Uint8Array
+    if (bytes.length >= markedBytes) this.#work.visit(textOf(key))
     this.batch.put(
       database,
       key,

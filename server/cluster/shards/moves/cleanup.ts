@@ -6,9 +6,11 @@
 // leader starts from the beginning.
 import { noBytes, type Page, textOf } from '../../../../lib/internal/base.ts'
 import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../../lib/internal/collections.ts'
+import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { maskOf } from '../../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import { hasReplies } from '../../../core/services/sessions/member-session.ts'
+import { orIfLong, writeInSlices } from '../../../core/store/long-decisions.ts'
 import { fetched } from '../../../core/store/reading.ts'
 import { databaseIndexes } from '../../../core/store/store.ts'
 import { subEntriesIn } from '../../member/writes/leader-orphan-gc.ts'
@@ -103,8 +105,10 @@ export class Cleanup {
 
   /** Returns the number of deleted keys. That of a shard with indexes depends on the size of the documents. */
   async #deleteFirst(keys: readonly Buffer[]): Promise<number> {
-    const { indexes, databases } = this.#task.context.store
-    const work = databases.attempts.of('The cleanup after a move of slots', this.#task.move.id)
+    const task = this.#task
+    const { store } = task.context
+    const { indexes, databases } = store
+    const work = databases.attempts.of('The cleanup after a move of slots', task.move.id)
     const stopReason = work.stopReason()
     if (stopReason !== undefined) throw new Error(stopReason)
     if (indexes.mayExist) {
@@ -112,18 +116,34 @@ export class Cleanup {
       const snapshot = databases.source(true)
       await snapshot.prefetch(this.#database, keys).finally(() => snapshot.close())
     }
+    const deleteIn = (workspace: Workspace, database: number, key: Buffer): { result: undefined } => {
+      work.visit(textOf(key))
+      workspace.del(database, key)
+      return { result: undefined }
+    }
     let count = keys.length
-    await this.#task.change((record, _, { workspace }) => {
+    const brief = task.change((record, _, { workspace }) => {
       const [database, unitsEnd] = [this.#database, indexes.units + indexUnitsMax]
       writeMoved(workspace, () => {
         for (count = 0; count < keys.length && indexes.units < unitsEnd; count++) {
           const key = keys[count] as Buffer
-          if (indexes.mayExist) work.visit(textOf(key))
-          workspace.del(database, key)
-          indexes.updateNow(workspace)
+          if (indexes.mayExist) indexes.runBriefly(workspace, () => deleteIn(workspace, database, key))
+          else workspace.del(database, key)
         }
       })
       return record
+    })
+    await orIfLong(brief, () => {
+      // The last of these keys has the long document.
+      const first = keys.slice(0, ++count)
+      return writeInSlices(store, (workspace) => {
+        const database = this.#database
+        if (task.isWanted(store.shard.recordIn(workspace)))
+          writeMoved(workspace, () => {
+            for (const key of first) deleteIn(workspace, database, key)
+          })
+        return { result: undefined }
+      })
     })
     return count
   }

@@ -4,14 +4,15 @@
 // 1. Each batch with a piece of a hash writes all its index entries again. So none is missing after the last piece.
 // 2. An unreadable hash, or one that is renamed during the move, can leave orphans in an index. So the move ends by
 //    asking for a sweep.
-import { type Source, textOf } from '../../../../lib/internal/base.ts'
+import { type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
 import { idOf, isOwnerKey } from '../../../../lib/internal/collections.ts'
 import {
   documentAt,
-  entriesOfDocument,
   type IndexEntry,
   noteOrphans,
-  type StoredIndex
+  retried,
+  type StoredIndex,
+  visitEntries
 } from '../../../../lib/internal/indexes.ts'
 import { operationsOf } from '../../../../lib/internal/store.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
@@ -38,21 +39,29 @@ function largeKeysIn(batch: Uint8Array): Map<number, Set<string>> {
 }
 
 /** `write` applies the batch to the workspace. */
-export function indexingLargeHashes(store: Store, workspace: Workspace, batch: Uint8Array, write: () => void): void {
+export function* indexingLargeHashes(
+  store: Store,
+  workspace: Workspace,
+  batch: Uint8Array,
+  counter: WorkCounter,
+  write: () => void
+): Steps<void> {
   const indexes = hashIndexesIn(store, workspace)
   const keys = indexes.length === 0 ? undefined : largeKeysIn(batch)
   const sink = new WorkspaceSink(workspace)
-  const forEachEntry = (source: Source, visit: (space: number, entry: IndexEntry) => void): void => {
-    for (const [database, index] of indexes)
-      for (const key of keys?.get(database) ?? [])
-        for (const entry of entriesOfDocument(index, documentAt(indexSourceOf(source, database), key)))
-          visit(indexSpaceOf(index.record.id), entry)
+  function* forEachEntry(source: Source, visit: (space: number, entry: IndexEntry) => void): Steps<void> {
+    for (const [database, index] of indexes) {
+      for (const key of keys?.get(database) ?? []) {
+        const document = yield* retried(() => documentAt(indexSourceOf(source, database), key))
+        yield* visitEntries(index, document, counter, (entry) => visit(indexSpaceOf(index.record.id), entry))
+      }
+    }
   }
   const before = keys && workspace.upTo(workspace.savepoint().writes)
   write()
   if (before === undefined) return
-  forEachEntry(before, (space, { key }) => sink.del(space, key))
-  forEachEntry(workspace, (space, { key, value, expiresAt }) => sink.put(space, key, value, expiresAt))
+  yield* forEachEntry(before, (space, { key }) => sink.del(space, key))
+  yield* forEachEntry(workspace, (space, { key, value, expiresAt }) => sink.put(space, key, value, expiresAt))
 }
 
 /** Has to be in the entry with which the target takes over, or ends its cleanup. */

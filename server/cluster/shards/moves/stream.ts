@@ -24,6 +24,7 @@ import {
   ownerOf
 } from '../../../../lib/internal/collections.ts'
 import { Cursor, type Logged, type LoggedOperation } from '../../../../lib/internal/store.ts'
+import { plannedIdOf } from '../../../base/topology/shards/operation.ts'
 import { maskOf } from '../../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import { positionsKey, systemSpace } from '../../../core/store/databases.ts'
@@ -81,10 +82,14 @@ export class MoveStream {
     const end = database.history.end.sequence
     const start = from ?? { sequence: end, database: 0, from: '', scanned: 0, keys: 0, bytes: 0 }
     if (start.sequence > end) throw new Error('Another leader of this shard has continued the move.')
+    // All attempts of a move share this work, because the controller repeats an aborted one.
+    const work = databases.attempts.of('Sending a move of slots', plannedIdOf(task.move))
+    const stopReason = work.stopReason()
+    if (stopReason !== undefined) throw new BrokenStream(stopReason)
     const snapshot = databases.source(true, 'short')
     try {
       const hasPage = task.restMs === 0 && !isScanned(start)
-      const content = new BatchContent(time.leadMs, hasPage ? task.pageLimits.bytesMax : 0)
+      const content = new BatchContent(time.leadMs, hasPage ? task.pageLimits.bytesMax : 0, work)
       const scan = new Scan({ snapshot, databases, mask: this.#mask, content }, start)
       const cursor = this.#cursorAt(start.sequence)
       await this.#readLog(cursor, end, { snapshot, content, scan, moving: new Map(), databases: new Map() })

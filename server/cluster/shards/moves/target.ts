@@ -5,8 +5,16 @@
 // record, so whichever is committed first excludes the other, and later calls are answered with that outcome.
 
 import { VarveError } from '../../../../lib/index.ts'
-import { dataFormatOf, type Fields, fieldsOf, noBytes } from '../../../../lib/internal/base.ts'
+import {
+  dataFormatOf,
+  type Fields,
+  fieldsOf,
+  noBytes,
+  type Steps,
+  type WorkCounter
+} from '../../../../lib/internal/base.ts'
 import { isRefusal } from '../../../../lib/internal/indexes.ts'
+import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { countOf } from '../../../base/peers/calls.ts'
 import type { ShardMessage } from '../../../base/topology/shards/calls.ts'
 import { rangeOf, slotsIn, within } from '../../../base/topology/shards/map.ts'
@@ -15,6 +23,7 @@ import type { Move } from '../../../base/topology/shards/moves.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import { intersectionOf } from '../../../base/topology/shards/slot-set.ts'
 import { cleaningOutdated } from '../../../base/topology/shards/suspension.ts'
+import { orIfLong, writeInSlices } from '../../../core/store/long-decisions.ts'
 import { changesTo, parseDeclarations } from '../../../core/store/shard-indexes.ts'
 import { putMarker } from '../../../core/store/shard-state.ts'
 import { allowedFormat, type DecisionView, systemDatabase } from '../../../core/store/store.ts'
@@ -114,24 +123,28 @@ export class MoveTarget {
     const work = store.databases.attempts.of('A move of slots', JSON.stringify(name), 'repeat the move')
     const stopReason = work.stopReason()
     if (stopReason !== undefined) return this.abort(name, stopReason)
-    try {
-      if (header?.hasCollections === true) await store.databases.prepareFormat(dataFormatOf(header.format ?? 3))
-      return await decideOnRecord(store, (record, view): Decided<Answer> => {
-        const { move } = record
-        let received = receivedIn(view)
-        const isWanted = isReceiving(move, name) && header?.number === received.pieces
-        if (isWanted && header !== undefined && bytes !== undefined) {
-          const { workspace } = view
-          const destination = { workspace, record, databases: store.databases, leadMs: store.time.leadMs }
-          if (store.indexes.mayExist) work.visit(String(header.number))
-          indexingLargeHashes(store, workspace, bytes, () => writeBatch(bytes, destination))
-          received = receivedWith(received, header, store.time.leadMs)
-          workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(received)))
-        }
+    function* writePiece(workspace: Workspace, counter: WorkCounter): Steps<void> {
+      const [record, { databases, time }] = [store.shard.recordIn(workspace) as ShardRecord, store]
+      const [{ move }, received] = [record, receivedIn({ workspace })]
+      const isWanted = isReceiving(move, name) && header?.number === received.pieces
+      if (!isWanted || header === undefined || bytes === undefined) return
+      const destination = { workspace, record, databases, leadMs: time.leadMs }
+      if (store.indexes.mayExist) work.visit(String(header.number))
+      yield* indexingLargeHashes(store, workspace, bytes, counter, () => writeBatch(bytes, destination))
+      const next = receivedWith(received, header, time.leadMs)
+      workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(next)))
+    }
+    const decide = (): Promise<Answer> =>
+      decideOnRecord(store, (record, view): Decided<Answer> => {
+        store.indexes.runBriefly(view.workspace, writePiece)
+        const [{ move }, received] = [record, receivedIn(view)]
         if (!isReceiving(move, name)) return { result: outcomeIn(record, name) }
         if (fence === undefined) return { result: this.#answerOf(received, view) }
         return this.#takeOver({ ...record, move }, view, received, fence)
       })
+    try {
+      if (header?.hasCollections === true) await store.databases.prepareFormat(dataFormatOf(header.format ?? 3))
+      return await orIfLong(decide(), () => writeInSlices(store, writePiece).then(decide))
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_DISK_FULL') return this.abort(name, diskFull)
       if (isRefusal(error)) return this.abort(name, `${error.message} Change or delete that key, or drop the index.`)
@@ -205,7 +218,7 @@ export class MoveTarget {
 const isReceiving = (move: Move | undefined, name: MoveName): move is Move & { readonly step: 'receiving' } =>
   move?.step === 'receiving' && isSame(move, name)
 
-function receivedIn({ workspace }: DecisionView): Received {
+function receivedIn({ workspace }: Pick<DecisionView, 'workspace'>): Received {
   const stored = workspace.get(systemDatabase, receivedKey)
   return stored === undefined ? { pieces: 0 } : JSON.parse(stored.value.toString())
 }

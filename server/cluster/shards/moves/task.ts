@@ -68,6 +68,11 @@ export class MoveTask {
     return isSame(move, this.move) && (move?.step === 'cleaning') === (this.move.step === 'cleaning')
   }
 
+  /** Whether the task may write in a decision that has this record. */
+  isWanted(record: ShardRecord | undefined): record is ShardRecord & { readonly move: Move } {
+    return !this.isOver && this.#concerns(record?.move)
+  }
+
   end(): void {
     this.#isEnded = true
     this.#wakeSignal.wake()
@@ -96,7 +101,7 @@ export class MoveTask {
   change(change: (record: ShardRecord, move: Move, view: DecisionView) => ShardRecord): Promise<void> {
     return decideOnRecord(this.context.store, (record, view) => ({
       result: undefined,
-      next: !this.isOver && this.#concerns(record.move) ? change(record, record.move, view) : record
+      next: this.isWanted(record) ? change(record, record.move, view) : record
     }))
   }
 

@@ -4,6 +4,7 @@ import { deleteSubEntriesAt, RemovalStore } from '../../../../lib/internal/colle
 import type { Evictor, Victim } from '../../../../lib/internal/eviction.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
+import { orIfLong, writeInSlices } from '../../store/long-decisions.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import { databaseIndexes, type Key, type Store, systemDatabase } from '../../store/store.ts'
 import type { Notifications } from '../notifications/notifications.ts'
@@ -37,13 +38,15 @@ interface VictimBatch {
 export async function removeVictims(context: Removal, victims: readonly Victim[]): Promise<number> {
   const { store, statistics, mayEvict } = context
   const decisions = batchesOf(victims, store).map(async (batch) => {
-    const count = await store.decide({
+    const writes = (workspace: Workspace) => ({ result: mayEvict(workspace) ? remove(context, batch, workspace) : 0 })
+    const brief = store.decide({
       database: databaseOf(store, batch.space),
       keys: batch.victims.map(({ key }) => key),
       count: batch.victims.length,
       units: batch.units,
-      decide: ({ workspace }) => (mayEvict(workspace) ? remove(context, batch, workspace) : 0)
+      decide: ({ workspace }) => store.indexes.runBriefly(workspace, writes)
     })
+    const count = await orIfLong(brief, () => writeInSlices(store, writes))
     statistics.counts.keysEvicted += count
     return count
   })

@@ -4,7 +4,16 @@
 //    update, which adds the index entries for the later writes. So these are in the same atomic unit.
 // 2. An update precedes each declaration, so the writes of one update all have the same indexes.
 // 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
-import { assert, CacheMiss, type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
+import {
+  assert,
+  CacheMiss,
+  SliceCounter,
+  type Source,
+  type Steps,
+  textOf,
+  unsliced,
+  type WorkCounter
+} from '../../../../lib/internal/base.ts'
 import {
   allowWorkOn,
   buildStep,
@@ -29,11 +38,12 @@ import {
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import type { Databases } from '../databases.ts'
+import { tooLong } from '../signals.ts'
 import { allowedFormat, type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
 import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
-import type { Indexes } from './types.ts'
+import type { DocumentWrites, Indexes } from './types.ts'
 
 export interface IndexesContext {
   readonly databases: Databases
@@ -53,6 +63,8 @@ const indexesMax = 500
 const declarationsMiBMax = 4
 /** A request with more writes is not examined for a single document. */
 const fewWrites = 64
+/** After this much work, the server's own writes of documents begin again in slices. */
+const briefUnitsMax = 16_000
 
 export class StoreIndexes implements Indexes {
   units = 0
@@ -156,6 +168,28 @@ export class StoreIndexes implements Indexes {
     const steps = this.mayExist ? this.update(workspace, this.#unlimited) : undefined
     if (steps !== undefined) withoutWaiting(steps)
     workspace.markIndexed()
+  }
+
+  *withUpdate<Result>(workspace: Workspace, writes: DocumentWrites<Result>, counter: WorkCounter): Steps<Result> {
+    const outcome = writes(workspace, counter)
+    const result = 'result' in outcome ? outcome.result : yield* outcome
+    if (this.mayExist) yield* this.update(workspace, counter) ?? []
+    workspace.markIndexed()
+    return result
+  }
+
+  runBriefly<Result>(workspace: Workspace, writes: DocumentWrites<Result>): Result {
+    const whole = new SliceCounter(briefUnitsMax)
+    const counter: WorkCounter = {
+      get isSliceOver() {
+        return whole.isSliceOver
+      },
+      spend: (units) => {
+        whole.spend(units)
+        this.units += units
+      }
+    }
+    return withoutWaiting(this.withUpdate(workspace, writes, counter), counter)
   }
 
   declare(workspace: Workspace, database: number, definition: Definition): StoredIndex {
@@ -301,11 +335,12 @@ function* allOrNothing(workspace: Workspace, update: Steps<void>): Steps<void> {
   workspace.markIndexed()
 }
 
-/** Throws the first CacheMiss that needs a fetch. */
-function withoutWaiting<Result>(steps: Steps<Result>): Result {
+/** Throws the first CacheMiss that needs a fetch, and `tooLong` at the end of the counter's slice. */
+function withoutWaiting<Result>(steps: Steps<Result>, counter = unsliced): Result {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value
     if (step.value !== undefined && step.value !== unsorted) throw step.value
+    if (counter.isSliceOver) throw tooLong
   }
 }
 

@@ -4,8 +4,11 @@ import type { Definition, StoredIndex } from '../../../../lib/internal/indexes.t
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import type { Catalog } from './catalog.ts'
 
+/** Writes of the server itself. They return their result, or the steps to it. After a thrown CacheMiss they run again. */
+export type DocumentWrites<Result> = (workspace: Workspace, counter: WorkCounter) => Steps<Result> | { result: Result }
+
 export interface Indexes {
-  /** All work of `updateNow` and `declare` so far, in units of about a microsecond. */
+  /** All work of `updateNow`, `runBriefly` and `declare` so far, in units of about a microsecond. */
   readonly units: number
   readonly isOffered: boolean
   /** If false, the next write has no index to maintain. */
@@ -31,6 +34,10 @@ export interface Indexes {
   update(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined
   /** `update` for a plain decision. It may throw a CacheMiss. */
   updateNow(workspace: Workspace): void
+  /** Makes the writes, and then updates the indexes. */
+  withUpdate<Result>(workspace: Workspace, writes: DocumentWrites<Result>, counter: WorkCounter): Steps<Result>
+  /** `withUpdate` for a plain decision. It throws `tooLong` if that takes long (long-decisions.ts), and may throw a CacheMiss. */
+  runBriefly<Result>(workspace: Workspace, writes: DocumentWrites<Result>): Result
   /** `declaring` for a plain decision. It may throw a CacheMiss. */
   declare(workspace: Workspace, database: number, definition: Definition): StoredIndex
   /** Whether a declaration would change nothing. */

@@ -1,5 +1,5 @@
 // Eviction as clients see it: on one server, in a cluster and in a shard.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { evictionPolicies } from '../../../../lib/base/eviction-policies.ts'
 import { allSubEntries, allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
 import type { Store } from '../../../../server/core/store/store.ts'
@@ -286,4 +286,16 @@ describe('in a cluster', () => {
     expect(values.map((one) => one?.toString())).toEqual([undefined, '1'])
     expect(await ask(1, 'SET {a} 2')).toBe('+OK')
   })
+})
+
+test('a document with many index entries is evicted in slices', async () => {
+  const { store, server, ask } = await start({})
+  await ask('VARVE.INDEX CREATE n')
+  await ask('SET', 'long', JSON.stringify({ n: Array.from({ length: 6_000 }, (_, i) => i) }), 'EX', '1000')
+  const decide = vi.spyOn(store, 'decide')
+  await ask('CONFIG SET maxmemory 10000 maxmemory-policy volatile-lru')
+  await settled(server)
+  expect([await ask('DBSIZE'), await figureOf(ask, 'evicted_keys')]).toEqual([':0', 1])
+  expect(decide.mock.calls.filter(([{ workspace }]) => workspace !== undefined)).toHaveLength(1)
+  expect(await ask('VARVE.INDEX VERIFY n')).toMatch(/missing :0 .*extra :0/)
 })

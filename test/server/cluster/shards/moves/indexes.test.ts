@@ -1,9 +1,10 @@
 // Index entries and declarations during moves. ../queries.test.ts has the view of clients.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Declaration } from '../../../../../lib/indexes/model/declaration.ts'
 import { Definition } from '../../../../../lib/indexes/model/definition.ts'
 import { buildStep } from '../../../../../lib/indexes/write/build.ts'
 import { sweepStep } from '../../../../../lib/indexes/write/sweep.ts'
+import { SweptTerms } from '../../../../../lib/indexes/write/swept-terms.ts'
 import { verifyIndex } from '../../../../../lib/indexes/write/verify.ts'
 import { indexSourceOf } from '../../../../../server/core/store/indexes/catalog.ts'
 import { indexesIn } from '../../../../../server/core/store/shard-indexes.ts'
@@ -27,9 +28,11 @@ function declare(shards: Shards, shard: string, name = 'n', declaration = byN): 
 /** These members have no server that builds and sweeps. */
 async function finishBuilds(shards: Shards, shard: string): Promise<void> {
   const store = shards.store(shard)
+  const terms = new SweptTerms()
   const decide = ({ workspace }: DecisionView): boolean => {
     const [, index] = indexesIn(store, workspace).find(([, one]) => !one.isComplete || !one.isOrphanFree) ?? []
-    if (index !== undefined) (index.isComplete ? sweepStep : buildStep)(index, indexSourceOf(workspace, 0), workspace)
+    if (index?.isComplete === true) sweepStep(index, indexSourceOf(workspace, 0), workspace, { terms })
+    else if (index !== undefined) buildStep(index, indexSourceOf(workspace, 0), workspace)
     return index === undefined
   }
   for (let isDone = false; !isDone; ) isDone = await store.decide({ keys: [], decide })
@@ -76,6 +79,19 @@ test('index entries follow their slots and keep their expiry, although the log t
   expect(await both(shards)).toEqual([{ n: 1 }, { n: 7 }])
   await shards.move({ sourceId: 'b', targetId: 'a' })
   expect(await both(shards)).toEqual([{ n: 8 }, { n: 0 }])
+})
+
+test('the target and the cleanup handle long documents in slices', async () => {
+  const shards = await Shards.start({ batchLimits })
+  const a = await shards.connect('a')
+  for (const shard of ['a', 'b']) await declare(shards, shard, 'n', { fields: 'n', hashes: 'json' })
+  const numbers = JSON.stringify(Array.from({ length: 4_000 }, (_, i) => i))
+  for (const line of ['SET {b}0 {"n":1}', `SET {b}1 {"n":${numbers}}`, `HSET {b}2 n ${numbers}`]) await a(line)
+  const spies = ['a', 'b'].map((shard) => vi.spyOn(shards.store(shard), 'decide'))
+  await shards.move()
+  const inSlices = spies.map(({ mock }) => mock.calls.filter(([{ workspace }]) => workspace !== undefined).length)
+  expect([inSlices[0], inSlices[1] !== 0]).toEqual([2, true])
+  expect(await both(shards)).toEqual([{ n: 0 }, { n: 3 }])
 })
 
 test('a full source cleans its index up', async () => {
