@@ -6,7 +6,7 @@ import { CacheMiss, SliceCounter, type Source } from '../../../lib/internal/base
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import type { DocumentWrites } from './indexes/types.ts'
-import { Conflict } from './isolation.ts'
+import { Conflict, Isolation } from './isolation.ts'
 import { onSnapshot } from './reading.ts'
 import { tooLong } from './signals.ts'
 import { type Store, StoreError } from './store.ts'
@@ -21,21 +21,17 @@ export async function writeInSlices<Result>(store: Store, writes: DocumentWrites
   try {
     // This empty decision takes the lock. When it resolves, all earlier writes are stored.
     const term = await store.decide({ keys: [], lock, decide: () => store.status().term })
-    return await onSnapshot(store.reads, async (snapshot) => {
-      const isolation = store.library?.isolate(snapshot)
+    const run = async (source: Source): Promise<Result> => {
       // The lock holds back neither another leader, nor a program that shares the database.
       const decide = (): void => {
         if (store.status().term !== term) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
-        if (isolation?.hasConflict === true) throw new Conflict(true)
+        if (source instanceof Isolation && source.hasConflict) throw new Conflict(true)
       }
-      try {
-        const { workspace, result } = await runOn(isolation ?? snapshot, store, writes)
-        await store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide })
-        return result
-      } finally {
-        isolation?.end()
-      }
-    })
+      const { workspace, result } = await runOn(source, store, writes)
+      await store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide })
+      return result
+    }
+    return await (store.library?.isolate(store.reads, run) ?? onSnapshot(store.reads, run))
   } finally {
     lock.release()
   }
