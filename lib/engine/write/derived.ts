@@ -7,7 +7,7 @@ import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Workspace } from './workspace/workspace.ts'
 
-/** Collects reads from the disk instead of waiting for them. If there are any, the result is void. */
+/** Collects reads from the disk instead of waiting for them. They never reject. If there are any, the result is void. */
 export type Fetches = Promise<unknown>[]
 
 export type Slices = Generator<undefined, void, void>
@@ -15,7 +15,7 @@ export type Slices = Generator<undefined, void, void>
 export interface Derived {
   /**
    * Adds the operations that follow from those of a batch. If it throws, nothing of the batch is written. With `fetches`
-   * it yields after each slice of a long document.
+   * it yields after each slice of long work.
    */
   derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): Slices
   /** `derive` for a long write of one hash, without decoding its batch. After a CacheMiss, the batch has to be rewound. */
@@ -61,7 +61,7 @@ interface Round {
  * waiting. If a value is not in memory, it starts a fetch and takes the added operations back, and the batch waits in
  * the write queue for the next round. `finish` is called just before the batch is written.
  *
- * A round pauses within a long document. The batch is then at the front of the write queue, so no value changes meanwhile.
+ * A long round pauses. The batch is then at the front of the write queue, so no value changes meanwhile.
  */
 export class Completion {
   readonly batch: Batch
@@ -90,7 +90,7 @@ export class Completion {
     const round = this.#paused ?? this.#newRound()
     const { mark, fetches, slices } = round
     this.#paused = undefined
-    while (this.#advance(slices) && isNext && fetches.length === 0) {
+    while (this.#advance(slices) && isNext) {
       const pause = this.#turn.spend(sliceWeight)
       if (pause === undefined) continue
       this.#paused = round
@@ -98,7 +98,7 @@ export class Completion {
     }
     this.#isDone = isNext && fetches.length === 0
     if (!this.#isDone) this.batch.rewind(mark)
-    return fetches.length === 0 ? undefined : this.#waitFor(Promise.allSettled(fetches))
+    return fetches.length === 0 ? undefined : this.#waitFor(Promise.all(fetches))
   }
 
   /**

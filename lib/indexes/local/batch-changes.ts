@@ -14,6 +14,19 @@ import { Derivation } from '../write/derive.ts'
 import type { LiveIndex } from './live-index.ts'
 import type { IndexContext } from './store.ts'
 
+/** A batch with less work does not pause between its documents. */
+const unpausedUnitsMax = 50_000
+
+class BatchCounter extends SliceCounter {
+  /** The work of all slices. */
+  units = 0
+
+  override spend(units: number): void {
+    this.units += units
+    super.spend(units)
+  }
+}
+
 /** The keys and ranges that a batch changes in a space, with the states before and after it. */
 export interface Changes {
   readonly before: IndexSource
@@ -64,18 +77,20 @@ export function changesOfCollection(before: IndexSource, workspace: Workspace, k
 /** With `fetches`, a CacheMiss starts its fetch, so all keys are fetched together. Anything else is thrown. */
 export function noteMiss(error: unknown, fetches: Fetches | undefined): void {
   if (fetches === undefined || !(error instanceof CacheMiss)) throw error
-  fetches.push(error.fetch())
+  // A pause may come before the fetch is awaited. If it fails, the last round meets the same error.
+  fetches.push(error.fetch().catch(noop))
 }
 
-// A write that a synchronous read has brought forward cannot wait, so the manifest follows it. Until then, and after a
-// crash until the next `open`, the fingerprint of the record keeps earlier versions from taking the index as it is.
+// A write that cannot wait, as when a synchronous read or a snapshot has brought it forward, precedes the manifest. Until
+// then, and after a crash or a failure until the next `open`, the fingerprint of the record makes earlier versions build
+// the index again.
 function raiseFormat(context: IndexContext, mayWait: boolean): void {
   if (context.dataFormat >= 5) return
   if (mayWait) throw new CacheMiss(() => context.prepareFormat(5))
   context.prepareFormat(5).catch(noop)
 }
 
-/** With `fetches`, it pauses within long documents. REQUIRES: there is an index. */
+/** With `fetches`, it pauses within long documents, and between those of a long batch. REQUIRES: there is an index. */
 export function* deriveChanges(
   indexes: readonly LiveIndex[],
   { before, after, keys, ranges }: Changes,
@@ -95,7 +110,7 @@ export function* deriveChanges(
     }
   }
   const seen = keys.length < 2 ? undefined : new Set<string>()
-  const counter = fetches && new SliceCounter()
+  const counter = fetches && new BatchCounter()
   for (const key of keys) {
     if (seen !== undefined && seen.size === seen.add(textOf(key)).size) continue
     checkHeapAt('batch', seen?.size ?? 1, heapCosts.write)
@@ -103,14 +118,19 @@ export function* deriveChanges(
       const steps = derivation.keyInSteps(key, counter ?? unsliced, counter !== undefined)
       for (let step = steps.next(); step.done !== true; step = steps.next()) {
         if (step.value !== undefined) throw step.value
-        const resume = context.attempts.keep()
-        yield
-        resume()
-        counter?.renew()
+        yield* pause(context, counter)
       }
     } catch (error) {
       noteMiss(error, fetches)
     }
+    if (counter?.isSliceOver === true && counter.units > unpausedUnitsMax) yield* pause(context, counter)
   }
   if (derivation.hasLeftOrphans) for (const live of indexes) live.orphanGc.addWholeIndex()
+}
+
+function* pause({ attempts }: IndexContext, counter: SliceCounter | undefined): Slices {
+  const resume = attempts.keep()
+  yield
+  resume()
+  counter?.renew()
 }

@@ -106,10 +106,14 @@ async function indexed(options = {}) {
   return { db, index, live: index.live }
 }
 
+/** Makes each slice end its turn, on any machine. */
+const pausing = (db: Database<string, unknown>) =>
+  vi.spyOn(Database.componentsOf(db).turn, 'spend').mockImplementation(() => new Promise((end) => setImmediate(end)))
+
 test.each([false, true])('a write pauses within a document, and keeps its place; forced: %s', async (isForced) => {
   const { db, index } = await indexed({ unique: true })
-  const { turn, writer } = Database.componentsOf(db)
-  const spend = vi.spyOn(turn, 'spend').mockImplementation(() => new Promise((resolve) => setImmediate(resolve)))
+  const { writer } = Database.componentsOf(db)
+  const spend = pausing(db)
   const writes = [db.put('a', tagsFrom(0)), db.put('b', tagsFrom(3_999)), db.put('c', tagsFrom(-1, 1))]
   const outcomes = Promise.all(writes.map((write) => write.catch((error) => error.code)))
   for (let i = 0; i < 3; i++) await new Promise(setImmediate)
@@ -118,6 +122,49 @@ test.each([false, true])('a write pauses within a document, and keeps its place;
   expect(await outcomes).toEqual([undefined, 'VARVE_DUPLICATE_KEY', undefined])
   spend.mockRestore()
   expect(await index.verify()).toEqual({ ok: true, entries: 2, missing: 0, extra: 0 })
+})
+
+test.each([
+  [100, false],
+  [400, true]
+])('a batch of %i short documents pauses between them: %s', async (length, pauses) => {
+  const { db, index } = await indexed()
+  const spend = pausing(db)
+  const written = db.batch(Array.from({ length }, (_, i) => ({ type: 'put', key: `k${i}`, value: tagsFrom(i, 30) })))
+  expect(spend.mock.calls.length > 0).toBe(pauses)
+  await written
+  spend.mockRestore()
+  expect(await index.verify()).toEqual({ ok: true, entries: length, missing: 0, extra: 0 })
+})
+
+type Indexed = Awaited<ReturnType<typeof indexed>>
+const meanwhile: Record<string, (at: Indexed) => Promise<unknown>> = {
+  'a read': async ({ db }) => expect(await db.get('a')).toEqual(tagsFrom(0)),
+  'a snapshot': async ({ db }) => {
+    using snapshot = db.snapshot()
+    await db.del('a')
+    expect(await db.get('a', { snapshot })).toEqual(tagsFrom(0))
+    await db.put('a', tagsFrom(0))
+  },
+  'a transaction': async ({ db }) => expect(await db.transaction((tx) => tx.get('a'))).toEqual(tagsFrom(0)),
+  'a new index': async ({ db }) => expect(await db.index('other', 'tags').count({ gte: 3_999 })).toBe(1),
+  'a dropped index': ({ db }) => db.dropIndex('tags'),
+  close: ({ db }) => db.close()
+}
+
+test.each(Object.entries(meanwhile))('%s follows a write that has paused', async (_, call) => {
+  const at = await indexed()
+  await at.db.put('a', tagsFrom(2_000))
+  const spend = pausing(at.db)
+  const written = at.db.put('a', tagsFrom(0))
+  await new Promise(setImmediate)
+  expect(spend.mock.calls.length).toBeGreaterThan(0)
+  spend.mockRestore()
+  await Promise.all([call(at), written])
+  await at.db.close()
+  await using db = await open<string, unknown>(at.db.path, { valueEncoding: 'json' })
+  expect(await db.get('a')).toEqual(tagsFrom(0))
+  expect(await db.index('tags', 'tags').verify()).toEqual({ ok: true, entries: 1, missing: 0, extra: 0 })
 })
 
 test.each([0, 1, 100])(

@@ -233,3 +233,23 @@ test('a bulk load of the program is logged, and WATCH and DBSIZE see it', async 
   expect(loggedBy(db)).toBeGreaterThanOrEqual(entries.length)
   expect([await redis.multi().del('k1').exec(), await redis.dbsize()]).toEqual([null, entries.length])
 })
+
+test('an eviction in slices spares a key that the program writes meanwhile', async () => {
+  const db = await opened()
+  const redis = redisOf(await served({ db }))
+  await redis.call('FT.CREATE', 'i', 'PREFIX', '1', 'doc', 'SCHEMA', 'tags', 'TAG')
+  await redis.config('SET', 'maxmemory-policy', 'volatile-ttl', 'maxmemory', '1000000')
+  await redis.set('plain', 'old', 'EX', 1_000)
+  await redis.hset('doc', 'tags', Array.from({ length: 6_000 }, (_, i) => i).join())
+  await redis.expire('doc', 2_000)
+  const { get } = Isolation.prototype
+  let written: Promise<void> | undefined
+  using _ = vi.spyOn(Isolation.prototype, 'get').mockImplementation(function (this: Isolation, ...args) {
+    if (String(args[1]) === 'doc') written ??= Promise.resolve().then(() => db.put('plain', 'lasting'))
+    return get.apply(this, args)
+  })
+  await redis.config('SET', 'maxmemory', '100000')
+  await expect.poll(() => redis.exists('doc')).toBe(0)
+  await written
+  expect(await db.get('plain')).toBe('lasting')
+})

@@ -20,6 +20,7 @@ import type { ShardMessage } from '../../../base/topology/shards/calls.ts'
 import { rangeOf, slotsIn, within } from '../../../base/topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../../base/topology/shards/move-steps.ts'
 import type { Move } from '../../../base/topology/shards/moves.ts'
+import { plannedIdOf } from '../../../base/topology/shards/operation.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import { intersectionOf } from '../../../base/topology/shards/slot-set.ts'
 import { cleaningOutdated } from '../../../base/topology/shards/suspension.ts'
@@ -120,7 +121,8 @@ export class MoveTarget {
     const { piece: header, fence } = message.fields as { readonly piece?: BatchHeader; readonly fence?: Fence }
     const bytes = header && this.collect(name, header.fragment, message.bytes)
     if (isOverQuota?.() === true) return this.abort(name, overQuota)
-    const work = store.databases.attempts.of('A move of slots', JSON.stringify(name), 'repeat the move')
+    // All attempts of a move share this work, because the controller repeats an aborted one.
+    const work = store.databases.attempts.of('A move of slots', plannedIdOf(name), 'repeat the move')
     const stopReason = work.stopReason()
     if (stopReason !== undefined) return this.abort(name, stopReason)
     function* writePiece(workspace: Workspace, counter: WorkCounter): Steps<void> {

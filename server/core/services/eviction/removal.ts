@@ -38,15 +38,17 @@ interface VictimBatch {
 export async function removeVictims(context: Removal, victims: readonly Victim[]): Promise<number> {
   const { store, statistics, mayEvict } = context
   const decisions = batchesOf(victims, store).map(async (batch) => {
-    const writes = (workspace: Workspace) => ({ result: mayEvict(workspace) ? remove(context, batch, workspace) : 0 })
+    const writesOf = (isBrief: boolean) => (workspace: Workspace) => ({
+      result: mayEvict(workspace) ? remove(context, batch, workspace, isBrief) : 0
+    })
     const brief = store.decide({
       database: databaseOf(store, batch.space),
       keys: batch.victims.map(({ key }) => key),
       count: batch.victims.length,
       units: batch.units,
-      decide: ({ workspace }) => store.indexes.runBriefly(workspace, writes)
+      decide: ({ workspace }) => store.indexes.runBriefly(workspace, writesOf(true))
     })
-    const count = await orIfLong(brief, () => writeInSlices(store, writes))
+    const count = await orIfLong(brief, () => writeInSlices(store, writesOf(false)))
     statistics.counts.keysEvicted += count
     return count
   })
@@ -81,7 +83,8 @@ const databaseOf = ({ library, databases }: Store, space: string): number =>
 function remove(
   { store, notifications, evictor }: Removal,
   { space, victims }: VictimBatch,
-  workspace: Workspace
+  workspace: Workspace,
+  isBrief: boolean
 ): number {
   const database = databaseOf(store, space)
   const ownership = ownershipIn(workspace)
@@ -93,8 +96,9 @@ function remove(
   collections.spaceName = space
   if (store.indexes.mayExistIn(database)) evictor.noteRemoval(victims)
   let count = 0
-  // The evictor knows only applied writes, and a leader decides on top of those that it has proposed.
-  const isUnchanged = store.cluster === undefined ? evictor.unchangedTest() : () => false
+  // The evictor knows only applied writes, and a leader decides on top of those that it has proposed. Work in slices
+  // has to read each victim, or it would not notice that a program which shares the database writes it meanwhile.
+  const isUnchanged = isBrief && store.cluster === undefined ? evictor.unchangedTest() : () => false
   for (const victim of victims) {
     const { key, sequence, hasSubEntries } = victim
     if (!isServed(key) || workspace.hasWriteOf(database, key)) continue

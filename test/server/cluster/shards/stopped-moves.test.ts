@@ -13,18 +13,21 @@ async function stopped(subject: string, shard: 'a' | 'b') {
     await endWithin(subject, member.config.storage?.data_dir as string, start, () => member.stop())
   await member.start()
   await expect.poll(() => member.store.databases.attempts.stopReasons).toEqual([expect.stringMatching(stoppedReason)])
-  return { site, record: () => source.store.shard?.record }
+  const retry = () => source.shards.moves.begin({ ...order, id: `${order.id}.2`, bytesPerSecond: 2 ** 30 })
+  return { site, retry, record: () => source.store.shard?.record }
 }
 
 async function expectAbort(subject: string, shard: 'a' | 'b'): Promise<void> {
-  const { site, record } = await stopped(subject, shard)
-  await expect
-    .poll(() => record()?.ended)
-    .toMatchObject([{ outcome: 'aborted', reason: expect.stringContaining(subject) }])
+  const { site, retry, record } = await stopped(subject, shard)
+  const aborted = { outcome: 'aborted', reason: expect.stringContaining(subject) }
+  await expect.poll(() => record()?.ended).toMatchObject([aborted])
+  await expect.poll(() => [record()?.move, site.leader('b').store.shard?.record?.move]).toEqual([undefined, undefined])
+  await retry()
+  await expect.poll(() => record()?.ended).toMatchObject([aborted, aborted])
   expect(await (await patient(site.leader('a')))('STRLEN {b}long')).toBe(2 ** 20)
 }
 
-test('the source aborts the move', () => expectAbort('Sending a move', 'a'))
+test('the source aborts the move, and its next attempt', () => expectAbort('Sending a move', 'a'))
 test('so does the target', { tags: 'long' }, () => expectAbort('A move of slots', 'b'))
 
 test('the cleanup stays at its step', { tags: 'long' }, async () => {
