@@ -1,15 +1,31 @@
 // Derives the index writes of a batch of the library. REQUIRES, for all functions: earlier writes are applied.
 
+import { noop } from '../../base/empty.ts'
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
+import { SliceCounter, unsliced } from '../../base/slices.ts'
 import { CacheMiss, putFlags, type Range } from '../../base/source.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
-import type { Fetches } from '../../engine/write/derived.ts'
+import type { Fetches, Slices } from '../../engine/write/derived.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { IndexSource } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
 import { Derivation } from '../write/derive.ts'
 import type { LiveIndex } from './live-index.ts'
+import type { IndexContext } from './store.ts'
+
+/** A batch with less work does not pause between its documents. */
+const unpausedUnitsMax = 50_000
+
+class BatchCounter extends SliceCounter {
+  /** The work of all slices. */
+  units = 0
+
+  override spend(units: number): void {
+    this.units += units
+    super.spend(units)
+  }
+}
 
 /** The keys and ranges that a batch changes in a space, with the states before and after it. */
 export interface Changes {
@@ -58,35 +74,63 @@ export function changesOfCollection(before: IndexSource, workspace: Workspace, k
   return { before, after: { ...before, source }, keys: [key], ranges: [] }
 }
 
-/** Runs a read. With `fetches`, a CacheMiss starts its fetch and is not thrown, so all keys are fetched together. */
-export function fetching(fetches: Fetches | undefined, read: () => unknown): void {
-  try {
-    read()
-  } catch (error) {
-    if (fetches === undefined || !(error instanceof CacheMiss)) throw error
-    fetches.push(error.fetch())
-  }
+/** With `fetches`, a CacheMiss starts its fetch, so all keys are fetched together. Anything else is thrown. */
+export function noteMiss(error: unknown, fetches: Fetches | undefined): void {
+  if (fetches === undefined || !(error instanceof CacheMiss)) throw error
+  // A pause may come before the fetch is awaited. If it fails, the last round meets the same error.
+  fetches.push(error.fetch().catch(noop))
 }
 
-export function deriveChanges(
+// A write that cannot wait, as when a synchronous read or a snapshot has brought it forward, precedes the manifest. Until
+// then, and after a crash or a failure until the next `open`, the fingerprint of the record makes earlier versions build
+// the index again.
+function raiseFormat(context: IndexContext, mayWait: boolean): void {
+  if (context.dataFormat >= 5) return
+  if (mayWait) throw new CacheMiss(() => context.prepareFormat(5))
+  context.prepareFormat(5).catch(noop)
+}
+
+/** With `fetches`, it pauses within long documents, and between those of a long batch. REQUIRES: there is an index. */
+export function* deriveChanges(
   indexes: readonly LiveIndex[],
   { before, after, keys, ranges }: Changes,
   sink: Sink,
-  fetches: Fetches | undefined
-): void {
-  const derivation = new Derivation(indexes, before, after, sink)
+  fetches: Fetches | undefined,
+  mayWait = fetches !== undefined
+): Slices {
+  const { context } = (indexes[0] as LiveIndex).store
+  const derivation = new Derivation(indexes, before, after, sink, () => raiseFormat(context, mayWait))
   for (const range of ranges) {
-    fetching(fetches, () => {
+    try {
       const listed = derivation.range(range)
       if (listed !== undefined) keys.push(...listed)
       else for (const live of indexes) live.orphanGc.addRange(range, before.source.nowMs)
-    })
+    } catch (error) {
+      noteMiss(error, fetches)
+    }
   }
   const seen = keys.length < 2 ? undefined : new Set<string>()
+  const counter = fetches && new BatchCounter()
   for (const key of keys) {
     if (seen !== undefined && seen.size === seen.add(textOf(key)).size) continue
     checkHeapAt('batch', seen?.size ?? 1, heapCosts.write)
-    fetching(fetches, () => derivation.key(key))
+    try {
+      const steps = derivation.keyInSteps(key, counter ?? unsliced, counter !== undefined)
+      for (let step = steps.next(); step.done !== true; step = steps.next()) {
+        if (step.value !== undefined) throw step.value
+        yield* pause(context, counter)
+      }
+    } catch (error) {
+      noteMiss(error, fetches)
+    }
+    if (counter?.isSliceOver === true && counter.units > unpausedUnitsMax) yield* pause(context, counter)
   }
   if (derivation.hasLeftOrphans) for (const live of indexes) live.orphanGc.addWholeIndex()
+}
+
+function* pause({ attempts }: IndexContext, counter: SliceCounter | undefined): Slices {
+  const resume = attempts.keep()
+  yield
+  resume()
+  counter?.renew()
 }

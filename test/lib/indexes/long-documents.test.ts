@@ -1,8 +1,10 @@
 // Work that pauses within a document has the results of work that does not.
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { renewingCounter, unsliced } from '../../../lib/base/slices.ts'
 import { atOnce } from '../../../lib/base/source.ts'
+import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
+import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
 import { ValueDocument } from '../../../lib/indexes/model/document.ts'
 import { parseLongJson } from '../../../lib/indexes/model/long-json.ts'
 import { CompiledField } from '../../../lib/indexes/schema/attributes.ts'
@@ -10,6 +12,9 @@ import { piecesOf } from '../../../lib/indexes/schema/pieces.ts'
 import type { SchemaField } from '../../../lib/indexes/schema/schema.ts'
 import { tagsIn } from '../../../lib/indexes/schema/values.ts'
 import { wordsIn } from '../../../lib/indexes/schema/words.ts'
+import { stepCounter } from '../../../lib/indexes/write/slices.ts'
+import { sweepEntries } from '../../../lib/indexes/write/sweep.ts'
+import { SweptTerms } from '../../../lib/indexes/write/swept-terms.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -89,4 +94,114 @@ test.each([0, 1, 1_000])('a build that pauses within a document is right if it i
   await built
   expect(written).toBeLessThan(1_000)
   expect(await index.verify()).toEqual({ ok: true, entries: 1, missing: 0, extra: 0 })
+})
+
+const tagsFrom = (first: number, length = 4_000) => ({ tags: Array.from({ length }, (_, i) => first + i) })
+
+async function indexed(options = {}) {
+  const db = await open<string, unknown>(scratch(), { valueEncoding: 'json' })
+  onTestFinished(() => db.close())
+  const index = db.index('tags', 'tags', options)
+  await index.ready
+  return { db, index, live: index.live }
+}
+
+/** Makes each slice end its turn, on any machine. */
+const pausing = (db: Database<string, unknown>) =>
+  vi.spyOn(Database.componentsOf(db).turn, 'spend').mockImplementation(() => new Promise((end) => setImmediate(end)))
+
+test.each([false, true])('a write pauses within a document, and keeps its place; forced: %s', async (isForced) => {
+  const { db, index } = await indexed({ unique: true })
+  const { writer } = Database.componentsOf(db)
+  const spend = pausing(db)
+  const writes = [db.put('a', tagsFrom(0)), db.put('b', tagsFrom(3_999)), db.put('c', tagsFrom(-1, 1))]
+  const outcomes = Promise.all(writes.map((write) => write.catch((error) => error.code)))
+  for (let i = 0; i < 3; i++) await new Promise(setImmediate)
+  expect(writer.counts.operations).toBeLessThan(100)
+  if (isForced) expect(db.getSync('c')).toEqual({ tags: [-1] })
+  expect(await outcomes).toEqual([undefined, 'VARVE_DUPLICATE_KEY', undefined])
+  spend.mockRestore()
+  expect(await index.verify()).toEqual({ ok: true, entries: 2, missing: 0, extra: 0 })
+})
+
+test.each([
+  [100, false],
+  [400, true]
+])('a batch of %i short documents pauses between them: %s', async (length, pauses) => {
+  const { db, index } = await indexed()
+  const spend = pausing(db)
+  const written = db.batch(Array.from({ length }, (_, i) => ({ type: 'put', key: `k${i}`, value: tagsFrom(i, 30) })))
+  expect(spend.mock.calls.length > 0).toBe(pauses)
+  await written
+  spend.mockRestore()
+  expect(await index.verify()).toEqual({ ok: true, entries: length, missing: 0, extra: 0 })
+})
+
+type Indexed = Awaited<ReturnType<typeof indexed>>
+const meanwhile: Record<string, (at: Indexed) => Promise<unknown>> = {
+  'a read': async ({ db }) => expect(await db.get('a')).toEqual(tagsFrom(0)),
+  'a snapshot': async ({ db }) => {
+    using snapshot = db.snapshot()
+    await db.del('a')
+    expect(await db.get('a', { snapshot })).toEqual(tagsFrom(0))
+    await db.put('a', tagsFrom(0))
+  },
+  'a transaction': async ({ db }) => expect(await db.transaction((tx) => tx.get('a'))).toEqual(tagsFrom(0)),
+  'a new index': async ({ db }) => expect(await db.index('other', 'tags').count({ gte: 3_999 })).toBe(1),
+  'a dropped index': ({ db }) => db.dropIndex('tags'),
+  close: ({ db }) => db.close()
+}
+
+test.each(Object.entries(meanwhile))('%s follows a write that has paused', async (_, call) => {
+  const at = await indexed()
+  await at.db.put('a', tagsFrom(2_000))
+  const spend = pausing(at.db)
+  const written = at.db.put('a', tagsFrom(0))
+  await new Promise(setImmediate)
+  expect(spend.mock.calls.length).toBeGreaterThan(0)
+  spend.mockRestore()
+  await Promise.all([call(at), written])
+  await at.db.close()
+  await using db = await open<string, unknown>(at.db.path, { valueEncoding: 'json' })
+  expect(await db.get('a')).toEqual(tagsFrom(0))
+  expect(await db.index('tags', 'tags').verify()).toEqual({ ok: true, entries: 1, missing: 0, extra: 0 })
+})
+
+test.each([0, 1, 100])(
+  'a sweep pauses within a document that is written %i times, and keeps its terms',
+  async (writes) => {
+    const { db, live } = await indexed()
+    await db.put('a', tagsFrom(0, 16_000))
+    const sliced = vi.spyOn(
+      (live.definition.attributes[0] as Attribute).sliced as NonNullable<Attribute['sliced']>,
+      'termsOf'
+    )
+    const [terms, sink] = [new SweptTerms(), { put: vi.fn(), del: vi.fn(), deleteRange: vi.fn() }]
+    let [pauses, computations] = [0, 0]
+    for (let start: string | undefined = ''; start !== undefined; ) {
+      sliced.mockClear()
+      const next: string | undefined = sweepEntries(
+        live,
+        live.store.sourceOf(live.space.id, true),
+        sink,
+        { start, terms },
+        stepCounter()
+      )
+      computations += sliced.mock.calls.length
+      if (next?.endsWith('a') === true && pauses++ < writes) await db.put('a', { ...tagsFrom(0, 16_000), pauses })
+      start = next
+    }
+    expect([computations, sink.del.mock.calls]).toEqual([1 + Math.min(writes, 2), []])
+    expect(pauses).toBeGreaterThanOrEqual(2)
+  }
+)
+
+test('a long document in a deleted range is left to a sweep of the whole index', async () => {
+  const { db, index, live } = await indexed()
+  await db.batch(Array.from({ length: 300 }, (_, i) => ({ type: 'put', key: `k${i}`, value: tagsFrom(i, 1) })))
+  await db.put('k', { ...tagsFrom(0, 10), text: 'x'.repeat(70_000) })
+  const addWholeIndex = vi.spyOn(live.orphanGc, 'addWholeIndex')
+  await db.clear({ gte: 'k' })
+  expect(await index.verify()).toEqual({ ok: true, entries: 0, missing: 0, extra: 0 })
+  expect(addWholeIndex).toHaveBeenCalledOnce()
 })
