@@ -337,6 +337,7 @@ export class Server {
     this.#stopWatchingUsers()
     this.#stopCountingExpiries()
     this.#clusterClients?.watch.close()
+    this.#clusterClients?.hold.close()
     this.#tlsAcceptor?.close()
     const closed = Promise.all(this.#listeners.map((listener) => listener.close()))
     const connections = [...this.#connections.values()]

@@ -21,6 +21,7 @@ const peerMessageKinds = [
   'keyspace',
   'cluster-port',
   'sentinel-barrier',
+  // Only varve 0.4.0 and earlier send this.
   'handover',
   'deliveries',
   'waits',

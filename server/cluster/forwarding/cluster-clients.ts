@@ -18,7 +18,7 @@ import { Relay } from '../../core/services/pubsub/relay.ts'
 import type { ForwarderContext } from './context.ts'
 import { Forwarder } from './forwarding.ts'
 import { Freshness } from './freshness.ts'
-import { SentinelBarrier } from './sentinel-barrier.ts'
+import { SentinelHold } from './sentinel-hold.ts'
 import { SentinelNotices } from './sentinel-notices.ts'
 
 interface ClusterClientsContext extends ForwarderContext {
@@ -53,10 +53,10 @@ export class ClusterClients {
   readonly relay: Relay
   readonly ports: ClusterPorts
   readonly watch: LeaderWatch
+  readonly hold: SentinelHold
   readonly served: ServedCluster
   readonly #context: ClusterClientsContext
   readonly #freshness: Freshness
-  readonly #sentinelBarrier: SentinelBarrier
   readonly #notices: SentinelNotices
   readonly #stopFollowingSlots: (() => void) | undefined
   #isDrained = false
@@ -66,15 +66,17 @@ export class ClusterClients {
     const { view, broker, masterName, nowMs } = context
     this.#context = context
     this.ports = new ClusterPorts(view)
+    this.hold = new SentinelHold(context)
     this.#notices = new SentinelNotices({
       ...context,
-      publish: (change, admits) => publishSwitch(broker, this.served, change, admits)
+      hold: this.hold,
+      publish: (change) => publishSwitch(broker, this.served, change)
     })
     this.watch = new LeaderWatch(view, {
       nowMs,
       onStepDown: () => {
         context.server().scripts.leadershipLost()
-        if (view.isHandingOver === true && context.forwards !== false) this.#notices.handedOver()
+        this.hold.steppedDown()
         this.#disconnect()
       },
       onSwitch: (change) => this.#notices.switched(change)
@@ -88,15 +90,12 @@ export class ClusterClients {
     this.relay = new Relay(view, broker, this.deliveries)
     this.#freshness = new Freshness(context.store.reads, context.onStale)
     this.forwarder = new Forwarder(context)
-    this.#sentinelBarrier = new SentinelBarrier(context)
     this.#stopFollowingSlots = this.#followSlots()
-    const sentinelBarrier = async (): Promise<void> => {
-      await Promise.all(this.#notices.formerLeaders.map((id) => this.#sentinelBarrier.wait(id)))
-    }
     this.served = {
       view,
       shards: context.shards,
-      sentinelBarrier,
+      notices: this.#notices,
+      hold: this.hold,
       watch: this.watch,
       ports: this.ports,
       masterName,
@@ -151,7 +150,6 @@ export class ClusterClients {
   tick(): void {
     this.forwarder.tick()
     this.ports.announce()
-    this.#notices.tick()
     this.deliveries.tick()
     this.#freshness.tick()
     if (this.#freshness.isStale) this.#tellListeners()
@@ -159,8 +157,7 @@ export class ClusterClients {
   }
 
   close(): void {
-    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#sentinelBarrier, this.#notices])
-      part.close()
+    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.hold, this.#notices]) part.close()
     this.deliveries.close()
     this.#stopFollowingSlots?.()
   }

@@ -1,104 +1,104 @@
-// SentinelNotices: decides when the subscribers of this member hear of a change of leader.
+// SentinelNotices: decides when the Sentinel clients of this member hear of a change of leader, by an event or in a reply.
 //
-// All hear of it at once, except node-redis. At any event that library holds its calls while it generates two client
-// classes, which takes several times as long as a handover. After a handover the former leader forwards its writes, so
-// it gets the event when the writes pause or the former leader is lost. The former leader confirms that it forwards with
-// the peer message { term }.
+// The other members are first asked to hold the writes of such clients (sentinel-hold.ts), with the peer messages
+// { asked: id } and { answered: id }. Nothing is asked without a Sentinel client, or if the former leader is lost.
 
-import { fieldsOf } from '../../../lib/internal/base.ts'
+import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../base/peers/messages.ts'
+import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import type { LeaderSwitch } from '../../base/topology/leader-watch.ts'
-import { type ClusterView, leaderOf, othersOf } from '../../base/topology/view.ts'
-import type { Subscriber } from '../../core/services/pubsub/broker.ts'
+import type { ShardLinks } from '../../base/topology/shards/view.ts'
+import { memberOf } from '../../base/topology/view.ts'
+import { listensToSentinels } from '../../core/commands/cluster/sentinel.ts'
+import type { HoldContext, SentinelHold } from './sentinel-hold.ts'
 
-interface NoticesContext {
-  readonly view: ClusterView
-  readonly nowMs: () => number
-  readonly after: (ms: number, call: () => void) => () => void
-  readonly publish: (change: LeaderSwitch, admits: (subscriber: Subscriber) => boolean) => void
+interface NoticesContext extends HoldContext {
+  /** A sharded cluster has no Sentinel clients. */
+  readonly shards?: Pick<ShardLinks, 'map'> | undefined
+  readonly hold: SentinelHold
+  readonly publish: (change: LeaderSwitch) => void
 }
 
-/** Without a confirmation in this time, the change counts as a failure of the former leader. */
-const confirmationMs = 100
-/** The time that clients need to act on an event. */
-const movingMs = 2_000
-
-/** Only node-redis subscribes to this pattern, which lacks the "+" and matches no event. */
-const isNodeRedis = ({ patterns }: Subscriber): boolean => patterns.has('switch-master')
+/** A member may hang, and a message may be lost. */
+const formerLeaderMs = 1_000
+/** Other members have only clients that missed an earlier change. To wait longer would use up the former leader's hold. */
+const otherMemberMs = 250
+/** For this time after a change, clients that ask may still write to the former leader. */
+const movingMs = 3_000
 
 export class SentinelNotices {
   readonly #context: NoticesContext
+  readonly #pending: PendingCalls<void>
   readonly #stop: (() => void) | undefined
-  readonly #formerLeaders = new Set<string>()
-  /** The timers of the changes that wait for their confirmation, by term. */
-  readonly #unconfirmed = new Map<unknown, () => void>()
-  #confirmedTerm: unknown
-  #delayed: LeaderSwitch | undefined
-  #releasedMs = 0
-  #indexAtTick = -1
+  #change: LeaderSwitch | undefined
+  #changedMs = 0
+  #firstHold: Promise<void> | undefined
+  #lastId = 0
 
   constructor(context: NoticesContext) {
     this.#context = context
-    this.#stop = context.view.peerMessages?.on('handover', fieldsOf, (_, { term }) => this.#confirm(term))
-  }
-
-  /** The members that node-redis may still take for the leader. */
-  get formerLeaders(): readonly string[] {
-    return [...this.#formerLeaders]
-  }
-
-  /** This member has handed the leadership over, and forwards the writes of its clients. */
-  handedOver(): void {
-    const { view } = this.#context
-    const message = encodePeerMessage('handover', { term: view.term })
-    for (const { id } of othersOf(view)) view.peerMessages?.send(id, message)
-    this.#confirm(view.term)
+    this.#pending = new PendingCalls(context)
+    this.#stop = context.view.peerMessages?.on('sentinel-barrier', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
   switched(change: LeaderSwitch): void {
-    const { view, after, publish } = this.#context
-    publish(change, (subscriber) => !isNodeRedis(subscriber))
-    this.#delayed = change
-    this.#formerLeaders.add(change.from.id).delete(change.to.id)
-    if (!this.#isReachable(change.from.id)) this.#release()
-    else if (this.#confirmedTerm !== view.term) this.#unconfirmed.set(view.term, after(confirmationMs, this.#release))
+    const { connections, nowMs, publish, shards } = this.#context
+    this.#change = change
+    this.#changedMs = nowMs()
+    this.#firstHold = undefined
+    const hasListeners = [...connections.values()].some(({ caller }) => listensToSentinels(caller))
+    const held = hasListeners && shards?.map === undefined ? this.firstHold() : undefined
+    if (held === undefined) publish(change)
+    // An outdated event would make clients close their connections to the present leader.
+    else void held.then(() => this.#change === change && publish(change))
   }
 
-  /** Has to be called about once a second. */
-  tick(): void {
+  /** Like `newHold`, but once for each change. */
+  firstHold(): Promise<void> | undefined {
+    this.#firstHold ??= this.newHold()
+    return this.#firstHold
+  }
+
+  /** Resolves when the writes are held. Undefined if that is not needed or not possible. */
+  newHold(): Promise<void> | undefined {
     const { view, nowMs } = this.#context
-    const isIdle = view.commitIndex === this.#indexAtTick
-    this.#indexAtTick = view.commitIndex
-    if (this.#delayed === undefined) {
-      if (nowMs() - this.#releasedMs >= movingMs) this.#formerLeaders.clear()
-    } else if (leaderOf(view) !== undefined && (isIdle || !this.formerLeaders.every(this.#isReachable))) this.#release()
+    const change = this.#change
+    if (change === undefined || nowMs() - this.#changedMs >= movingMs || !this.#canAnswer(change.from.id))
+      return undefined
+    const answers = view.members
+      .filter(({ id }) => id !== change.to.id && this.#canAnswer(id))
+      .map(({ id }) => this.#ask(id, id === change.from.id ? formerLeaderMs : otherMemberMs))
+    return Promise.all(answers).then(() => (this.#change === change ? undefined : this.firstHold()))
   }
 
   close(): void {
     this.#stop?.()
-    this.#cancelTimers()
+    this.#change = undefined
+    for (const [id] of this.#pending) this.#pending.resolve(id)
   }
 
-  #confirm(term: unknown): void {
-    this.#confirmedTerm = term
-    this.#unconfirmed.get(term)?.()
-    this.#unconfirmed.delete(term)
+  #ask(member: string, ms: number): Promise<void> {
+    const { view, hold } = this.#context
+    const id = ++this.#lastId
+    const end = (): void => this.#pending.resolve(id)
+    const answer = this.#pending.add(id, undefined, { ms, onTimeout: end })
+    if (member === view.ownId) hold.ask(end)
+    else if (!this.#send(member, { asked: id })) end()
+    return answer
   }
 
-  readonly #isReachable = (id: string): boolean => {
-    const { ownId, peers } = this.#context.view
-    return id === ownId || peers.some((peer) => peer.id === id && peer.isConnected)
+  #canAnswer(id: string): boolean {
+    const { view } = this.#context
+    if (id === view.ownId) return true
+    return memberOf(view, id)?.version !== 1 && view.peers.some((peer) => peer.id === id && peer.isConnected)
   }
 
-  readonly #release = (): void => {
-    this.#cancelTimers()
-    if (this.#delayed !== undefined) this.#context.publish(this.#delayed, isNodeRedis)
-    this.#delayed = undefined
-    this.#releasedMs = this.#context.nowMs()
+  #send(to: string, body: object): boolean {
+    return this.#context.view.peerMessages?.send(to, encodePeerMessage('sentinel-barrier', body)) === true
   }
 
-  #cancelTimers(): void {
-    for (const cancel of this.#unconfirmed.values()) cancel()
-    this.#unconfirmed.clear()
+  #receive(from: string, { asked, answered }: Fields): void {
+    if (asked === undefined) this.#pending.resolve(answered)
+    else this.#context.hold.ask(() => this.#send(from, { answered: asked }))
   }
 }

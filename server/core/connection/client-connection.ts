@@ -62,6 +62,8 @@ export class ClientConnection implements Link, Writing, Servable {
   outputBytes = 0
   quietTicks = 0
   isWaiting = false
+  /** Called whenever all decoded requests are answered, before further ones are decoded. */
+  onAnswered: (() => void) | undefined
   readonly #socket: Connection
   readonly #context: ConnectionContext
   readonly #reader: RequestReader
@@ -79,8 +81,6 @@ export class ClientConnection implements Link, Writing, Servable {
   /** The client has left the replies to its present input unread for a whole tick. */
   #isLate = false
   #endsWithReply = false
-  #whenServed: Promise<void> | undefined
-  #resolveServed: (() => void) | undefined
   #activeMs: number
   #resolveClosed: () => void = () => {}
 
@@ -152,6 +152,11 @@ export class ClientConnection implements Link, Writing, Servable {
 
   get hasInput(): boolean {
     return this.#reader.undecodedBytes > 0
+  }
+
+  /** Whether the input goes on behind the decoded requests, as that of a long pipeline does. */
+  get expectsInput(): boolean {
+    return this.hasInput || this.#socket.isPaused() || this.#reader.decoder.isUnfinished
   }
 
   get codec(): Codec | undefined {
@@ -243,12 +248,6 @@ export class ClientConnection implements Link, Writing, Servable {
     setImmediate(() => this.#end())
   }
 
-  /** Resolves when all input is answered; undefined if it is. */
-  whenServed(): Promise<void> | undefined {
-    if (this.#isServing) this.#whenServed ??= new Promise((resolve) => (this.#resolveServed = resolve))
-    return this.#whenServed
-  }
-
   /** Closes the connection together with its next reply outside of a transaction. */
   endWithReply(): void {
     this.#endsWithReply = true
@@ -335,6 +334,7 @@ export class ClientConnection implements Link, Writing, Servable {
     for (;;) {
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
+      this.onAnswered?.()
       if (this.#stage === stages.closing) this.#end()
       const isEncoded = this.#writer.isEmpty || this.hasEnded || this.#socket.destroyed
       assert(isEncoded, 'input is decoded before all replies are encoded')
@@ -364,6 +364,9 @@ export class ClientConnection implements Link, Writing, Servable {
       const { pause } = this.#context.server.activity
       if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller))
         return writer.write() ?? pause.wait(this.caller)
+      const hold = this.#context.server.cluster?.hold
+      if (hold?.holds(this.caller) === true && isPaused(requests.next, 'WRITE', this.caller))
+        return writer.write() ?? this.#waitReading(hold.wait(this.caller))
       const next = this.#answering.next(requests)
       if (next === undefined) return 'replies'
       this.#take(next)
@@ -371,6 +374,12 @@ export class ClientConnection implements Link, Writing, Servable {
     this.#requests = undefined
     this.caller.tracking?.answered()
     return writer.write()
+  }
+
+  async #waitReading(ended: Promise<void>): Promise<undefined> {
+    this.setWaiting(true)
+    await ended
+    this.setWaiting(false)
   }
 
   #take(replies: Reply[]): void {
@@ -386,8 +395,6 @@ export class ClientConnection implements Link, Writing, Servable {
   #served(): void {
     this.#isServing = this.#isLate = false
     this.#requests = undefined
-    this.#resolveServed?.()
-    this.#whenServed = this.#resolveServed = undefined
     if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
     this.#finishIfClosed()

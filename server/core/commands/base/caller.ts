@@ -305,8 +305,10 @@ export interface ServedCluster {
   readonly view: ClusterView
   readonly watch: Pick<LeaderWatch, 'hasJustSwitched' | 'isLeaderless' | 'isDown' | 'switches'>
   readonly ports: Pick<ClusterPorts, 'of' | 'own' | 'movedTo'>
-  /** Shortly after a change of leader, waits until the former one has answered the requests that it is serving. */
-  readonly sentinelBarrier: () => Promise<void> | undefined
+  /** Shortly after a change of leader, these wait until the former one holds the writes of Sentinel clients. */
+  readonly notices: Readonly<Record<'firstHold' | 'newHold', () => Promise<void> | undefined>>
+  /** The writes that this member holds meanwhile. */
+  readonly hold: { holds(caller: Caller): boolean; wait(caller: Caller): Promise<void> }
   /** `isStale`: this member has not been up to date for several seconds. */
   readonly freshness?: { readonly isStale: boolean }
   /** The name that clients of Sentinel use for the cluster. */

@@ -139,11 +139,27 @@ function sentinelFields(cluster: ServedCluster, member: ClusterMember): Fields {
   ]
 }
 
+/** A client may close its connections to the former leader when it gets the reply. */
+const afterHold =
+  (
+    hold: keyof ServedCluster['notices'],
+    answer: (caller: Caller, args: Arguments) => Reply
+  ): NonNullable<Command['serve']> =>
+  (caller, args, isInTransaction) => {
+    const reply = answer(caller, args)
+    const held = isInTransaction || reply.kind === 'error' ? undefined : caller.server.cluster?.notices[hold]()
+    return held === undefined ? reply : held.then(() => answer(caller, args))
+  }
+
 const getMaster = subcommand('GET-MASTER-ADDR-BY-NAME', {
   arity: 3,
   usage: '<master-name>',
   summary: 'The address of the master.',
-  serve: ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
+  // Clients ask this for each new connection, so a hold for each reply would starve those that stay with the former leader.
+  serve: afterHold(
+    'firstHold',
+    ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
+  )
 })
 
 const describeMaster = ofMaster((cluster, master) => mapOf(masterFields(cluster, master)))
@@ -152,12 +168,8 @@ const oneMaster = subcommand('MASTER', {
   arity: 3,
   usage: '<master-name>',
   summary: 'The state of the master.',
-  serve: async (caller, args, isInTransaction) => {
-    caller.isSentinelClient = true
-    // forwarding/sentinel-barrier.ts explains the wait.
-    if (!isInTransaction) await caller.server.cluster?.sentinelBarrier()
-    return describeMaster(caller, args)
-  }
+  // A client that asks this after an event may take longer than the hold for that event lasts.
+  serve: afterHold('newHold', describeMaster)
 })
 
 const masters = subcommand('MASTERS', {
@@ -226,16 +238,10 @@ const channels = ['+switch-master', 'switch-master', '+slave', '+sdown', '-sdown
 )
 
 /** Publishes the new master first and then its replicas, the order of Redis. */
-export function publishSwitch(
-  broker: Broker,
-  cluster: ServedCluster,
-  { from, to }: LeaderSwitch,
-  admits: (subscriber: Subscriber) => boolean
-): void {
+export function publishSwitch(broker: Broker, cluster: ServedCluster, { from, to }: LeaderSwitch): void {
   const words = [cluster.masterName, from.host, from.port, to.host, to.port]
-  broker.publish(switchMaster, Buffer.from(words.join(' ')), 'channels', admits)
-  for (const replica of replicasOf(cluster))
-    broker.publish(plusSlave, Buffer.from(slaveWords(cluster, replica, to)), 'channels', admits)
+  broker.publish(switchMaster, Buffer.from(words.join(' ')))
+  for (const replica of replicasOf(cluster)) broker.publish(plusSlave, Buffer.from(slaveWords(cluster, replica, to)))
 }
 
 const slaveWords = ({ masterName }: ServedCluster, { host, port }: ClusterMember, master: ClusterMember): string =>

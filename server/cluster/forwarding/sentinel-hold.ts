@@ -1,0 +1,171 @@
+// SentinelHold: keeps the writes of Sentinel clients from being in progress at a former leader when they hear of the new one.
+//
+// Such a client may close its connections at that moment, and send the unanswered calls to the new leader. A write that
+// this member has forwarded would then run twice. Nothing shows which connections belong to such a client, so the hold
+// applies to all that were opened while this member was named as the master. sentinel-notices.ts asks for it.
+//
+//   answer the requests in progress ─▶ clients read the replies ─▶ confirm ─▶ clients hear and act ─▶ release
+//
+// 1. From the first step until the release, the next write of each connection waits, before it is admitted.
+// 2. A pipeline that has begun is answered as a whole, because its client would repeat all of it.
+// 3. A connection that its client closes after the confirmation runs no further request. All others go on.
+// 4. A hold is never extended, so that clients which stay wait for about a second at most.
+
+import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
+import { type ClusterView, leads } from '../../base/topology/view.ts'
+import type { Caller } from '../../core/commands/base/caller.ts'
+import { listensToSentinels } from '../../core/commands/cluster/sentinel.ts'
+import type { ClientConnection } from '../../core/connection/client-connection.ts'
+
+export interface HoldContext {
+  readonly view: ClusterView
+  readonly connections: ReadonlyMap<number, ClientConnection>
+  readonly nowMs: () => number
+  readonly after: (ms: number, call: () => void) => () => void
+}
+
+/** A client that has asked just before a change of leader, or has asked a member that lags, connects within this time. */
+const connectingMs = 2_000
+/** A client with overlapping calls may never pause. After this time it is held behind its present chunk of input. */
+const pauseWaitMs = 200
+/** A request may run for any time. */
+const answerWaitMs = 400
+/** The reply and the notice arrive on different connections, which a client may read in either order. */
+const readingMs = 50
+/** The time that a client has at least to close its connections. A hold lasts for twice as long. */
+const closingMs = 250
+
+export class SentinelHold {
+  readonly #context: HoldContext
+  /** Ends the pauses of a hold. */
+  readonly #closing = new WakeSignal()
+  /** The connections whose requests in progress are not answered yet. */
+  readonly #finishing = new Set<Caller>()
+  readonly #waiting = new Map<Caller, () => void>()
+  /** The confirmations that are due at the next opportunity. */
+  readonly #asked: (() => void)[] = []
+  /** The connections of the present hold. Until the confirmation, new ones are included. */
+  #held: 'all' | Set<Caller> | undefined
+  /** The term for which the present hold can be confirmed at once. */
+  #confirmedTerm: number | undefined
+  #steppedDownMs = Number.NEGATIVE_INFINITY
+  #isRunning = false
+  #isClosed = false
+
+  constructor(context: HoldContext) {
+    this.#context = context
+  }
+
+  steppedDown(): void {
+    this.#steppedDownMs = this.#context.nowMs()
+  }
+
+  /** Calls `confirm` when clients may be told of the new leader. */
+  ask(confirm: () => void): void {
+    const isSafe = this.#confirmedTerm === this.#context.view.term || this.#concerned().length === 0
+    if (this.#isClosed || isSafe) {
+      confirm()
+      return
+    }
+    this.#asked.push(confirm)
+    if (!this.#isRunning) void this.#run()
+  }
+
+  holds(caller: Caller): boolean {
+    if (this.#held === undefined || caller.link.language === 'line') return false
+    return this.#held === 'all' ? this.#concerns(caller) && !this.#finishing.has(caller) : this.#held.has(caller)
+  }
+
+  /** Resolves when a connection that is held may go on. */
+  wait(caller: Caller): Promise<void> {
+    return new Promise((resolve) => this.#waiting.set(caller, resolve))
+  }
+
+  /** Has to be called before the server ends its connections, which would look as if their clients had closed them. */
+  close(): void {
+    this.#isClosed = true
+    this.#release()
+    this.#closing.wake()
+  }
+
+  #concerned(): ClientConnection[] {
+    return [...this.#context.connections.values()].filter(({ caller }) => this.#concerns(caller))
+  }
+
+  /** A leader that is asked has not heard of its successor yet. */
+  #concerns(caller: Caller): boolean {
+    const { link, knowsRedirect, isSentinelClient } = caller
+    // The protocol of a connection is not known before its first request.
+    const isLine = link.language === 'line' && caller.lastCommand !== undefined
+    if (isLine || link.isOnClusterPort || link.hasEnded || knowsRedirect) return false
+    if (isSentinelClient || listensToSentinels(caller)) return false
+    return leads(this.#context.view) || caller.connectedMs <= this.#steppedDownMs + connectingMs
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    while (this.#asked.length > 0 && !this.#isClosed) {
+      this.#held = 'all'
+      await this.#finishRequests()
+      await this.#sleep(readingMs)
+      this.#confirm()
+      await this.#sleep(closingMs)
+      this.#confirmedTerm = undefined
+      await this.#sleep(closingMs)
+      this.#release()
+      // The released writes begin before a further hold does.
+      await nextTurn()
+    }
+    this.#isRunning = false
+  }
+
+  async #finishRequests(): Promise<void> {
+    const busy = this.#concerned().filter(({ isServing, expectsInput }) => isServing || expectsInput)
+    const finished = new WakeSignal()
+    const stop = this.#closing.listen(() => finished.wake())
+    const finish = ({ caller }: ClientConnection): void => {
+      if (this.#finishing.delete(caller) && this.#finishing.size === 0) finished.wake()
+    }
+    let isLate = false
+    for (const connection of busy) {
+      this.#finishing.add(connection.caller)
+      connection.onAnswered = () => {
+        if (isLate || !connection.expectsInput) finish(connection)
+      }
+    }
+    if (this.#finishing.size > 0) await sleep(this.#context, pauseWaitMs, finished)
+    isLate = true
+    for (const connection of busy) if (!connection.isServing || !this.#concerns(connection.caller)) finish(connection)
+    if (this.#finishing.size > 0 && !this.#isClosed) await sleep(this.#context, answerWaitMs, finished)
+    for (const connection of busy) connection.onAnswered = undefined
+    this.#finishing.clear()
+    stop()
+  }
+
+  /** A client that has closed its connection by now has not done so for the notice. */
+  #confirm(): void {
+    const open = this.#concerned().filter(({ isDraining }) => !isDraining)
+    if (!this.#isClosed) this.#held = new Set(open.map(({ caller }) => caller))
+    this.#confirmedTerm = this.#context.view.term
+    this.#resumeOthers()
+    for (const confirm of this.#asked.splice(0)) confirm()
+  }
+
+  #release(): void {
+    if (this.#held instanceof Set) for (const { link } of this.#held) if (link.isDraining) link.close()
+    this.#held = undefined
+    this.#resumeOthers()
+  }
+
+  #resumeOthers(): void {
+    for (const [caller, resume] of this.#waiting) if (!this.holds(caller) && this.#waiting.delete(caller)) resume()
+  }
+
+  /** Timers run before sockets are read. The further turns read a request and the end of its connection. */
+  async #sleep(ms: number): Promise<void> {
+    if (!this.#isClosed) await sleep(this.#context, ms, this.#closing)
+    for (let i = 0; i < 3; i++) await nextTurn()
+  }
+}
+
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
