@@ -10,6 +10,9 @@
 // 2. A pipeline that has begun is answered as a whole, because its client would repeat all of it.
 // 3. A connection that its client closes after the confirmation runs no further request. All others go on.
 // 4. A hold is never extended, so that clients which stay wait for about a second at most.
+//
+// A client that pauses its calls before it asks may close its connections later than any hold lasts. Such a client is told
+// only when all of its requests are answered, also those that a hold has kept waiting.
 
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import { type ClusterView, leads } from '../../base/topology/view.ts'
@@ -34,6 +37,7 @@ const answerWaitMs = 400
 const readingMs = 50
 /** The time that a client has at least to close its connections. A hold lasts for twice as long. */
 const closingMs = 250
+const pollMs = 10
 
 export class SentinelHold {
   readonly #context: HoldContext
@@ -60,15 +64,31 @@ export class SentinelHold {
     this.#steppedDownMs = this.#context.nowMs()
   }
 
-  /** Calls `confirm` when clients may be told of the new leader. */
-  ask(confirm: () => void): void {
-    const isSafe = this.#confirmedTerm === this.#context.view.term || this.#concerned().length === 0
-    if (this.#isClosed || isSafe) {
-      confirm()
-      return
+  /** Resolves when the requests in progress are answered, and further writes wait. */
+  async whenHeld(): Promise<void> {
+    if (this.#confirmedTerm !== this.#context.view.term && this.#concerned().length > 0) {
+      const confirmed = new Promise<void>((resolve) => this.#asked.push(resolve))
+      if (!this.#isRunning) void this.#run()
+      await confirmed
     }
-    this.#asked.push(confirm)
-    if (!this.#isRunning) void this.#run()
+    // A server that stops holds nothing, and ends each connection with its replies.
+    if (this.#isClosed) await this.whenAnswered()
+  }
+
+  /** Resolves when each connection has been without an unanswered request. */
+  async whenAnswered(): Promise<void> {
+    const { nowMs } = this.#context
+    const isHeld = ({ caller }: ClientConnection): boolean => this.#waiting.has(caller)
+    const isBusy = (one: ClientConnection): boolean => one.isServing || (one.isWaiting ? isHeld(one) : one.expectsInput)
+    await readSockets()
+    if (this.#concerned().length === 0) return
+    let busy = this.#concerned().filter(isBusy)
+    for (let sinceMs = nowMs(); busy.length > 0 && nowMs() - sinceMs < pauseWaitMs + answerWaitMs; ) {
+      await sleep(this.#context, pollMs)
+      busy = busy.filter((one) => this.#concerns(one.caller) && isBusy(one))
+      if (busy.some(isHeld)) sinceMs = nowMs()
+    }
+    await sleep(this.#context, readingMs)
   }
 
   holds(caller: Caller): boolean {
@@ -104,8 +124,8 @@ export class SentinelHold {
 
   async #run(): Promise<void> {
     this.#isRunning = true
-    while (this.#asked.length > 0 && !this.#isClosed) {
-      this.#held = 'all'
+    while (this.#asked.length > 0) {
+      if (!this.#isClosed) this.#held = 'all'
       await this.#finishRequests()
       await this.#sleep(readingMs)
       this.#confirm()
@@ -133,7 +153,7 @@ export class SentinelHold {
         if (isLate || !connection.expectsInput) finish(connection)
       }
     }
-    if (this.#finishing.size > 0) await sleep(this.#context, pauseWaitMs, finished)
+    if (this.#finishing.size > 0 && !this.#isClosed) await sleep(this.#context, pauseWaitMs, finished)
     isLate = true
     for (const connection of busy) if (!connection.isServing || !this.#concerns(connection.caller)) finish(connection)
     if (this.#finishing.size > 0 && !this.#isClosed) await sleep(this.#context, answerWaitMs, finished)
@@ -142,8 +162,8 @@ export class SentinelHold {
     stop()
   }
 
-  /** A client that has closed its connection by now has not done so for the notice. */
   #confirm(): void {
+    // A client that has closed its connection by now has not done so for the notice.
     const open = this.#concerned().filter(({ isDraining }) => !isDraining)
     if (!this.#isClosed) this.#held = new Set(open.map(({ caller }) => caller))
     this.#confirmedTerm = this.#context.view.term
@@ -161,11 +181,15 @@ export class SentinelHold {
     for (const [caller, resume] of this.#waiting) if (!this.holds(caller) && this.#waiting.delete(caller)) resume()
   }
 
-  /** Timers run before sockets are read. The further turns read a request and the end of its connection. */
   async #sleep(ms: number): Promise<void> {
     if (!this.#isClosed) await sleep(this.#context, ms, this.#closing)
-    for (let i = 0; i < 3; i++) await nextTurn()
+    await readSockets()
   }
 }
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+/** Timers run before sockets are read. These turns read a request that has arrived, and the end of its connection. */
+async function readSockets(): Promise<void> {
+  for (let i = 0; i < 3; i++) await nextTurn()
+}

@@ -305,8 +305,8 @@ export interface ServedCluster {
   readonly view: ClusterView
   readonly watch: Pick<LeaderWatch, 'hasJustSwitched' | 'isLeaderless' | 'isDown' | 'switches'>
   readonly ports: Pick<ClusterPorts, 'of' | 'own' | 'movedTo'>
-  /** Shortly after a change of leader, these wait until the former one holds the writes of Sentinel clients. */
-  readonly notices: Readonly<Record<'firstHold' | 'newHold', () => Promise<void> | undefined>>
+  /** Shortly after a change of leader, these wait until the former one holds its clients' writes, or has answered them. */
+  readonly notices: Readonly<Record<'whenHeld' | 'whenAnswered', () => Promise<void> | undefined>>
   /** The writes that this member holds meanwhile. */
   readonly hold: { holds(caller: Caller): boolean; wait(caller: Caller): Promise<void> }
   /** `isStale`: this member has not been up to date for several seconds. */

@@ -140,14 +140,14 @@ function sentinelFields(cluster: ServedCluster, member: ClusterMember): Fields {
 }
 
 /** A client may close its connections to the former leader when it gets the reply. */
-const afterHold =
+const delayed =
   (
-    hold: keyof ServedCluster['notices'],
+    until: keyof ServedCluster['notices'],
     answer: (caller: Caller, args: Arguments) => Reply
   ): NonNullable<Command['serve']> =>
   (caller, args, isInTransaction) => {
     const reply = answer(caller, args)
-    const held = isInTransaction || reply.kind === 'error' ? undefined : caller.server.cluster?.notices[hold]()
+    const held = isInTransaction || reply.kind === 'error' ? undefined : caller.server.cluster?.notices[until]()
     return held === undefined ? reply : held.then(() => answer(caller, args))
   }
 
@@ -155,9 +155,9 @@ const getMaster = subcommand('GET-MASTER-ADDR-BY-NAME', {
   arity: 3,
   usage: '<master-name>',
   summary: 'The address of the master.',
-  // Clients ask this for each new connection, so a hold for each reply would starve those that stay with the former leader.
-  serve: afterHold(
-    'firstHold',
+  // Clients ask this for a new connection, while they go on writing on the others.
+  serve: delayed(
+    'whenHeld',
     ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
   )
 })
@@ -168,8 +168,8 @@ const oneMaster = subcommand('MASTER', {
   arity: 3,
   usage: '<master-name>',
   summary: 'The state of the master.',
-  // A client that asks this after an event may take longer than the hold for that event lasts.
-  serve: afterHold('newHold', describeMaster)
+  // Clients ask this after an event, and pause their calls for it.
+  serve: delayed('whenAnswered', describeMaster)
 })
 
 const masters = subcommand('MASTERS', {

@@ -89,7 +89,7 @@ test('SENTINEL MASTER waits while the former leader forwards a write', async () 
   const reply = repliesTo(asking, 'SENTINEL MASTER varve')
   await turns(100)
   expect(asking.socket.bytesRead).toBe(0)
-  clock.pass(1)
+  clock.pass(2)
   expect(await reply).toContain(String(group.port(other)))
 })
 
