@@ -55,6 +55,7 @@ export const longOnly = `long/
   system/cluster/all-killed system/cluster/archive system/cluster/changes system/cluster/cities
   system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/drill
   system/cluster/embedded system/cluster/growing system/cluster/indexes system/cluster/members system/cluster/noise
+  system/cluster/languages
   system/cluster/start system/cluster/tls system/cluster/transactions system/cluster/wait-faults system/cluster/waits
   system/deploy/backups system/deploy/deploy
   system/library/buckets system/library/cache-size system/library/campaigns/archive-clocks
@@ -97,6 +98,7 @@ export const longParts = {
       system/cluster/partition system/cluster/clients system/cluster/exactly-once system/cluster/waits`,
     isTimed: true
   },
+  languages: { tests: 'system/cluster/languages', isTimed: true },
   cluster: { tests: 'system/cluster/' },
   shards: { tests: 'system/shards/' },
   differential: { tests: 'system/server/differential' },

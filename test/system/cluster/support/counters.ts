@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { Redis } from 'ioredis'
 import { createClient, createCluster as createCluster6 } from 'redis'
 import { createCluster as createCluster5 } from 'redis5'
 import { Client } from '../../../../server/client/index.ts'
@@ -61,24 +62,39 @@ async function nodeRedis(client: NodeRedis): Promise<Step> {
   return pastLongFences(client)
 }
 
-async function redisPy(kind: string, ports: readonly number[]): Promise<Step> {
-  const script = fileURLToPath(new URL('redis-py.py', import.meta.url))
-  const child = spawn('python3', [script, kind, ...ports.map(String)], {
-    env: pythonEnv,
-    stdio: ['pipe', 'pipe', 'inherit']
-  })
+/** Starts a program that reads keys, and prints each with the result of its step or an error, as a line of JSON. */
+export function programStep(command: string, args: readonly string[], env = process.env): Step {
+  const child = spawn(command, args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
   tracked(child)
   atEnd(() => void child.kill())
   // The end of the program is reported by the missing answer.
   child.stdin.on('error', () => {})
-  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  type Result = string | readonly [number, number]
+  const waiting = new Map<string, (result: Result) => void>()
+  const lines = createInterface(child.stdout).on('line', (line) => {
+    const [key, result]: [string, Result] = JSON.parse(line)
+    waiting.get(key)?.(result)
+  })
+  let hasEnded = false
+  lines.on('close', () => {
+    hasEnded = true
+    for (const resolve of waiting.values()) resolve('the program has ended')
+  })
   return async (key) => {
+    if (hasEnded) throw new Error('the program has ended')
     child.stdin.write(`${key}\n`)
-    const result: string | [number, number] = JSON.parse((await lines.next()).value ?? '"the program has ended"')
+    const result = await new Promise<Result>((resolve) => waiting.set(key, resolve))
     if (typeof result === 'string') throw new Error(result)
     return result
   }
 }
+
+async function redisPy(kind: string, ports: readonly number[]): Promise<Step> {
+  const script = fileURLToPath(new URL('redis-py.py', import.meta.url))
+  return programStep('python3', [script, kind, ...ports.map(String)], pythonEnv)
+}
+
+const hasRedisPy = skipUnless('redis-py', installRedisPy(), 'needs python3 with pip, and PyPI')
 
 const ofPython: readonly Library[] = [
   ['redis-py Cluster', (ports) => redisPy('cluster', ports)],
@@ -92,7 +108,7 @@ export const libraries: readonly Library[] = [
   ),
   ['node-redis 6 Cluster', (ports) => nodeRedis(createCluster6(rootsOf(ports)))],
   ['node-redis 5 Cluster', (ports) => nodeRedis(createCluster5(rootsOf(ports)))],
-  ...(skipUnless('redis-py', installRedisPy(), 'needs python3 with pip, and PyPI') ? ofPython : [])
+  ...(hasRedisPy ? ofPython : [])
 ]
 
 /** node-redis with each of the settings that docs/cluster/clients.md gives for the loss of the leader. */
@@ -125,6 +141,20 @@ export const configuredLibraries: readonly Library[] = [
 export const plainLibrary = (port: number): Library => [
   `node-redis 6 at port ${port}`,
   () => nodeRedis(createClient({ socket: { host: '127.0.0.1', port } }))
+]
+
+/** These clients know only the first member. */
+export const plainLibraries: readonly Library[] = [
+  [
+    'ioredis 6 plain',
+    async ([port]) => {
+      const client = new Redis({ host: '127.0.0.1', port: port as number }).on('error', () => {})
+      atEnd(() => client.disconnect())
+      return stepOf(client)
+    }
+  ],
+  ['node-redis 6 plain', (ports) => plainLibrary(ports[0] as number)[1](ports)],
+  ...(hasRedisPy ? [['redis-py plain', (ports) => redisPy('plain', ports)] satisfies Library] : [])
 ]
 
 export class Counter {
