@@ -251,8 +251,8 @@ export class Server {
     return this.#activity.quota
   }
 
-  get hasOpenImport(): boolean {
-    return this.#activity.importGuard.phase !== undefined
+  get importState(): Pick<Activity['importGuard'], 'phase' | 'batches'> {
+    return this.#activity.importGuard
   }
 
   get statistics(): Statistics {
@@ -270,7 +270,7 @@ export class Server {
   }
 
   /** The memory that all connections hold together. */
-  get memory(): Pick<Memory, 'inputBytes' | 'outputBytes' | 'evicted'> {
+  get memory(): Pick<Memory, 'inputBytes' | 'outputBytes'> {
     return this.#memory
   }
 
