@@ -284,7 +284,7 @@ export class Server {
   }
 
   /**
-   * Gives the clients of a member up to a second to move to the others; `stop` has to follow. The cluster port stays open
+   * Gives the clients of a member about a second to move to the others; `stop` has to follow. The cluster port stays open
    * meanwhile, because its clients connect again to ask for the new leader.
    */
   async drain(): Promise<void> {

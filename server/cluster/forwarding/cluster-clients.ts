@@ -141,7 +141,8 @@ export class ClusterClients {
     let cancel = (): void => {}
     await Promise.race([
       Promise.all(all.map(({ closed }) => closed)),
-      new Promise<void>((resolve) => (cancel = after(drainMs, resolve)))
+      // To stop would run the held writes of clients that are about to repeat them.
+      new Promise<void>((resolve) => (cancel = after(drainMs, resolve))).then(() => this.hold.whenReleased())
     ])
     cancel()
   }

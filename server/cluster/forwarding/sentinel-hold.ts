@@ -48,6 +48,7 @@ export class SentinelHold {
   readonly #waiting = new Map<Caller, () => void>()
   /** The confirmations that are due at the next opportunity. */
   readonly #asked: (() => void)[] = []
+  readonly #awaitingRelease: (() => void)[] = []
   /** The connections of the present hold. Until the confirmation, new ones are included. */
   #held: 'all' | Set<Caller> | undefined
   /** The term for which the present hold can be confirmed at once. */
@@ -91,6 +92,11 @@ export class SentinelHold {
     await sleep(this.#context, readingMs)
   }
 
+  /** Resolves when the clients that have been told have had their time to act. */
+  async whenReleased(): Promise<void> {
+    if (this.#held instanceof Set) await new Promise<void>((resolve) => this.#awaitingRelease.push(resolve))
+  }
+
   holds(caller: Caller): boolean {
     if (this.#held === undefined || caller.link.language === 'line') return false
     return this.#held === 'all' ? this.#concerns(caller) && !this.#finishing.has(caller) : this.#held.has(caller)
@@ -117,7 +123,8 @@ export class SentinelHold {
     const { link, knowsRedirect, isSentinelClient } = caller
     // The protocol of a connection is not known before its first request.
     const isLine = link.language === 'line' && caller.lastCommand !== undefined
-    if (isLine || link.isOnClusterPort || link.hasEnded || knowsRedirect) return false
+    // A connection that this member has ended still counts, because its client may not have read the last reply.
+    if (isLine || link.isOnClusterPort || link.isGone || knowsRedirect) return false
     if (isSentinelClient || listensToSentinels(caller)) return false
     return leads(this.#context.view) || caller.connectedMs <= this.#steppedDownMs + connectingMs
   }
@@ -175,6 +182,7 @@ export class SentinelHold {
     if (this.#held instanceof Set) for (const { link } of this.#held) if (link.isDraining) link.close()
     this.#held = undefined
     this.#resumeOthers()
+    for (const resolve of this.#awaitingRelease.splice(0)) resolve()
   }
 
   #resumeOthers(): void {

@@ -67,7 +67,7 @@ export class SentinelNotices {
 
   close(): void {
     this.#stop?.()
-    this.#change = undefined
+    this.#change = this.#held = undefined
     for (const [id] of this.#pending) this.#pending.resolve(id)
   }
 

@@ -113,9 +113,10 @@ export class Answering implements Output, Asker {
 
   /**
    * Answers the next group of requests, or its beginning; the unanswered rest comes first in the next call. There may
-   * be no replies at all. Returns undefined if it will call `resume` with them.
+   * be no replies at all. Returns undefined if it will call `resume` with them. With `isSingly` a group has one request,
+   * so that the connection can check each before it runs.
    */
-  next(requests: Requests): Reply[] | undefined {
+  next(requests: Requests, isSingly: boolean): Reply[] | undefined {
     const { next } = requests
     const command = requests.takeBurst()
     this.isRead = false
@@ -123,9 +124,7 @@ export class Answering implements Output, Asker {
       this.#isLast = requests.isAtEnd && !this.#connection.hasInput
       return this.#startBurst(next as Burst, command, requests)
     }
-    // During CLIENT PAUSE the connection checks each request before it is admitted.
-    const isPause = this.#caller.server.activity.pause.mode !== undefined
-    const group = isPause ? requests.take(1, 1) : requests.take(this.#readsMax, this.#limits.batchMax)
+    const group = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, this.#limits.batchMax)
     this.#isLast = requests.isAtEnd && !this.#connection.hasInput
     if (group[0]?.kind !== 'read') storeGatheredSets()
     const replies = dispatch(group, this.#caller, this)

@@ -356,9 +356,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
       if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller))
         return writer.write() ?? pause.wait(this.caller)
       const hold = this.#context.server.cluster?.hold
-      if (hold?.holds(this.caller) === true && isPaused(requests.next, 'WRITE', this.caller))
+      const isHeld = hold?.holds(this.caller) === true
+      if (isHeld && isPaused(requests.next, 'WRITE', this.caller))
         return writer.write() ?? this.#waitReading(hold.wait(this.caller))
-      const next = this.#answering.next(requests)
+      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined)
       if (next === undefined) return 'replies'
       this.#take(next)
     }

@@ -71,6 +71,35 @@ describe('a write that waits at the former leader', () => {
     expect(await count()).toBe('$-1')
   })
 
+  test('does not run behind a script that only reads', async () => {
+    const { pass, handOver, count, writer } = await start()
+    await handOver()
+    writer.send(Buffer.concat([respOf('EVAL', '#!lua flags=no-writes\nreturn 1', '0'), bytesOf('INCR n')]))
+    await pass(100)
+    writer.end()
+    await pass(1_000)
+    expect(await count()).toBe('$-1')
+  })
+
+  test('does not run when that member stops before its client has had the time to act', async () => {
+    const { group, pass, connect, handOver, count, writer } = await start({ isSubscribed: false })
+    const asking = await connect(2)
+    await handOver()
+    const stopped = group
+      .server(1)
+      .drain()
+      .then(() => group.server(1).stop(60_000))
+    await pass(900)
+    asking.send(bytesOf('SENTINEL GET-MASTER-ADDR-BY-NAME varve'))
+    await pass(50)
+    writer.send(bytesOf('INCR n'))
+    await pass(200)
+    writer.end()
+    await pass(400)
+    await stopped
+    expect(await count()).toBe('$-1')
+  })
+
   test('runs if its client stays, and reads do not wait', async () => {
     const { pass, handOver, writer } = await start()
     await handOver()
@@ -179,6 +208,23 @@ test('SENTINEL MASTER is answered after all writes that wait, and holds no furth
   expect([asking.has(), await askLines(writer, 'INCR n')]).toEqual([true, [':3']])
 })
 
+test.each(['MASTER', 'GET-MASTER-ADDR-BY-NAME'])(
+  'SENTINEL %s leaves a client the time to read the reply with which its connection has ended',
+  async (word) => {
+    const { group, pass, handOver, writer, events: asking } = await start({ isSubscribed: false })
+    await handOver()
+    void group.server(1).drain()
+    writer.socket.allowHalfOpen = true
+    expect(await askLines(writer, 'INCR n')).toEqual([':1'])
+    asking.send(bytesOf(`SENTINEL ${word} varve`))
+    await pass(25)
+    expect(asking.has()).toBe(false)
+    await pass(25)
+    expect(asking.has()).toBe(true)
+    writer.end()
+  }
+)
+
 test('a member that is asked near the end of a hold waits for a new one, which the held write precedes', async () => {
   const { pass, connect, handOver, count, writer } = await start()
   await handOver()
@@ -220,6 +266,16 @@ test('the event waits for a second if the former leader does not answer', async 
   expect(events.has()).toBe(false)
   await pass(25)
   expect(events.has()).toBe(true)
+})
+
+test('a member stops without a fault while its event waits', async () => {
+  const { group, pass, handOver, events } = await start()
+  group.cutMessages.add('1 2')
+  await handOver()
+  await group.server(2).stop()
+  // A rejection that nothing handles would fail the run.
+  await pass(0)
+  expect(await events.rest()).toBe('')
 })
 
 test('the event does not wait if the former leader is lost', async () => {
