@@ -140,7 +140,9 @@ const bitop: Command = {
       return errorReply(`BITOP ${operator} must be called with at least two source keys.`)
     const combination = new BitOperation(operator)
     for (const source of args.slice(2)) {
-      yield* combination.add(yield* fetched(store, () => bitmapOf(db, source, db.readAny(source))))
+      const operand = yield* fetched(store, () => bitmapOf(db, source, db.readAny(source)))
+      if (operand.id !== undefined) db.countHeldCollection()
+      yield* combination.add(operand)
       if (db.isSliceOver) yield
     }
     const result = new Bitmap(store, key, undefined)
