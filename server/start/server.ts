@@ -284,7 +284,7 @@ export class Server {
   }
 
   /**
-   * Gives the clients of a member up to a second to move to the others; `stop` has to follow. The cluster port stays open
+   * Gives the clients of a member about a second to move to the others; `stop` has to follow. The cluster port stays open
    * meanwhile, because its clients connect again to ask for the new leader.
    */
   async drain(): Promise<void> {
@@ -337,6 +337,7 @@ export class Server {
     this.#stopWatchingUsers()
     this.#stopCountingExpiries()
     this.#clusterClients?.watch.close()
+    this.#clusterClients?.hold.close()
     this.#tlsAcceptor?.close()
     const closed = Promise.all(this.#listeners.map((listener) => listener.close()))
     const connections = [...this.#connections.values()]

@@ -60,6 +60,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   outputBytes = 0
   quietTicks = 0
   isWaiting = false
+  /** Called whenever all decoded requests are answered, before further ones are decoded. */
+  onAnswered: (() => void) | undefined
   readonly #socket: Connection
   readonly #context: ConnectionContext
   readonly #reader: RequestReader
@@ -77,8 +79,6 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   /** The client has left the replies to its present input unread for a whole tick. */
   #isLate = false
   #endsWithReply = false
-  #whenServed: Promise<void> | undefined
-  #resolveServed: (() => void) | undefined
   #activeMs: number
   #resolveClosed: () => void = () => {}
 
@@ -142,6 +142,11 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
 
   get hasInput(): boolean {
     return this.#reader.undecodedBytes > 0
+  }
+
+  /** Whether the input goes on behind the decoded requests, as that of a long pipeline does. */
+  get expectsInput(): boolean {
+    return this.hasInput || this.#socket.isPaused() || this.#reader.decoder.isUnfinished
   }
 
   get codec(): Codec | undefined {
@@ -233,12 +238,6 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     setImmediate(() => this.#end())
   }
 
-  /** Resolves when all input is answered; undefined if it is. */
-  whenServed(): Promise<void> | undefined {
-    if (this.#isServing) this.#whenServed ??= new Promise((resolve) => (this.#resolveServed = resolve))
-    return this.#whenServed
-  }
-
   /** Closes the connection together with its next reply outside of a transaction. */
   endWithReply(): void {
     this.#endsWithReply = true
@@ -326,6 +325,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     for (;;) {
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
+      this.onAnswered?.()
       if (this.#stage === stages.closing) this.#end()
       if (this.hasEnded) return undefined
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
@@ -355,13 +355,23 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
       const { pause } = this.#context.server.activity
       if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller))
         return writer.write() ?? pause.wait(this.caller)
-      const next = this.#answering.next(requests)
+      const hold = this.#context.server.cluster?.hold
+      const isHeld = hold?.holds(this.caller) === true
+      if (isHeld && isPaused(requests.next, 'WRITE', this.caller))
+        return writer.write() ?? this.#waitReading(hold.wait(this.caller))
+      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined)
       if (next === undefined) return 'replies'
       this.#take(next)
     }
     this.#requests = undefined
     this.caller.tracking?.answered()
     return writer.write()
+  }
+
+  async #waitReading(ended: Promise<void>): Promise<undefined> {
+    this.setWaiting(true)
+    await ended
+    this.setWaiting(false)
   }
 
   #take(replies: Reply[]): void {
@@ -377,8 +387,6 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   #served(): void {
     this.#isServing = this.#isLate = false
     this.#requests = undefined
-    this.#resolveServed?.()
-    this.#whenServed = this.#resolveServed = undefined
     if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
     this.#finishIfClosed()

@@ -139,11 +139,27 @@ function sentinelFields(cluster: ServedCluster, member: ClusterMember): Fields {
   ]
 }
 
+/** A client may close its connections to the former leader when it gets the reply. */
+const delayed =
+  (
+    until: keyof ServedCluster['notices'],
+    answer: (caller: Caller, args: Arguments) => Reply
+  ): NonNullable<Command['serve']> =>
+  (caller, args, isInTransaction) => {
+    const reply = answer(caller, args)
+    const held = isInTransaction || reply.kind === 'error' ? undefined : caller.server.cluster?.notices[until]()
+    return held === undefined ? reply : held.then(() => answer(caller, args))
+  }
+
 const getMaster = subcommand('GET-MASTER-ADDR-BY-NAME', {
   arity: 3,
   usage: '<master-name>',
   summary: 'The address of the master.',
-  serve: ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
+  // Clients ask this for a new connection, while they go on writing on the others.
+  serve: delayed(
+    'whenHeld',
+    ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
+  )
 })
 
 const describeMaster = ofMaster((cluster, master) => mapOf(masterFields(cluster, master)))
@@ -152,12 +168,8 @@ const oneMaster = subcommand('MASTER', {
   arity: 3,
   usage: '<master-name>',
   summary: 'The state of the master.',
-  serve: async (caller, args, isInTransaction) => {
-    caller.isSentinelClient = true
-    // forwarding/sentinel-barrier.ts explains the wait.
-    if (!isInTransaction) await caller.server.cluster?.sentinelBarrier()
-    return describeMaster(caller, args)
-  }
+  // Clients ask this after an event, and pause their calls for it.
+  serve: delayed('whenAnswered', describeMaster)
 })
 
 const masters = subcommand('MASTERS', {
@@ -226,16 +238,10 @@ const channels = ['+switch-master', 'switch-master', '+slave', '+sdown', '-sdown
 )
 
 /** Publishes the new master first and then its replicas, the order of Redis. */
-export function publishSwitch(
-  broker: Broker,
-  cluster: ServedCluster,
-  { from, to }: LeaderSwitch,
-  admits: (subscriber: Subscriber) => boolean
-): void {
+export function publishSwitch(broker: Broker, cluster: ServedCluster, { from, to }: LeaderSwitch): void {
   const words = [cluster.masterName, from.host, from.port, to.host, to.port]
-  broker.publish(switchMaster, Buffer.from(words.join(' ')), 'channels', admits)
-  for (const replica of replicasOf(cluster))
-    broker.publish(plusSlave, Buffer.from(slaveWords(cluster, replica, to)), 'channels', admits)
+  broker.publish(switchMaster, Buffer.from(words.join(' ')))
+  for (const replica of replicasOf(cluster)) broker.publish(plusSlave, Buffer.from(slaveWords(cluster, replica, to)))
 }
 
 const slaveWords = ({ masterName }: ServedCluster, { host, port }: ClusterMember, master: ClusterMember): string =>
