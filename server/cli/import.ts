@@ -140,6 +140,7 @@ const followOptions = (): Option[] => [
     'follow',
     'finish'
   ]),
+  new Option('--start-over', 'with --follow: erase the data of an open import, and copy this source in its place'),
   new Option('--compare <keys>', 'with --follow or --finish: which keys to compare (default: sample)').choices([
     'sample',
     'full',
@@ -161,6 +162,7 @@ function parseSourceDb(text: string): number {
 async function run(file: string, flags: ImportFlags): Promise<void> {
   if (flags.compare !== undefined && !flags.follow && !flags.finish)
     throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
+  if (flags.startOver && !flags.follow) throw exit(exitCodes.usage, '--start-over needs --follow.')
   if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))
     return (await import('./import/redis/follow/import.ts')).follow(file, flags)
   if (flags.space !== undefined && flags.dir === undefined) {

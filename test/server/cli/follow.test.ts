@@ -55,6 +55,7 @@ test('an end that was interrupted is completed, and no time is released twice', 
   )
   expect([await wire.call('DBSIZE'), await wire.call('HLEN', 'hash')]).toEqual([1_502, 1_500])
   expect(await wire.call('VARVE.IMPORT', 'RELEASE', 'me', 0, '', '')).not.toBeNull()
+  expect((await importing('--follow', '--start-over')).stderr).toContain('may have writes of clients')
   expect(await importing('--follow')).toMatchObject({ code: 0, stdout: expect.stringContaining('has ended') })
   const expected = times.map((time) => (time === 1_000 ? -2 : time))
   expect(await Promise.all(times.map((_, i) => wire.call('PEXPIRETIME', i)))).toEqual(expected)
@@ -87,7 +88,8 @@ test('clients cannot write while a new copy could erase their writes, also after
 
 test('options that would leave keys out or rename them are refused', async () => {
   await using target = await claimed()
-  for (const flags of ['--follow --prefix a', '--follow --skip-unsupported', '--follow --detach', '--compare full'])
+  const alone = ['--compare full', '--start-over', '--finish --start-over']
+  for (const flags of ['--follow --prefix a', '--follow --skip-unsupported', '--follow --detach', ...alone])
     expect((await target.importing(...flags.split(' '))).code).toBe(2)
 })
 

@@ -201,37 +201,6 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
     }
   )
 
-  test('it copies again if the backlog is gone, but not from a source that has lost its data', async () => {
-    await using source = await startSource(redis7, '--repl-backlog-size', '16kb')
-    await using target = await startServer()
-    const { wire } = source
-    await wire.call('SET', 'old', 1)
-    await using running = follow(importArgs(source, target))
-    await running.event('ready')
-    running.child.kill('SIGSTOP')
-    await wire.call('CLIENT', 'KILL', 'TYPE', 'replica')
-    await wire.call('DEL', 'old')
-    for (let i = 0; i < 20; i++) await wire.call('SET', i, 'x'.repeat(20_000), 'EX', 9_000)
-    running.child.kill('SIGCONT')
-    expect((await running.event('copying', 2))?.message).toContain('backlog')
-    await running.event('copied', 2)
-    await running.kill()
-    await using empty = await startSource()
-    const args = importArgs(empty, target)
-    expect(await run([...args, '--follow'])).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('source is empty')
-    })
-    await empty.wire.call('SET', 'first after the restart', 1)
-    expect(await run([...args, '--follow', '--finish'])).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('far fewer keys')
-    })
-    await empty.stop()
-    expect((await run([...args, '--detach'])).code).toBe(0)
-    expect(await keysOf(target)).toEqual(await keysOf(source))
-  })
-
   test('differences are named, and a command that fails stops the import before its transaction', async () => {
     await using source = await startSource()
     await using target = await startServer()

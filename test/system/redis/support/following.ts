@@ -25,9 +25,11 @@ export const importArgs = (source: OnPort, target: OnPort | string): string[] =>
   ...(typeof target === 'string' ? ['--dir', target] : ['--host', '127.0.0.1', '--port', String(target.port)])
 ]
 
-export function follow(args: readonly string[], ...flags: string[]) {
+export const follow = (args: readonly string[], ...flags: string[]) => startImport([...args, '--follow', ...flags])
+
+export function startImport(args: readonly string[], cli = program) {
   const env = { ...process.env, TMPDIR: scratch() }
-  const child = tracked(spawn(process.execPath, [program, ...args, '--follow', '--json', ...flags], { env }))
+  const child = tracked(spawn(process.execPath, [cli, ...args, '--json'], { env }))
   const events: FollowEvent[] = []
   let [stderr, hasEnded] = ['', false]
   child.stderr.on('data', (chunk) => (stderr += chunk))

@@ -20,8 +20,9 @@ import { openRdb, type RdbOptions } from '../rdb-file.ts'
 import { isIndexCommand, searchIndexesNote } from '../search-indexes.ts'
 import { type Attempt, Restart } from './attempt.ts'
 import type { Display } from './display.ts'
+import { beforeAnyHistory, type Origin, type Position, writeOffsetOf } from './history.ts'
 import { requestsOfCommand, requestsOfEntry } from './requests.ts'
-import { type Feed, Lag, type Position, type SourceContext, slotsMoved } from './source.ts'
+import { type Feed, Lag, type SourceContext, slotsMoved } from './source.ts'
 import { type Transaction, TransactionReader } from './stream.ts'
 import { forAllKeys, type Routed, type Writers } from './target.ts'
 
@@ -31,7 +32,7 @@ import { forAllKeys, type Routed, type Writers } from './target.ts'
  */
 export async function copy(
   feeds: readonly Feed[],
-  claim: () => Promise<Writers>,
+  { claim, isFirst }: { claim: (snapshots: readonly Position[]) => Promise<Writers>; isFirst: boolean },
   context: SourceContext
 ): Promise<Writers> {
   // Keys that have expired are copied too, because the clock of the source decides.
@@ -42,13 +43,14 @@ export async function copy(
   try {
     for (const { feed, path } of snapshots) {
       const offset = await feed.beginWithSnapshot(path)
+      const { id, origin } = feed
       const name = `The data of ${endpointText(feed.master.source)}`
       inputs.push(await openRdb(path, { ...options, name }).catch(withAdvice))
-      positions[feed.master.name] = { id: feed.id, offset, database: streamDatabaseIn(path, options) }
+      positions[feed.master.name] = { id, offset, database: streamDatabaseIn(path, options), origin }
     }
-    const writers = await claim()
+    const writers = await claim(Object.values(positions))
     for (const writer of writers.all) writer.add(0, { name: 'FLUSHALL', args: [] })
-    await writers.enter('copying')
+    await writers.enter('copying', isFirst ? beforeAnyHistory : positions)
     await writers.changeFunctions({ name: 'FUNCTION', args: [Buffer.from('FLUSH')] })
     const keys = await load(inputs, writers, context)
     await writers.enter('following', positions)
@@ -150,11 +152,18 @@ export class Applier {
   readonly #display: Display
   readonly #version: RdbVersion
   #database: number
+  /** The origin that the positions of the writers have. */
+  #origin: Origin | undefined
+  /** The end of the last transaction. */
+  #appliedOffset: number
+  /** The offset of the feed when the spool last had no whole transaction. */
+  #exhaustedOffset = -1
 
   /** `start` is the position after which the spool begins. */
   constructor(feed: Feed, start: Position, writers: Writers, context: SourceContext) {
     const { name, info } = feed.master
     feed.storedOffset = () => Math.min(...writers.all.map(({ stored }) => stored.positions[name]?.offset ?? 0))
+    feed.isDrained = () => this.#exhaustedOffset === feed.offset && feed.storedOffset() >= this.#appliedOffset
     this.feed = feed
     this.lag = new Lag(feed, context)
     this.#writers = writers
@@ -162,33 +171,52 @@ export class Applier {
     this.#display = context.display
     this.#version = versionOf(info)
     this.#database = start.database
+    this.#appliedOffset = start.offset
     context.attempt.spawn(() => this.#run(new TransactionReader(feed.spool, start.offset)))
   }
 
   async #run(reader: TransactionReader): Promise<never> {
     for (let count = 1; ; count++) {
+      if (this.#origin !== this.feed.origin) this.#noteOrigin()
       const transaction = reader.next()
       if (transaction === undefined) {
+        this.#exhaustedOffset = this.feed.offset
         await this.#attempt.sleep(pauseMs)
         continue
       }
       for (const command of transaction.commands)
-        if (command.name === 'FUNCTION') await this.#writers.changeFunctions(command)
+        if (command.name === 'FUNCTION' && transaction.offset > this.feed.storedOffset())
+          await this.#writers.changeFunctions(command)
       while (transaction.offset > this.offsetMax || !this.#writers.hasRoom) await this.#attempt.sleep(pauseMs)
       this.#apply(transaction)
       if (count % transactionsPerTurn === 0) await setImmediate()
     }
   }
 
+  /** Stores the node and its replication id at once, because an idle source sends no transaction for seconds. */
+  #noteOrigin(): void {
+    const { id, master, origin } = this.feed
+    this.#origin = origin
+    for (const writer of this.#writers.all) {
+      const { positions } = writer.state
+      positions[master.name] = { ...(positions[master.name] as Position), id, origin }
+      writer.commit()
+    }
+  }
+
   #apply({ commands, offset }: Transaction): void {
     // All commands are routed first, so that a refused one leaves no part of its transaction in a writer.
     const routed = commands.flatMap((command) => this.#routed(command))
-    const { id, master } = this.feed
+    const isWrite = routed.length > 0 || commands.some(({ name }) => name === 'FUNCTION')
+    const { id, master, origin } = this.feed
+    this.#appliedOffset = offset
     for (const writer of this.#writers.all) {
       const { positions } = writer.state
-      if ((positions[master.name] as Position).offset >= offset) continue
+      const before = positions[master.name] as Position
+      if (before.offset >= offset) continue
       for (const one of routed) if (one.writer === writer) writer.add(one.database, one.request)
-      positions[master.name] = { id, offset, database: this.#database }
+      const writeOffset = isWrite ? offset : writeOffsetOf(before)
+      positions[master.name] = { id, offset, database: this.#database, writeOffset, origin }
       writer.commit()
     }
   }

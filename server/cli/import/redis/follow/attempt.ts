@@ -17,7 +17,7 @@ export class Restart extends Error {
   }
 }
 
-/** The error that ends the import when another process has claimed the target. */
+/** The error that ends an attempt when another process has claimed the target. */
 export class TakenOver extends Error {}
 
 /** Whether the error is a lost connection or another temporary fault, so that the server should be tried again. */

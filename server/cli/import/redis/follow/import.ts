@@ -5,15 +5,16 @@
 //
 // All state that has to survive is in the import record of each shard of the target, which has one of three phases:
 //
-//   copying     the snapshots are being written; the next attempt begins anew
+//   copying     the snapshots are being written; the next attempt copies again
 //   following   the record has the position in the stream of each master
 //   ending      the expiry times are being released; the next attempt completes that, without the source
-import { randomUUID } from 'node:crypto'
+//
+// guard.ts decides whether a copy may empty the target, and owner.ts which process writes to it. A process checks the
+// source and begins its streams before it claims the target, so that a command that fails leaves a running import alone.
 import type { Socket } from 'node:net'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import { MemorySocket } from '../../../../base/net/memory-socket.ts'
 import { refuseShard } from '../../../../cluster/shards/copies/directory.ts'
-import type { ImportRecord } from '../../../../core/store/import-record.ts'
 import { DatabaseStore } from '../../../../core/store/stand-alone.ts'
 import { Server } from '../../../../start/server.ts'
 import { type ClientFlags, targetOf } from '../../../connection/address.ts'
@@ -22,32 +23,23 @@ import { withDirectory } from '../../../local/directory.ts'
 import { capital, exit, exitCodes, isExit } from '../../../terminal/exit.ts'
 import { plural } from '../../../terminal/output.ts'
 import { downloadDirectory } from '../download.ts'
-import { keyCountsOf } from '../live/keys.ts'
-import { type Info, infoIn } from '../live/nodes.ts'
 import { type SourceFlags, sourceOf } from '../live/source.ts'
 import { Applier, copy } from './apply.ts'
 import { Attempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
 import { compare, type Extent, showComparison } from './compare.ts'
 import { Display } from './display.ts'
-import {
-  backlogGone,
-  canContinue,
-  Feed,
-  knowsStream,
-  type Master,
-  Masters,
-  type Position,
-  type SourceContext,
-  slotsMoved
-} from './source.ts'
+import { checkSource, copyIsNeeded, obstacleToResuming, positionsIn, type Sides } from './guard.ts'
+import { type Position, writeOffsetOf } from './history.ts'
+import { borrowerStoppedMs, Owner, Pulse, progressOf, stoppedMs } from './owner.ts'
+import { Feed, type Master, Masters, type SourceContext } from './source.ts'
 import {
   connectionsAt,
-  heartbeatMs,
+  type Records,
+  recordsOf,
   stateOf,
   type TargetConnection,
   type TargetContext,
-  Writer,
-  Writers
+  type Writers
 } from './target.ts'
 
 type Flags = FollowFlags & ClientFlags & SourceFlags & { readonly dir?: string }
@@ -90,140 +82,230 @@ export interface FollowFlags {
   readonly follow?: boolean
   readonly finish?: boolean
   readonly detach?: boolean
+  readonly startOver?: boolean
   readonly compare?: Extent | 'none'
 }
 
 type Context = SourceContext & TargetContext
-type Records = readonly (ImportRecord | undefined)[]
 
 const failed = (message: string): Error => exit(exitCodes.failed, message)
-const recordsOf = (connections: readonly TargetConnection[]): Promise<Records> =>
-  Promise.all(connections.map((connection) => connection.record()))
 const areEmpty = async (connections: readonly TargetConnection[]): Promise<boolean> =>
   (await Promise.all(connections.map((connection) => connection.isEmpty()))).every(Boolean)
+const hasPhase = (records: Records, phase: string): boolean => records.some((one) => stateOf(one)?.phase === phase)
+
+/** The error that ends this process when another one has its import for good. */
+class Replaced extends Error {}
+
+/** How long a process that has failed tries to give the import back. */
+const giveBackMs = 5_000
 
 class FollowingImport {
-  readonly #flags: FollowFlags
+  readonly #flags: Flags
   readonly #shared: Omit<Context, 'attempt'>
-  /** A random name of this process. Each of its claims names an owner that begins with it. */
-  readonly #name = randomUUID()
-  #claims = 0
-  #hasClaimed = false
+  readonly #owner: Owner
   /** The server of the flags, and the members of the target that the last attempt has found. */
   #servers: readonly Target[]
   /** Why the next attempt has to copy the source again, if the import records do not show that. */
   #copyReason: string | undefined
+  /** Whether --start-over has yet to make its copy. It does not apply to later ones. */
+  #startsOver: boolean
   #isEnding: boolean
 
-  constructor(server: Target, flags: FollowFlags, shared: Omit<Context, 'attempt'>) {
+  constructor(server: Target, flags: Flags, shared: Omit<Context, 'attempt'>) {
     this.#servers = [server]
     this.#flags = flags
     this.#shared = shared
+    this.#owner = new Owner({ isBorrower: this.#endsImport })
+    this.#startsOver = flags.startOver === true
     this.#isEnding = flags.detach === true
   }
 
+  get #endsImport(): boolean {
+    return this.#flags.finish === true || this.#flags.detach === true
+  }
+
   async run(): Promise<void> {
-    const { display } = this.#shared
+    try {
+      await this.#repeatAttempts()
+    } catch (error) {
+      if (!(error instanceof Replaced)) {
+        if (this.#owner.hasBorrowed) await this.#giveBack()
+        throw error
+      }
+      const message = 'Another process has taken this import over.'
+      if (this.#endsImport) throw failed(message)
+      this.#shared.display.notice('replaced', message)
+    }
+  }
+
+  async #repeatAttempts(): Promise<void> {
     for (let pauseMs = 0; ; ) {
       const attempt = new Attempt()
       try {
         await attempt.sleep(pauseMs)
+        pauseMs = 0
         const isEnding = this.#isEnding
         await attempt.run(() => this.#attempt({ ...this.#shared, attempt }))
         if (isEnding) return
-        pauseMs = 0
       } catch (error) {
-        if (error instanceof TakenOver) {
-          const message = 'Another process has taken this import over.'
-          if (this.#flags.finish || this.#flags.detach) throw failed(message)
-          return display.notice('replaced', message)
-        }
+        if (error instanceof TakenOver) continue
         // Before the first claim, a silent server more likely means a wrong address, so the import does not wait for it.
-        if (!(error instanceof Restart || (this.#hasClaimed && isPassing(error)))) throw error
+        if (!(error instanceof Restart || (this.#owner.hasClaimed && isPassing(error)))) throw error
         if (error instanceof Restart && error.needsCopy) this.#copyReason = error.message
-        display.notice('waiting', `${capital(error.message).replace(/\.?$/, '.')} Trying again.`)
+        this.#shared.display.notice('waiting', `${capital(error.message).replace(/\.?$/, '.')} Trying again.`)
         pauseMs = reconnectMs
       }
     }
+  }
+
+  /** If this fails too, the former owner goes on after `borrowerStoppedMs`. */
+  async #giveBack(): Promise<void> {
+    const attempt = new Attempt()
+    attempt.spawn(() => attempt.sleep(giveBackMs).then(() => Promise.reject(new Error('The target does not answer.'))))
+    const giveBack = async () => this.#owner.giveBack(await connectionsAt(this.#servers, { ...this.#shared, attempt }))
+    await attempt.run(giveBack).catch(() => undefined)
   }
 
   /** Runs one attempt. The import ends in an attempt of its own, so that no event at the source can disturb its end. */
   async #attempt(context: Context): Promise<void> {
     const connections = await connectionsAt(this.#servers, context)
     this.#servers = [this.#servers[0] as Target, ...connections.flatMap(({ members }) => members)]
-    const records = await recordsOf(connections)
-    await this.#checkTarget(connections, records)
-    if (this.#isEnding) return this.#end(await this.#claim(connections, records, context), context)
-    if (!records.some((record) => stateOf(record)?.phase === 'ending')) {
-      const watch = await this.#follow(connections, records, context)
+    // Each round but the last has to wait for another process.
+    for (const pulse = new Pulse(); ; await context.attempt.sleep(reconnectMs)) {
+      const records = await recordsOf(connections)
+      pulse.note(records)
+      await this.#checkTarget(connections, records)
+      if (this.#mustWait(records, pulse)) continue
+      if (this.#isEnding) return this.#end(await this.#owner.claim(connections, records, context.attempt), context)
+      if (hasPhase(records, 'ending')) break
+      const watch = await this.#follow(connections, records, pulse, context)
+      if (watch === undefined) continue
       const { finish, compare = 'sample' } = this.#flags
       await (finish ? watch.untilEqual(compare) : watch.forever(compare))
+      break
     }
     this.#isEnding = true
   }
 
   async #checkTarget(connections: readonly TargetConnection[], records: Records): Promise<void> {
-    const owners = records.flatMap((record) => record?.owner ?? [])
-    if (this.#hasClaimed && (owners.length === 0 || owners.some((owner) => !owner.startsWith(this.#name))))
-      throw new TakenOver()
-    if (owners.length > 0) return
+    const holder = this.#owner.holderOf(records)
+    const mayReturn = holder === 'borrower' && !this.#endsImport && !hasPhase(records, 'ending')
+    if (this.#owner.hasClaimed && holder !== 'self' && !mayReturn) throw new Replaced()
+    if (this.#startsOver && hasPhase(records, 'ending'))
+      throw failed('The import has begun to end, so the target may have writes of clients. --finish completes the end.')
+    if (records.some((record) => record !== undefined)) return
+    this.#startsOver = false
     if (!this.#flags.follow) throw failed('The target has no import to end. --follow begins one.')
     if (!(await areEmpty(connections)))
       throw failed('The target has keys or functions, and --follow would replace them all. Name an empty target.')
   }
 
-  async #claim(connections: readonly TargetConnection[], records: Records, { attempt }: Context): Promise<Writers> {
-    // The target is checked again, because the download of the snapshots may have taken long.
-    await this.#checkTarget(connections, records)
-    const writers: Writer[] = []
-    for (const [at, connection] of connections.entries()) {
-      const reply = await connection.call(
-        'VARVE.IMPORT',
-        'CLAIM',
-        `${this.#name}/${this.#claims++}`,
-        records[at]?.owner ?? ''
-      )
-      writers.push(new Writer(connection, JSON.parse(String(reply)) as ImportRecord, attempt))
+  #mustWait(records: Records, pulse: Pulse): boolean {
+    if (!this.#owner.hasClaimed) {
+      const cause = 'Waiting for the running import to complete its copy. Stop it to end the import without that.'
+      return this.#isEnding && hasPhase(records, 'copying') && this.#awaitsOwner(pulse, cause)
     }
-    this.#hasClaimed = true
-    return new Writers(writers, attempt)
+    if (this.#owner.holderOf(records) === 'self' || pulse.silentMs > borrowerStoppedMs) return false
+    this.#shared.display.notice('waiting', 'Another process is ending this import. This one goes on if that fails.')
+    return true
   }
 
-  async #follow(connections: readonly TargetConnection[], records: Records, context: Context): Promise<Watch> {
+  /** Whether another process may be running the import. Prints the message once that is certain. */
+  #awaitsOwner(pulse: Pulse, message: string): boolean {
+    // A directory is locked.
+    if (this.#owner.hasClaimed || this.#flags.dir !== undefined || pulse.silentMs > stoppedMs) return false
+    if (pulse.hasBeaten) this.#shared.display.notice('waiting', message)
+    return true
+  }
+
+  /** Resumes the streams, or copies the source. Returns undefined if it has to wait for a running import. */
+  async #follow(
+    connections: readonly TargetConnection[],
+    found: Records,
+    pulse: Pulse,
+    context: Context
+  ): Promise<Watch | undefined> {
     // A copy would abort the move under way, and the next move would undo the copy.
     if (await connections[0]?.isMovingSlots()) throw new Restart('slots of the target are moving', { needsCopy: false })
-    const claim = () => this.#claim(connections, records, context)
-    const isNew = records.every((record) => record === undefined)
-    if (!isNew && !this.#hasClaimed) await awaitOwner(connections, await context.masters.find(), context)
-    const claimed = isNew ? undefined : await claim()
-    const masters = await context.masters.find()
-    const feeds = masters.map((master) => new Feed(master, context))
-    const reason = claimed && (this.#copyReason ?? obstacleToResuming(claimed, masters))
-    if (reason !== undefined) await this.#checkCopy(reason, claimed as Writers, masters)
-    const resumed = reason === undefined ? claimed : undefined
-    if (resumed === undefined)
-      context.display.notice('copying', `Copying the source${reason === undefined ? '' : ` again, because ${reason}`}.`)
-    const writers = resumed ?? (await copy(feeds, async () => claimed ?? claim(), context))
-    this.#copyReason = undefined
-    const appliers: Applier[] = []
-    for (const feed of feeds) {
-      const positions = writers.all.map(({ stored }) => stored.positions[feed.master.name] as Position)
-      const start = positions.reduce((a, b) => (a.offset <= b.offset ? a : b))
-      if (resumed !== undefined) await feed.beginAt(start.id, start.offset)
-      appliers.push(new Applier(feed, start, writers, context))
+    // The owner claims at once, so that its heartbeats go on during a download.
+    const claimed = this.#owner.hasClaimed ? await this.#owner.claim(connections, found, context.attempt) : undefined
+    const records = claimed?.all.map(({ record }) => record) ?? found
+    const sides = { connections, records, masters: await this.#findMasters(records) }
+    if (this.#startsOver || records.every((record) => record === undefined))
+      return this.#copy('Copying the source.', sides, claimed, context)
+    await checkSource(sides)
+    const reason = this.#copyReason ?? obstacleToResuming(sides)
+    if (reason === undefined) return this.#resume(sides, claimed, context)
+    // A running import has a snapshot or a spool, with writes that the backlog of the source lacks.
+    if (this.#awaitsOwner(pulse, 'Waiting for the running import to catch up.')) {
+      if (!pulse.hasBeaten || this.#copyReason === undefined) return undefined
+      throw failed(`This command cannot take over, because ${reason}. The running import goes on.`)
     }
+    if (!this.#flags.follow) throw await copyIsNeeded(reason, sides)
+    return this.#copy(`Copying the source again, because ${reason}.`, sides, claimed, context)
+  }
+
+  async #findMasters(records: Records): Promise<readonly Master[]> {
+    const positions = this.#startsOver ? [] : positionsIn(records)
+    try {
+      return await this.#shared.masters.find(positions)
+    } catch (error) {
+      if (!isExit(error) || this.#owner.hasClaimed || positions.length === 0) throw error
+      const origins = new Set(positions.flatMap(({ origin }) => (origin === undefined ? [] : endpointText(origin))))
+      const followed = origins.size === 0 ? '' : ` It has last followed ${[...origins].join(', ')}.`
+      const advice = 'After a failover, run the command with the URL of the new master.'
+      throw exit(error.exitCode, `${error.message} The import is unchanged.${followed} ${advice}`)
+    }
+  }
+
+  async #resume(sides: Sides, claimed: Writers | undefined, context: Context): Promise<Watch> {
+    const { connections, records, masters } = sides
+    const streams: { feed: Feed; start: Position }[] = []
+    for (const master of masters) {
+      const feed = new Feed(master, context)
+      const start = await feed.beginAt(records.map((record) => stateOf(record)?.positions[master.name] as Position))
+      streams.push({ feed, start })
+    }
+    const writers = claimed ?? (await this.#owner.claim(connections, records, context.attempt))
+    const isCurrent = writers.all.every(
+      ({ stored, record }) => stored.phase === 'following' && stored.stamp === record.stamp
+    )
+    const fits = ({ feed, start }: (typeof streams)[number]): boolean => {
+      const positions = writers.all.flatMap(({ stored }) => stored.positions[feed.master.name] ?? [])
+      return (
+        positions.filter(({ offset }) => offset >= start.offset).length === records.length && feed.expect(positions)
+      )
+    }
+    if (!isCurrent || !streams.every(fits)) throw new Restart('the target has changed', { needsCopy: false })
+    const appliers = streams.map(({ feed, start }) => new Applier(feed, start, writers, context))
     return new Watch(appliers, writers, context)
   }
 
-  /** Throws if the flags forbid another copy, or if it could destroy the only copy of the data. */
-  async #checkCopy(reason: string, writers: Writers, masters: readonly Master[]): Promise<void> {
-    const keep = '--detach ends the import with the data that the target has.'
-    if (!this.#flags.follow)
-      throw failed(`The target cannot catch up, because ${reason}. --follow copies again. ${keep}`)
-    const loss = reason === backlogGone ? await signOfLoss(writers, masters) : undefined
-    if (loss === undefined) return
-    const anew = 'To copy all the same, follow that with FLUSHALL and FUNCTION FLUSH on the target, and --follow.'
-    throw failed(`${loss}, as after a restart without persistence, so it is not copied again. ${keep} ${anew}`)
+  async #copy(message: string, sides: Sides, claimed: Writers | undefined, context: Context): Promise<Watch> {
+    const { connections, records, masters } = sides
+    const applied = this.#startsOver ? [] : positionsIn(records)
+    const feeds = masters.map((master) => new Feed(master, context))
+    // Both sides are checked again, because either may have changed during the download.
+    const claim = async (snapshots: readonly Position[]): Promise<Writers> => {
+      const current = await recordsOf(connections)
+      await this.#checkTarget(connections, current)
+      if (!this.#startsOver) {
+        if (claimed === undefined && progressOf(current) !== progressOf(records))
+          throw new Restart('another import has written to the target', { needsCopy: false })
+        await checkSource({ ...sides, masters: feeds.map(({ master }) => master) })
+      }
+      // Redis shares a snapshot that it has begun for another replica.
+      if (snapshots.some(({ id, offset }) => applied.some((one) => one.id === id && writeOffsetOf(one) > offset)))
+        throw new Restart('the snapshot of the source is older than the target', { needsCopy: false })
+      return claimed ?? this.#owner.claim(connections, current, context.attempt)
+    }
+    context.display.notice('copying', message)
+    const writers = await copy(feeds, { claim, isFirst: applied.length === 0 }, context)
+    this.#copyReason = undefined
+    this.#startsOver = false
+    const startOf = ({ master }: Feed) => writers.all[0]?.stored.positions[master.name] as Position
+    const appliers = feeds.map((feed) => new Applier(feed, startOf(feed), writers, context))
+    return new Watch(appliers, writers, context)
   }
 
   async #end(writers: Writers, { display }: Context): Promise<void> {
@@ -234,66 +316,6 @@ class FollowingImport {
     await Promise.all(writers.all.map((writer) => writer.release()))
     for (const { connection, record } of writers.all) await connection.call('VARVE.IMPORT', 'END', record.owner)
     display.notice('finished', 'The import has ended. Clients can use the target.')
-  }
-}
-
-const keysIn = (infos: readonly Info[]): number =>
-  infos.flatMap((info) => [...keyCountsOf(info).values()]).reduce((sum, count) => sum + count, 0)
-
-/**
- * Describes the evidence that the source has lost its data, or returns undefined. Another copy would then delete the
- * only remaining data. A Redis that has lost its data soon gets new keys, so a much smaller source counts too.
- */
-async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise<string | undefined> {
-  const connections = all.map(({ connection }) => connection)
-  if (await areEmpty(connections)) return undefined
-  if (keysIn(masters.map(({ info }) => info)) === 0) return 'The source is empty'
-  const infos = await Promise.all(
-    connections.map(async (connection) => infoIn(await connection.call('INFO', 'keyspace')))
-  )
-  const share = keysIn(infos) / masters.length
-  const shrunk = masters.find(
-    ({ name, info }) => !knowsStream(info, all[0]?.stored.positions[name]?.id) && keysIn([info]) < share / 2
-  )
-  return shrunk && `The source ${endpointText(shrunk.source)} has a new history and far fewer keys than the target`
-}
-
-/** Says why the replication streams cannot bring the target up to date. Returns undefined if they can. */
-function obstacleToResuming({ all }: Writers, masters: readonly Master[]): string | undefined {
-  if (all.some(({ stored, record }) => stored.stamp !== record.stamp)) return 'slots of the target have moved'
-  if (all.some(({ stored }) => stored.phase !== 'following')) return 'the last copy is not complete'
-  for (const { name, info } of masters) {
-    for (const position of all.map(({ stored }) => stored.positions[name])) {
-      if (position === undefined) return slotsMoved
-      if (!canContinue(info, position)) return backlogGone
-    }
-  }
-  return undefined
-}
-
-/**
- * Waits until the running import has caught up or stopped, before this process replaces it. Its spool may hold writes
- * that have left the backlog of the source.
- */
-async function awaitOwner(
-  connections: readonly TargetConnection[],
-  masters: readonly Master[],
-  context: Context
-): Promise<void> {
-  const hasCaughtUp = (record: ImportRecord | undefined): boolean =>
-    masters.every(({ name, info }) => {
-      const position = stateOf(record)?.positions[name]
-      if (position === undefined) return false
-      return canContinue(info, position) || position.offset >= Number(info.get('master_repl_offset'))
-    })
-  for (let [last, changedMs] = ['', 0]; ; await context.attempt.sleep(reconnectMs)) {
-    const records = await recordsOf(connections)
-    const batches = records.map((record) => record?.batch).join()
-    if (records.every(hasCaughtUp) || (batches === last && performance.now() - changedMs > 4 * heartbeatMs)) return
-    if (batches === last) continue
-    if (last !== '') context.display.notice('waiting', 'Waiting for the running import to catch up.')
-    last = batches
-    changedMs = performance.now()
   }
 }
 
@@ -351,7 +373,7 @@ class Watch {
     if (!(await this.#compare(extent)))
       throw exit(
         exitCodes.failed,
-        'The sides differ, so the import has not ended. --follow resumes it, and --finish --compare none ends it all the same.'
+        'The sides differ, so the import has not ended. A running --follow goes on, and --finish --compare none ends it all the same.'
       )
     await this.#catchUp()
     for (const applier of this.#appliers) applier.offsetMax = 0

@@ -10,6 +10,7 @@ import { headOf, introduce, isUnlinked, receive } from '../live/replica.ts'
 import { nodeAt, type Source } from '../live/source.ts'
 import { type Attempt, isPassing, Restart, reconnectMs } from './attempt.ts'
 import type { Display } from './display.ts'
+import { canContinue, isOnStream, type Origin, type Position, runOf, standingOfAll, standings } from './history.ts'
 import { Spool } from './stream.ts'
 
 export interface Master extends Node {
@@ -17,29 +18,7 @@ export interface Master extends Node {
   readonly name: string
 }
 
-/** A point in the replication stream of a master. */
-export interface Position {
-  /** The replication id. */
-  readonly id: string
-  readonly offset: number
-  /** The database that the stream has selected there. */
-  readonly database: number
-}
-
 const withoutFollow = 'Without --follow, the import copies it once, while its writers are stopped.'
-
-/** Whether the node has or had this replication id. Most restarts give it a new one. */
-export const knowsStream = (info: Info, id: string | undefined): boolean =>
-  id === info.get('master_replid') || id === info.get('master_replid2')
-
-/** Whether the node's history includes the position, and its backlog has all that came later. */
-export function canContinue(info: Info, { id, offset }: Omit<Position, 'database'>): boolean {
-  const number = (name: string): number => Number(info.get(name))
-  const isInHistory =
-    id === info.get('master_replid') || (id === info.get('master_replid2') && offset < number('second_repl_offset'))
-  const isKept = number('repl_backlog_active') === 1 && offset + 1 >= number('repl_backlog_first_byte_offset')
-  return isInHistory && isKept && offset <= number('master_repl_offset')
-}
 
 const othersMax = 16
 
@@ -49,37 +28,60 @@ const distinct = (all: readonly Source[]): Source[] => [...new Map(all.map((one)
 export class Masters {
   readonly #url: Source
   /** The node at which the masters were last found. */
-  #last: Source
+  #last: Source | undefined
   /** The other known nodes, any of which may become a master. */
   #others: readonly Source[] = []
-  /** The latest replication id of a source that is no cluster. A promoted replica is recognised by it. */
-  #id: string | undefined
 
   constructor(url: Source) {
-    this.#url = this.#last = url
+    this.#url = url
   }
 
-  async find(): Promise<readonly Master[]> {
+  /**
+   * Returns the masters that best continue the positions, which may be not at all. It asks the node of the URL, the
+   * nodes that an import with this URL has followed, and their replicas.
+   */
+  async find(positions: readonly Position[]): Promise<readonly Master[]> {
+    const recorded = positions.flatMap(({ origin }) =>
+      origin?.url === endpointText(this.#url) ? nodeAt(this.#url, origin.host, origin.port) : []
+    )
+    const followed = this.#last === undefined ? recorded : [this.#last, ...recorded]
+    const trusted = [...followed, this.#url].map(endpointText)
+    const candidates = distinct([...followed, this.#url, ...this.#others])
+    let best: { source: Source; masters: readonly Master[]; standing: number } | undefined
     let fault: unknown
-    for (const source of distinct([this.#last, ...this.#others, this.#url])) {
+    let isFollowedAway = false
+    for (const source of candidates) {
       try {
         const nodes = await nodesOf(source)
-        const isTrusted = [this.#url, this.#last].map(endpointText).includes(endpointText(source))
-        if (!isTrusted && !this.#isSuccessor(nodes[0] as Node)) continue
-        const masters = await Promise.all(nodes.map((node) => this.#named(node)))
-        this.#last = source
-        return masters
+        const { info, isInCluster } = nodes[0] as Node
+        const standing = positions.length === 0 ? standings.unknown : standingOfAll(nodes, positions)
+        const isSuccessor = info.get('role') === 'master' && standing > standings.unknown
+        // While the followed node is away, a node without its history says nothing about the source.
+        const isTrusted = trusted.includes(endpointText(source)) && (standing > standings.unknown || !isFollowedAway)
+        if (!isInCluster && !isSuccessor && !isTrusted) continue
+        // A master that has restarted yields to a replica that was promoted meanwhile.
+        const isHeir = isSuccessor && standing === standings.continued && best?.source === candidates[0]
+        if (best === undefined || standing > best.standing || (isHeir && standing === best.standing))
+          best = { source, masters: await Promise.all(nodes.map((node) => this.#named(node))), standing }
+        if (positions.length === 0 || standing >= (isInCluster ? standings.continued : standings.same)) break
       } catch (error) {
         if (!isExit(error)) throw error
         fault ??= error
+        isFollowedAway ||= source === candidates[0] && positions.length > 0
       }
     }
-    throw fault
+    if (best === undefined) throw fault
+    this.#last = best.source
+    for (const { info, isInCluster } of best.masters) if (!isInCluster) this.noteReplicas(info)
+    return best.masters
+  }
+
+  originOf({ source: { host, port }, info }: Master): Origin {
+    return { host, port, url: endpointText(this.#url), run: runOf(info) }
   }
 
   noteReplicas(info: Info): void {
     const replicas = [...info].filter(([name]) => /^slave\d+$/.test(name))
-    this.#id = info.get('master_replid')
     this.#note(replicas.map(([, value]) => [partOf(value, 'ip'), partOf(value, 'port')]))
   }
 
@@ -98,11 +100,6 @@ export class Masters {
     )
     // A replica leaves its master when it is promoted, so former ones are kept.
     this.#others = distinct([...others, ...this.#others]).slice(0, othersMax)
-  }
-
-  #isSuccessor({ info, isInCluster }: Node): boolean {
-    if (this.#id === undefined) return isInCluster
-    return info.get('role') === 'master' && info.get('master_replid2') === this.#id
   }
 
   async #named(node: Node): Promise<Master> {
@@ -145,9 +142,12 @@ const acknowledgeMs = 100
  */
 export class Feed {
   readonly spool: Spool
+  /** Once the feed has connected, its `info` is from the process that sends the stream. */
   master: Master
   /** The replication id of the stream. It is empty until the stream has begun. */
   id = ''
+  /** It is replaced whenever the stream begins or continues. */
+  origin: Origin | undefined
   readonly startMs: number = performance.now()
   /** The offset of the last byte that was received. */
   offset = 0
@@ -156,8 +156,12 @@ export class Feed {
    * of the source rely on it.
    */
   storedOffset: () => number = () => 0
+  /** Whether the target has stored all whole transactions that were received. */
+  isDrained: () => boolean = () => false
   readonly #context: SourceContext
   #connection: SourceConnection | undefined
+  /** The positions of the shards when the stream began. Those of some may lie ahead of it. */
+  #applied: readonly Position[] = []
 
   constructor(master: Master, context: SourceContext) {
     this.master = master
@@ -175,6 +179,7 @@ export class Feed {
     const onResync = (id: string, offset: number): void => {
       this.id = id
       this.offset = offset
+      this.origin = this.#context.masters.originOf(this.master)
     }
     const head = await headOf(connection, ['PSYNC', '?', '-1'], onResync).catch((error: unknown) => {
       // Some proxies refuse a command by closing the connection.
@@ -190,11 +195,21 @@ export class Feed {
     return offset
   }
 
-  async beginAt(id: string, offset: number): Promise<void> {
-    this.id = id
-    this.offset = offset
+  /** Begins the stream at the earliest of the positions, and returns that. */
+  async beginAt(positions: readonly Position[]): Promise<Position> {
+    const start = positions.reduce((a, b) => (a.offset <= b.offset ? a : b))
+    this.id = start.id
+    this.offset = start.offset
+    this.#applied = positions
     await this.#continue()
     this.#context.attempt.spawn(() => this.#run())
+    return start
+  }
+
+  /** Takes the positions that the former owner has reached since `beginAt`. Returns false if it had another stream. */
+  expect(positions: readonly Position[]): boolean {
+    this.#applied = positions
+    return positions.every((position) => position.id === this.id || isOnStream(this.master.info, position))
   }
 
   /** Closes the connection. Unless the attempt has ended, the feed then looks for its master and connects again. */
@@ -207,6 +222,8 @@ export class Feed {
     const connection = await SourceConnection.open(this.master.source)
     this.#connection = connection
     this.#context.attempt.check()
+    // The source may have restarted since it was found.
+    this.master = { ...this.master, info: infoIn(await connection.call('INFO')) }
     // With this capability, the source names its new id after a failover.
     await introduce(connection, ['capa', 'psync2']).catch((error: unknown) => {
       throw error instanceof Lost && this.id === '' ? refusal(connection, new ReplyError(error.reason)) : error
@@ -215,28 +232,50 @@ export class Feed {
   }
 
   async #continue(): Promise<void> {
-    // A PSYNC that fails would make the source write a snapshot.
-    if (!canContinue(this.master.info, this)) throw new Restart(backlogGone, { needsCopy: false })
     const connection = await this.#connect()
+    const { info } = this.master
+    const positions = [this.#position, ...this.#applied.filter(({ offset }) => offset > this.offset)]
+    // A PSYNC that fails would make the source write a snapshot.
+    if (!positions.every((position) => canContinue(info, position)))
+      throw new Restart(`the source ${connection.endpoint} cannot continue its stream`, { needsCopy: false })
     connection.send(['PSYNC', this.id, this.offset + 1])
     const line = await connection.line()
     if (line.startsWith('-')) throw refusal(connection, new ReplyError(line.slice(1)))
     const [word, id = this.id] = line.split(' ')
     if (word !== '+CONTINUE') throw new Restart(backlogGone, { needsCopy: true })
     this.id = id
+    this.origin = this.#context.masters.originOf(this.master)
     this.#context.display.notice('resumed', `Following ${connection.endpoint} from offset ${this.offset}.`)
   }
 
+  get #position(): Position {
+    return { id: this.id, offset: this.offset, database: 0, origin: this.origin }
+  }
+
+  async #reconnect(): Promise<void> {
+    const { attempt, masters } = this.#context
+    const found = await masters.find([this.#position])
+    const master = found.find(({ name }) => name === this.master.name)
+    try {
+      if (master === undefined) throw new Restart(slotsMoved, { needsCopy: true })
+      this.master = master
+      await this.#continue()
+    } catch (error) {
+      // The snapshot and the spool may have the only copy of some writes, and end with the attempt.
+      const standing = standingOfAll(master === undefined ? found : [this.master], [this.#position])
+      if (error instanceof Restart && standing < standings.continued) {
+        this.disconnect()
+        await attempt.until(() => this.isDrained())
+      }
+      throw error
+    }
+  }
+
   async #run(): Promise<never> {
-    const { attempt, display, masters } = this.#context
+    const { attempt, display } = this.#context
     for (let isConnected = true; ; isConnected = false) {
       try {
-        if (!isConnected) {
-          const master = (await masters.find()).find(({ name }) => name === this.master.name)
-          if (master === undefined) throw new Restart(slotsMoved, { needsCopy: true })
-          this.master = master
-          await this.#continue()
-        }
+        if (!isConnected) await this.#reconnect()
         await this.#receive(this.#connection as SourceConnection)
       } catch (error) {
         attempt.check()

@@ -13,7 +13,7 @@ import { slotCount, slotOf } from '../../../../base/topology/slots.ts'
 import { commands } from '../../../../core/commands/table.ts'
 import { type ImportPhase, type ImportRecord, importErrors } from '../../../../core/store/import-record.ts'
 import { databaseIndexes } from '../../../../core/store/store.ts'
-import { itemsIn, textIn } from '../../../connection/replies.ts'
+import { itemsIn, mapIn, textIn } from '../../../connection/replies.ts'
 import { isTemporary } from '../../../connection/retry.ts'
 import { mapAt, targetOfMember } from '../../../connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../../../connection/wire.ts'
@@ -23,14 +23,20 @@ import { loadOf } from '../../targets/target.ts'
 import { withoutControls } from '../live/connection.ts'
 import { type Attempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
 import type { Display } from './display.ts'
+import { beforeAnyHistory, type Position } from './history.ts'
 import { notApplied, refusalOf } from './requests.ts'
-import type { Position } from './source.ts'
 
 export interface TargetContext {
   readonly attempt: Attempt
   readonly display: Display
   readonly connect: (target: Target) => Promise<Wire>
 }
+
+/** The import record of each shard. */
+export type Records = readonly (ImportRecord | undefined)[]
+
+export const recordsOf = (connections: readonly TargetConnection[]): Promise<Records> =>
+  Promise.all(connections.map((connection) => connection.record()))
 
 /** Returns a connection for each shard of the target. It learns the shards from the first server that answers. */
 export async function connectionsAt(servers: readonly Target[], context: TargetContext): Promise<TargetConnection[]> {
@@ -114,6 +120,14 @@ export class TargetConnection {
     return text === undefined ? undefined : (JSON.parse(text) as ImportRecord)
   }
 
+  /** Whether the optional fields of a `Position` may be stored. */
+  async storesDetails(): Promise<boolean> {
+    // A server without a cluster answers with ERR.
+    const orNull = (error: unknown) => (isReplyError(error) && error.word === 'ERR' ? null : Promise.reject(error))
+    const status = await this.use((wire) => wire.call('VARVE.CLUSTER', 'STATUS').catch(orNull))
+    return status === null || Number(mapIn(status).get('version')) >= 6
+  }
+
   isMovingSlots(): Promise<boolean> {
     return this.use(async (wire) => {
       if ((await mapAt(wire)) === undefined) return false
@@ -157,12 +171,18 @@ interface State {
    * positions do not hold for keys that came from another shard.
    */
   readonly stamp: string
-  /** The position in the stream of each master, by `Master.name`. */
+  /**
+   * The position in the stream of each master, by `Master.name`. While a copy replaces an earlier one, these are the
+   * positions of its snapshots.
+   */
   readonly positions: Record<string, Position>
 }
 
 export const stateOf = (record: ImportRecord | undefined): State | undefined =>
   record?.state ? (JSON.parse(record.state) as State) : undefined
+
+const withoutDetails = (key: string, value: unknown): unknown =>
+  key === 'writeOffset' || key === 'origin' ? undefined : value
 
 interface Batch {
   readonly words: readonly RequestArgument[]
@@ -187,6 +207,7 @@ export class Writer {
   state: State
   /** The state that the shard has acknowledged. */
   stored: State
+  readonly #storesDetails: boolean
   readonly #attempt: Attempt
   readonly #batches: Batch[] = []
   #queuedBytes = 0
@@ -198,12 +219,13 @@ export class Writer {
   #isSending = false
 
   /** `record` is the reply to CLAIM. */
-  constructor(connection: TargetConnection, record: ImportRecord, attempt: Attempt) {
+  constructor(connection: TargetConnection, record: ImportRecord, storesDetails: boolean, attempt: Attempt) {
     this.connection = connection
     this.record = record
+    this.#storesDetails = storesDetails
     this.#attempt = attempt
     this.#number = record.batch
-    this.stored = stateOf(record) ?? { phase: 'copying', stamp: record.stamp, positions: {} }
+    this.stored = stateOf(record) ?? { phase: 'copying', stamp: record.stamp, positions: beforeAnyHistory }
     this.state = structuredClone(this.stored)
     attempt.spawn(async () => {
       for (; this.state.phase !== 'ending'; await attempt.sleep(heartbeatMs)) if (this.isIdle) this.commit()
@@ -250,7 +272,8 @@ export class Writer {
 
   #seal(): void {
     const state = { ...this.state, positions: { ...this.state.positions } }
-    const head: RequestArgument[] = ['VARVE.IMPORT', 'APPLY', this.record.owner, ++this.#number, JSON.stringify(state)]
+    const text = JSON.stringify(state, this.#storesDetails ? undefined : withoutDetails)
+    const head: RequestArgument[] = ['VARVE.IMPORT', 'APPLY', this.record.owner, ++this.#number, text]
     this.#batches.push({ words: head.concat(this.#words), bytes: this.#bytes, state })
     this.#queuedBytes += this.#bytes
     this.#words = []
