@@ -191,6 +191,7 @@ describe.runIf(redis7.isThere())('the target', () => {
     const running = move.follow(source)
     await running.event('ready')
     await expectFollowed(move, source)
+    await move.equals(replica)
     await expect.poll(async () => String(await wire.call('SENTINEL', 'REPLICAS', 'cache'))).toMatch(/link-status,ok/)
     await source.kill()
     await expect.poll(() => wire.call('SENTINEL', 'FAILOVER', 'cache').then(String, String)).toBe('OK')

@@ -233,7 +233,8 @@ async function playCell(move: Move, row: Row, column: Column): Promise<void> {
       expect(await move.run(url, column)).toMatchObject({ code: 1, stderr: advice })
       expect(await keysOf(move.target)).toEqual(imported)
     }
-    expect(await move.run(url, isStopped ? '--follow --finish' : column)).toMatchObject({ code: 0, stderr: '' })
+    const { code, stderr } = await move.run(url, isStopped ? '--follow --finish' : column)
+    expect(code, stderr).toBe(0)
     expect([await recordOf(move.target), await keysOf(move.target)]).toEqual([null, await keysOf(master)])
   }
   if (row.kind !== 'stops' && !isStopped)

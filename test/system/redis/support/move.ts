@@ -49,7 +49,11 @@ export class Redis {
     await this.start()
   }
 
-  call = (line: string) => this.wire.request(line.split(' '))
+  /** Each call has its own connection, because Sentinel closes those of a node whose role it changes. */
+  async call(line: string): Promise<unknown> {
+    await using wire = await connectTo(this)
+    return await wire.request(line.split(' '))
+  }
 
   field = async (name: string) => new RegExp(`^${name}:(.*)`, 'm').exec(String(await this.call('INFO all')))?.[1]
 
