@@ -1,5 +1,6 @@
 // The parts of `varve import --follow` that need no Redis. test/system/redis/follow.test.ts has the whole.
 import { readdirSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { encodeRequest } from '../../../server/base/protocol/resp-requests.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
@@ -61,6 +62,21 @@ test('an end that was interrupted is completed, and no time is released twice', 
   expect(await Promise.all(times.map((_, i) => wire.call('PEXPIRETIME', i)))).toEqual(expected)
   expect(await wire.request(['HPEXPIRETIME', 'hash', 'FIELDS', times.length, ...times.keys()])).toEqual(expected)
   expect([await wire.call('EXISTS', 'gone'), await wire.call('VARVE.IMPORT', 'STATE')]).toEqual([0, null])
+})
+
+test('--detach waits until a running import has completed its copy', async () => {
+  await using target = await claimed()
+  const { wire, apply, importing } = target
+  const readings = async () =>
+    Number(/varve\.import\|state:calls=(\d+)/.exec(String(await wire.call('INFO', 'commandstats')))?.[1] ?? 0)
+  const state = (phase: string): string => JSON.stringify({ phase, positions: {} })
+  let batch = 0
+  await apply(++batch, [], state('copying'))
+  const detaching = importing('--detach')
+  for (; (await readings()) < 3; await sleep(20)) await apply(++batch, [], state('copying'))
+  await apply(++batch, ['SET last 1'], state('following'))
+  expect(await detaching).toMatchObject({ code: 0, stdout: expect.stringMatching(/to complete its copy.*has ended/s) })
+  expect(await wire.call('EXISTS', 'last')).toBe(1)
 })
 
 test('clients cannot write while a new copy could erase their writes, also after a restart', async () => {

@@ -55,7 +55,10 @@ const rows: readonly Row[] = [
   {
     name: 'restarts from an RDB file with all writes',
     kind: 'goes on',
-    act: ({ source }) => source.call('SAVE').then(source.restart)
+    async act({ source }) {
+      await source.call('SAVE')
+      await source.restart()
+    }
   },
   {
     name: 'restarts from an RDB file with all writes, but without the last PING',

@@ -5,7 +5,7 @@
 // goes on if the borrower gives the import back or falls silent.
 import { randomUUID } from 'node:crypto'
 import type { ImportRecord } from '../../../../core/store/import-record.ts'
-import type { Attempt } from './attempt.ts'
+import { type Attempt, reconnectMs } from './attempt.ts'
 import { heartbeatMs, type Records, type TargetConnection, Writer, Writers } from './target.ts'
 
 const borrowerPrefix = 'ending-'
@@ -72,22 +72,19 @@ export const stoppedMs: number = 4 * heartbeatMs
 /** The same for a borrower. It is longer, because a wrong verdict makes a --finish fail. */
 export const borrowerStoppedMs: number = 20 * heartbeatMs
 
-/** Observes successive readings of the records, to tell whether their owner is running. */
+/** Observes readings of the records, `reconnectMs` apart, to tell whether their owner is running. */
 export class Pulse {
   /** Whether the records have changed since the first reading. */
   hasBeaten = false
+  /** It counts only the pauses between the readings, because the owner cannot write while the target stalls. */
+  silentMs = 0
   #progress: string | undefined
-  #changedMs = 0
 
   note(records: Records): void {
     const progress = progressOf(records)
-    if (progress === this.#progress) return
-    this.hasBeaten = this.#progress !== undefined
+    const hasChanged = progress !== this.#progress
+    this.hasBeaten ||= hasChanged && this.#progress !== undefined
+    this.silentMs = hasChanged ? 0 : this.silentMs + reconnectMs
     this.#progress = progress
-    this.#changedMs = performance.now()
-  }
-
-  get silentMs(): number {
-    return performance.now() - this.#changedMs
   }
 }
