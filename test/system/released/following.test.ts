@@ -12,14 +12,14 @@ import { redis7 } from '../redis/support/products.ts'
 
 const checkout = process.env['RELEASED_VARVE_0_4']
 const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
-const canRun = skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_4') && redis7.isThere()
+const needs = ['rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_4'] as const
 
 async function keysIn(path: string): Promise<object> {
   await using server = await serve({ path, port: 0 })
   return await keysOf({ port: server.port as number })
 }
 
-describe.runIf(canRun)('an open import of 0.4.0', () => {
+describe.runIf(skipUnless(...needs) && redis7.isThere())('an open import of 0.4.0', () => {
   test('in a directory is not erased for another source, and finishes with either version', async () => {
     await using move = await startMove()
     const [source, other] = [await move.redis(), await move.redis()]
