@@ -51,6 +51,44 @@ describe.runIf(redis7.isThere())('a takeover', () => {
     await move.equals(other)
   })
 
+  test('after a failover sends no password to the address in the record, but names that', async () => {
+    await using move = await startMove()
+    const source = await move.redis()
+    const replica = await move.replicaOf(source)
+    for (const node of [source, replica]) await node.call('ACL SETUSER mover on >secret ~* +@all')
+    const argsFor = (node: Redis) => importArgs(node, move.target).map((arg) => arg.replace('//', '//mover:secret@'))
+    await using running = follow(argsFor(source), '--compare', 'none')
+    await running.event('ready')
+    await expect.poll(() => replica.field('master_repl_offset')).toBe(await source.field('master_repl_offset'))
+    await source.kill()
+    await replica.call('REPLICAOF NO ONE')
+    await expectFollowed(move, replica)
+    await running.kill()
+    await replica.call('CONFIG RESETSTAT')
+    const naming = expect.stringContaining(`It has last followed 127.0.0.1:${replica.port}`)
+    expect(await run([...argsFor(source), '--finish'])).toMatchObject({ code: 3, stderr: naming })
+    expect(await replica.field('cmdstat_auth')).toBeUndefined()
+    expect((await run([...argsFor(replica), '--finish'])).code).toBe(0)
+    await move.equals(replica)
+  })
+
+  // Unlike released/following.test.ts, it needs no build of that release.
+  test('of a record as 0.4.0 writes it refuses another source, and finishes with its own', async () => {
+    await using move = await startMove()
+    const { source, running } = await following(move)
+    await running.kill()
+    await using wire = await connectTo(move.target)
+    const { owner = '', state = '' } = (await recordOf(move.target)) ?? {}
+    const { id, offset } = JSON.parse(state).positions.all
+    const old = { phase: 'following', stamp: '', positions: { all: { id, offset, database: 0 } } }
+    await wire.call('VARVE.IMPORT', 'CLAIM', 'released/0', owner)
+    await wire.call('VARVE.IMPORT', 'APPLY', 'released/0', 1, JSON.stringify(old))
+    expect(await move.run(await move.redis(), '--follow')).toMatchObject(refusal('Nothing was erased'))
+    await source.call('INCR count')
+    expect((await move.run(source, '--finish')).code).toBe(0)
+    await move.equals(source)
+  })
+
   test('by a --finish that is killed leaves the import running', long, async () => {
     await using move = await startMove()
     const { source, running } = await following(move)
@@ -109,6 +147,17 @@ describe.runIf(redis7.isThere())('the target', () => {
     expect(await move.run(source, '--follow')).toMatchObject(refusal('Nothing was erased'))
   })
 
+  test('keeps a key that a client has written just before the first claim', long, async () => {
+    await using move = await startMove()
+    const source = await move.redis()
+    await using wire = await connectTo(move.target)
+    await wire.call('SET', 'own', '1')
+    // An import has found the target empty, and is killed after its claim.
+    await wire.call('VARVE.IMPORT', 'CLAIM', 'killed/0', '')
+    expect(await move.run(source, '--follow --finish')).toMatchObject(refusal('Name an empty target'))
+    expect([await recordOf(move.target), Object.keys(await keysOf(move.target))]).toEqual([null, ['0 own']])
+  })
+
   test('is erased by --start-over only once', long, async () => {
     await using move = await startMove()
     const { source } = await following(move)
@@ -119,25 +168,35 @@ describe.runIf(redis7.isThere())('the target', () => {
     expect(Object.keys(await keysOf(move.target))).toEqual(['0 old'])
   })
 
-  test('gets the writes that the import had received when the source lost them', long, async () => {
-    await using move = await startMove()
-    await using cluster = await ClusterProcesses.start({ ...withoutElections, size: 1 })
-    const [source, target] = [await move.redis(), await cluster.leader()]
-    await using running = follow(importArgs(source, target), '--compare', 'none')
-    await running.event('ready')
-    target.child.kill('SIGSTOP')
-    // Each round is received before the next status. The first one keeps the writer busy.
-    for (const key of ['a', 'b']) {
-      await source.call(`SET ${key} 1`)
-      await running.event('status', running.all('status').length + 2)
+  test.for(['lost them', 'begun to refuse PSYNC'])(
+    'gets the received writes when the source has %s',
+    long,
+    async (fault) => {
+      await using move = await startMove()
+      await using cluster = await ClusterProcesses.start({ ...withoutElections, size: 1 })
+      const [source, target] = [await move.redis(), await cluster.leader()]
+      await using running = follow(importArgs(source, target), '--compare', 'none')
+      await running.event('ready')
+      target.child.kill('SIGSTOP')
+      // Each round is received before the next status. The first one keeps the writer busy.
+      for (const key of ['a', 'b']) {
+        await source.call(`SET ${key} 1`)
+        await running.event('status', running.all('status').length + 2)
+      }
+      const written = await keysOf(source)
+      if (fault === 'lost them') {
+        await source.restartEmpty()
+        await source.says('INFO commandstats', 'cmdstat_replconf')
+      } else {
+        await source.call('ACL SETUSER default -psync')
+        await source.call('CLIENT KILL TYPE replica')
+        await source.says('INFO errorstats', 'NOPERM')
+      }
+      target.child.kill('SIGCONT')
+      expect((await running.ended).stderr).toMatch(fault === 'lost them' ? 'Nothing was erased' : 'refuses PSYNC')
+      expect(await keysOf(target)).toEqual(written)
     }
-    const written = await keysOf(source)
-    await source.restartEmpty()
-    await source.says('INFO commandstats', 'cmdstat_replconf')
-    target.child.kill('SIGCONT')
-    expect(await running.ended).toMatchObject(refusal('Nothing was erased'))
-    expect(await keysOf(target)).toEqual(written)
-  })
+  )
 
   test.runIf(skipUnless(...needsEtcd))('with shards survives a failed --finish and a loss', long, async () => {
     await using move = await startMove()

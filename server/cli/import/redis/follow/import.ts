@@ -15,6 +15,7 @@ import type { Socket } from 'node:net'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import { MemorySocket } from '../../../../base/net/memory-socket.ts'
 import { refuseShard } from '../../../../cluster/shards/copies/directory.ts'
+import type { ImportRecord } from '../../../../core/store/import-record.ts'
 import { DatabaseStore } from '../../../../core/store/stand-alone.ts'
 import { Server } from '../../../../start/server.ts'
 import { type ClientFlags, targetOf } from '../../../connection/address.ts'
@@ -89,6 +90,8 @@ export interface FollowFlags {
 type Context = SourceContext & TargetContext
 
 const failed = (message: string): Error => exit(exitCodes.failed, message)
+const notEmpty = 'The target has keys or functions, and --follow would replace them all. Name an empty target.'
+const changed = (): Error => new Restart('another import has written to the target', { needsCopy: false })
 const areEmpty = async (connections: readonly TargetConnection[]): Promise<boolean> =>
   (await Promise.all(connections.map((connection) => connection.isEmpty()))).every(Boolean)
 const hasPhase = (records: Records, phase: string): boolean => records.some((one) => stateOf(one)?.phase === phase)
@@ -196,8 +199,21 @@ class FollowingImport {
     if (records.some((record) => record !== undefined)) return
     this.#startsOver = false
     if (!this.#flags.follow) throw failed('The target has no import to end. --follow begins one.')
-    if (!(await areEmpty(connections)))
-      throw failed('The target has keys or functions, and --follow would replace them all. Name an empty target.')
+    if (!(await areEmpty(connections))) throw failed(notEmpty)
+  }
+
+  /** Throws if a client or the former owner has written between the checks of a copy, which saw `checked`, and its claim. */
+  async #checkClaim(
+    connections: readonly TargetConnection[],
+    checked: Records,
+    claimed: readonly ImportRecord[]
+  ): Promise<void> {
+    const hasChanged = claimed.some(({ state }, at) => state !== (checked[at]?.state ?? ''))
+    if (this.#startsOver ? hasPhase(claimed, 'ending') : hasChanged) throw changed()
+    // No import has written before the first state, so any key is that of a client.
+    if (claimed.some(({ state }) => state !== '') || (await areEmpty(connections))) return
+    for (const [at, { owner }] of claimed.entries()) await connections[at]?.call('VARVE.IMPORT', 'END', owner)
+    throw failed(notEmpty)
   }
 
   #mustWait(records: Records, pulse: Pulse): boolean {
@@ -290,14 +306,14 @@ class FollowingImport {
       const current = await recordsOf(connections)
       await this.#checkTarget(connections, current)
       if (!this.#startsOver) {
-        if (claimed === undefined && progressOf(current) !== progressOf(records))
-          throw new Restart('another import has written to the target', { needsCopy: false })
+        if (claimed === undefined && progressOf(current) !== progressOf(records)) throw changed()
         await checkSource({ ...sides, masters: feeds.map(({ master }) => master) })
       }
       // Redis shares a snapshot that it has begun for another replica.
       if (snapshots.some(({ id, offset }) => applied.some((one) => one.id === id && writeOffsetOf(one) > offset)))
         throw new Restart('the snapshot of the source is older than the target', { needsCopy: false })
-      return claimed ?? this.#owner.claim(connections, current, context.attempt)
+      const check = (taken: readonly ImportRecord[]) => this.#checkClaim(connections, current, taken)
+      return claimed ?? this.#owner.claim(connections, current, context.attempt, check)
     }
     context.display.notice('copying', message)
     const writers = await copy(feeds, { claim, isFirst: applied.length === 0 }, context)

@@ -39,8 +39,16 @@ export class Owner {
     return others.length === 0 ? 'self' : 'borrower'
   }
 
-  /** Rejects with `TakenOver` if the owner of a shard has changed since its record was read. */
-  async claim(connections: readonly TargetConnection[], records: Records, attempt: Attempt): Promise<Writers> {
+  /**
+   * Rejects with `TakenOver` if the owner of a shard has changed since its record was read. `check` gets the claimed
+   * records when nobody else can write to the target, and this process has not yet.
+   */
+  async claim(
+    connections: readonly TargetConnection[],
+    records: Records,
+    attempt: Attempt,
+    check?: (claimed: readonly ImportRecord[]) => Promise<void>
+  ): Promise<Writers> {
     this.#lender ??= records.find((record) => record?.owner.startsWith(this.#name) === false)?.owner
     const claimed: [TargetConnection, ImportRecord, boolean][] = []
     for (const [at, connection] of connections.entries()) {
@@ -50,6 +58,7 @@ export class Owner {
       claimed.push([connection, JSON.parse(String(reply)) as ImportRecord, storesDetails])
     }
     this.#hasClaimed = true
+    await check?.(claimed.map(([, record]) => record))
     const writers = claimed.map(([connection, record, details]) => new Writer(connection, record, details, attempt))
     return new Writers(writers, attempt)
   }

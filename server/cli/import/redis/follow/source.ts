@@ -41,7 +41,8 @@ export class Masters {
    * nodes that an import with this URL has followed, and their replicas.
    */
   async find(positions: readonly Position[]): Promise<readonly Master[]> {
-    const recorded = positions.flatMap(({ origin }) =>
+    // A user of the target can write any address into the record, and must not get the password of the source by that.
+    const recorded = (this.#url.password === undefined ? positions : []).flatMap(({ origin }) =>
       origin?.url === endpointText(this.#url) ? nodeAt(this.#url, origin.host, origin.port) : []
     )
     const followed = this.#last === undefined ? recorded : [this.#last, ...recorded]
@@ -254,16 +255,17 @@ export class Feed {
 
   async #reconnect(): Promise<void> {
     const { attempt, masters } = this.#context
-    const found = await masters.find([this.#position])
-    const master = found.find(({ name }) => name === this.master.name)
+    let [found, master]: [readonly Master[], Master | undefined] = [[], undefined]
     try {
+      found = await masters.find([this.#position])
+      master = found.find(({ name }) => name === this.master.name)
       if (master === undefined) throw new Restart(slotsMoved, { needsCopy: true })
       this.master = master
       await this.#continue()
     } catch (error) {
       // The snapshot and the spool may have the only copy of some writes, and end with the attempt.
       const standing = standingOfAll(master === undefined ? found : [this.master], [this.#position])
-      if (error instanceof Restart && standing < standings.continued) {
+      if (error instanceof Restart ? standing < standings.continued : !isPassing(error)) {
         this.disconnect()
         await attempt.until(() => this.isDrained())
       }
