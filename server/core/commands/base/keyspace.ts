@@ -11,7 +11,12 @@ import {
   type Pair,
   type Steps
 } from '../../../../lib/internal/base.ts'
-import type { Collection, CollectionStore, CollectionType } from '../../../../lib/internal/collections.ts'
+import {
+  type Collection,
+  type CollectionStore,
+  type CollectionType,
+  fetched
+} from '../../../../lib/internal/collections.ts'
 import type { Declaration, IndexSource, StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import type { Shape } from '../../../base/protocol/chunks.ts'
@@ -70,6 +75,8 @@ export interface Keyspace {
   reopen(key: Key, type: CollectionType, isRead: boolean): Collection<unknown> | undefined
   /** Leaves a collection that was just opened or saved to later commands. */
   keepOpen(collection: Collection<unknown>): void
+  /** A command that holds a collection for each of its keys calls this for each, so that it ends before the heap is full. */
+  countHeldCollection(): void
   /** Takes over the saving of a changed collection, if that can wait for later commands. Returns whether it has. */
   postpone(collection: Collection<unknown>): boolean
   /** Does all that `readAny` does besides reading, for a value that was read from the workspace. */
@@ -227,6 +234,10 @@ export interface Walk extends PageRange {
 
 const pageEntriesMax = 1_000
 const pageBytesMax = 256 * 2 ** 10
+
+/** Reads the first page of a range. */
+export const pageOf = (db: Keyspace, range: PageRange): Steps<Page> =>
+  fetched(db.collections, () => db.page(range, { entriesMax: pageEntriesMax, bytesMax: pageBytesMax }))
 
 /** Visits the pages of a range in order, until a visit returns false. Returns whether none did. */
 export function* eachPage(db: Keyspace, walk: Walk, visit: (entries: readonly Pair[]) => unknown): Steps<boolean> {

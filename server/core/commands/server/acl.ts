@@ -2,6 +2,7 @@
 // refused.
 
 import { randomBytes } from 'node:crypto'
+import { setImmediate } from 'node:timers/promises'
 import {
   type Arguments,
   acceptsCount,
@@ -27,6 +28,7 @@ import {
 import { accessOf, fullAccess } from '../../auth/access.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import type { DenialEntry } from '../../auth/denials.ts'
+import { isImported } from '../../auth/password.ts'
 import { refusalOf } from '../../auth/permission.ts'
 import { rulesByKind, rulesOf } from '../../auth/rules.ts'
 import type { User } from '../../auth/user.ts'
@@ -34,6 +36,7 @@ import type { Users } from '../../auth/users.ts'
 import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { argumentsInSlice } from '../base/many-arguments.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const nameIn = (args: Arguments): string => argument(args, 0).toString()
@@ -47,7 +50,7 @@ const setuser: Command = {
   arity: -3,
   summary: 'Makes a user, or changes it by rules.',
   usage:
-    '<user> [on|off] [>password] [~prefix*] [%R~prefix*] [%W~prefix*] [&channel*] [+@category|-@category|+command|-command] ...',
+    '<user> [on|off] [>password] [#sha256] [~prefix*] [%R~prefix*] [%W~prefix*] [&channel*] [+@category|-@category|+command|-command] ...',
   serve: async ({ server: { users, commands, cluster } }, args) => {
     const fault = await users.change(nameIn(args), args.slice(1), { commands, clusterVersion: cluster?.view.version })
     return fault === undefined ? ok : errorReply(`Error in ACL SETUSER: ${fault}`)
@@ -62,7 +65,8 @@ const deluser: Command = {
   usage: '<user> [<user> ...]',
   serve: async ({ server: { users } }, args) => {
     let count = 0
-    for (const name of args) {
+    for (const [i, name] of args.entries()) {
+      if (i > 0 && i % argumentsInSlice === 0) await setImmediate()
       const removed = await users.remove(name.toString())
       if (typeof removed === 'string') return errorReply(removed)
       if (removed) count++
@@ -95,7 +99,7 @@ function describe(user: Described, needsNoPassword: boolean): Reply {
     flags: arrayReply(
       [user.isOn ? 'on' : 'off', ...(needsNoPassword ? ['nopass'] : [])].map((flag) => textValue(flag))
     ),
-    passwords: arrayReply(user.hashes.map(() => textValue('(scrypt)'))),
+    passwords: arrayReply(user.hashes.map((hash) => textValue(isImported(hash) ? '(scrypt of SHA-256)' : '(scrypt)'))),
     commands: textValue(commands.join(' ')),
     keys: latin1Value(keys.join(' ')),
     channels: latin1Value(channels.join(' ')),
