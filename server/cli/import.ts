@@ -146,6 +146,7 @@ const followOptions = (): Option[] => [
     'follow',
     'finish'
   ]),
+  new Option('--start-over', 'with --follow: erase the data of an open import, and copy this source in its place'),
   new Option('--compare <keys>', 'with --follow or --finish: which keys to compare (default: sample)').choices([
     'sample',
     'full',
@@ -168,6 +169,7 @@ async function run(file: string, flags: ImportFlags): Promise<void> {
   if (flags.users) return (await import('./import/redis/users.ts')).importUsers(file, flags)
   if (flags.compare !== undefined && !flags.follow && !flags.finish)
     throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
+  if (flags.startOver && !flags.follow) throw exit(exitCodes.usage, '--start-over needs --follow.')
   if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))
     return (await import('./import/redis/follow/import.ts')).follow(file, flags)
   if (flags.space !== undefined && flags.dir === undefined) {
