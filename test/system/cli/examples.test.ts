@@ -233,7 +233,7 @@ async function examplesOf(): Promise<string[]> {
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 const isConsole = (line: string): boolean => line.startsWith('varve console ')
-const isFollow = (line: string): boolean => /^varve import .* --follow/.test(line)
+const needsRealRedis = (line: string): boolean => /^varve import .* --(follow|users)/.test(line)
 /** These need real members. Tests in test/system/cluster/ run those of `varve cluster`. */
 const changesMembers = (line: string): boolean =>
   /^varve (shards|cluster (add|replace|remove|promote|drain|verify|upgrade|recover)) /.test(line)
@@ -247,7 +247,7 @@ describe('the examples of --help', () => {
 
   test('succeed', async () => {
     const failed: string[] = []
-    const testedApart = [isServe, isConsole, isFollow, changesMembers]
+    const testedApart = [isServe, isConsole, needsRealRedis, changesMembers]
     for (const example of ofHelp.filter((line) => !testedApart.some((matches) => matches(line)))) {
       const { code, stderr } = await runExample(example)
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
@@ -255,8 +255,8 @@ describe('the examples of --help', () => {
     expect(failed).toEqual([])
   })
 
-  test.runIf(redis7.isThere())('of --follow copy a real Redis into an empty server', async () => {
-    const examples = ofHelp.filter(isFollow)
+  test.runIf(redis7.isThere())('of --follow and --users copy a real Redis into an empty server', async () => {
+    const examples = ofHelp.filter(needsRealRedis)
     expect(examples.length).toBeGreaterThan(0)
     for (const example of examples) {
       await using target = await startServer({ password })
@@ -264,7 +264,7 @@ describe('the examples of --help', () => {
       const line = example
         .replace(/redis:\S+/, `redis://127.0.0.1:${source.port}`)
         .replace(/port \d+/, `port ${target.port}`)
-      const { code, stderr } = await runHere(`${line} --finish`, '').finally(source.stop)
+      const { code, stderr } = await runHere(line.replace('--follow', '$& --finish'), '').finally(source.stop)
       expect(code, `${example}: ${stderr}`).toBe(0)
     }
   })
