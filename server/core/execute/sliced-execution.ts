@@ -12,17 +12,17 @@
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
-import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
 import { isHeavy, isQuery } from '../commands/base/command.ts'
 import { CommandRefusal, isSteps, type Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import { Conflict, Isolation } from '../store/isolation.ts'
+import { type Commit, underLock } from '../store/long-decisions.ts'
 import { onSnapshot } from '../store/reading.ts'
 import { fenced } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
-import { type Key, type Snapshot, StoreError, systemDatabase } from '../store/store.ts'
+import { type Key, type Snapshot, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, type Runner, retrying } from './execution.ts'
@@ -139,37 +139,21 @@ export class SlicedExecution {
   }
 
   /** The mode `locked`. */
-  async write(): Promise<Reply[]> {
-    const { store } = this.#job.caller.server
+  write(): Promise<Reply[]> {
+    const { caller, isRefusable } = this.#job
     const lock = new WriteLock()
     this.#supervision?.holds(lock)
-    try {
-      // This empty decision takes the lock. When it resolves, all earlier writes are stored.
-      const { isRefusable } = this.#job
-      const term = await store.decide({ keys: [], lock, isRefusable, decide: () => store.status().term })
-      const run = (source: Source) => this.#write(source, lock, term)
-      return await (store.library?.isolate(store.reads, run) ?? onSnapshot(store.reads, run))
-    } finally {
-      lock.release()
-    }
+    return underLock(caller.server.store, { lock, isRefusable }, (source, commit) => this.#write(source, commit))
   }
 
-  async #write(source: Source, lock: WriteLock, term: number): Promise<Reply[]> {
+  async #write(source: Source, storeWrites: Commit): Promise<Reply[]> {
     const { store } = this.#job.caller.server
     const execution = new Execution(this.#job, new Workspace(source), 'locked')
     const isolation = source instanceof Isolation ? source : undefined
     let flushed: Snapshot | undefined
-    const checkIsolation = (): void => {
-      if (isolation?.hasConflict === true) throw new Conflict(!this.#isPartlyStored)
-    }
-    const decide = (): void => {
-      // The lock does not hold back the writes of another leader.
-      if (store.status().term !== term) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
-      checkIsolation()
-    }
     const commit = (workspace: Workspace): Promise<void> => {
       checkCommitSize(workspace)
-      return store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide }, { sync: this.#job.sync })
+      return storeWrites(workspace, !this.#isPartlyStored, this.#job.sync)
     }
     // A command with a very large result calls this to store its writes so far, and continues on a new snapshot.
     execution.flush = async () => {
@@ -190,8 +174,7 @@ export class SlicedExecution {
       const replies = await this.#drive(execution).catch((error: unknown) => {
         // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries in
         // the new snapshot do not match the head that was read from the old one.
-        if (flushed !== undefined) checkIsolation()
-        throw error
+        throw flushed !== undefined && isolation?.hasConflict === true ? new Conflict(!this.#isPartlyStored) : error
       })
       await commit(execution.workspace)
       return replies
