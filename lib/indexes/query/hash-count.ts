@@ -37,7 +37,7 @@ export function* countByHashJoin(selection: Selection, conjuncts: readonly Predi
   const { reader } = selection
   const plans = new Plans(selection)
   let cover: Cover | undefined
-  for (let bound = 32; cover === undefined && bound < 4 * candidatesMax; bound *= 4)
+  for (let bound = 32; cover === undefined && bound < 16 * candidatesMax; bound *= 16)
     cover = yield* plans.smallest(Math.min(bound, candidatesMax), conjuncts.filter(isIndexed))
   if (cover === undefined) return undefined
   const { path, parts, keys } = cover
