@@ -135,6 +135,27 @@ async function measure(server, { kind, ends, parts, count, isPeer }) {
   return rows
 }
 
+/** In each case a fifth of the documents match. */
+const counts = [
+  { name: 'count of a tag and a wide range', tags: 4, range: '10 89' },
+  { name: 'count of a tag and a narrow range', tags: 2, range: '10 49' }
+]
+
+async function measureCount(server, kind, { name, tags, range }) {
+  const count = sized(40_000, 400)
+  const [write] = Object.values(kinds[kind].writes)
+  await frontEnds.ft.declare(server.redis, kind, false)
+  await frontEnds.ft.untilBuilt(server.redis)
+  await server.load(count, (i) => write(i, `t${i % tags}`, (i >> 2) % 100))
+  await untilIdle(server)
+  const wordsOf = () => ['FT.SEARCH', 'docs', `@tag:{t1} @n:[${range}]`, 'LIMIT', 0, 10]
+  const reply = await server.redis.call(...wordsOf())
+  ok(reply.includes(count / 5), `The ${name} has answered ${reply}`)
+  await warmUp(server, wordsOf)
+  const take = () => unpipelined(server, 1, roundMs, wordsOf)
+  return mediansOf([{ name: `${kind}, ft: ${name}`, usMax: 10_000, take }])
+}
+
 function limitsOf({ name, us, gets, rate, getsMax, usMax }) {
   if (getsMax !== undefined) return [limit(name, gets, getsMax, 'gets')]
   if (usMax !== undefined) return [limit(name, us, usMax, 'µs')]
@@ -150,6 +171,11 @@ export async function run({ directory, count = sized(1_000_000, 200), only = [],
   )
   const [rows, peerRows, path] = [[], [], join(directory, 'data')]
   for (const kind of chosenKinds) {
+    for (const one of ends.includes('ft') && parts.includes('counts') ? counts : []) {
+      rows.push(...(await withServer(path, (server) => measureCount(server, kind, one))))
+      rmSync(path, { recursive: true })
+    }
+    if (parts.every((part) => part === 'counts')) continue
     rows.push(...(await withServer(path, (server) => measure(server, { kind, ends, parts, count }))))
     rmSync(path, { recursive: true })
     if (!process.env.KVROCKS_PROGRAM) continue

@@ -64,4 +64,4 @@ export const frontEnds = {
 }
 
 /** `--only` chooses within each of these. */
-export const groups = [Object.keys(kinds), Object.keys(frontEnds), ['reads', 'writes']]
+export const groups = [Object.keys(kinds), Object.keys(frontEnds), ['reads', 'writes', 'counts']]

@@ -1,16 +1,17 @@
 // Counts the matches of any tree of conditions from index entries, by a hash join. The entries of a range are not in
 // the order of their keys, so they cannot be merged. Instead the keys of the smallest range become a set of candidates.
 // Each other condition reads its entries and marks the candidates that it has, and the tree combines those bitmaps.
+// A range that has most documents reads the entries outside of it instead, if that tells the same.
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { sliceUnits } from '../../base/slices.ts'
 import type { Steps, ValueVisitor } from '../../base/source.ts'
-import { contains, everything, type Span } from '../model/spans.ts'
+import { contains, everything, isEmpty, prefixed, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { rangeOf } from '../write/slices.ts'
 import { KeySet } from './key-set.ts'
 import { type Cover, Plans, spansOf } from './planner.ts'
-import { Condition, childrenOf, conditionsIn, isIndexed, type Predicate } from './query.ts'
+import { Condition, childrenOf, conditionsIn, isIndexed, type Predicate, severalTermOf } from './query.ts'
 import { fetched, type IndexPage, longWork, type QueryReader } from './reader.ts'
 import type { Selection } from './selection.ts'
 
@@ -21,6 +22,8 @@ const entryUnits = 0.2
 /** For so few candidates, no range is counted beyond `entries`, as that may take longer than to test them. */
 const few = { candidates: 512, entries: 2_048 } as const
 const pageEntries = 256
+/** The complement of a range has to save this many entries, because it takes several counts. */
+const savedEntriesMin = 4_096
 
 const hasTest = (predicate: Predicate): boolean => 'test' in predicate || childrenOf(predicate).some(hasTest)
 
@@ -46,8 +49,8 @@ export function* countByHashJoin(selection: Selection, conjuncts: readonly Predi
   if (entries === undefined) return undefined
   if ((keys + entries) * entryUnits > 2 * sliceUnits) yield longWork
   const candidates = new KeySet(keys)
-  for (const { condition } of parts)
-    yield* visitKeys(selection, condition as Condition, (bytes, start, end) => candidates.add(bytes, start, end))
+  const add: ValueVisitor = (bytes, start, end) => candidates.add(bytes, start, end)
+  for (const { condition, spans } of parts) yield* visitKeys(reader, (condition as Condition).index, spans, add)
   if (candidates.hasOverflowed) return undefined
   const bitmap = yield* bitmapOf(selection, candidates, { and: others })
   reader.checkIndexes?.()
@@ -68,11 +71,31 @@ function* costOf(selection: Selection, predicates: readonly Predicate[], documen
   return cost
 }
 
-/** Visits the key of the document of each index entry that the condition accepts. */
-function* visitKeys(selection: Selection, condition: Condition, visit: ValueVisitor): Steps<void> {
-  for (const whole of spansOf(condition, selection))
-    for (let span: Span | undefined = whole; span !== undefined; )
-      span = yield* visitPart(selection.reader, condition.index, span, visit)
+/**
+ * Returns the spans of the numbers that the condition rejects, if they have far fewer entries than it accepts. Returns
+ * undefined unless every document has exactly one number, because only then do all other documents match.
+ */
+function* complementOf({ reader, query }: Selection, condition: Condition): Steps<Span[] | undefined> {
+  const { index, attribute, terms } = condition
+  if (query.all?.index !== index || attribute.marksSeveral !== true || terms !== undefined) return undefined
+  const [span, all] = [condition.spans[0] as Span, query.all.spans[0] as Span]
+  if (isEmpty(span)) return undefined
+  const accepted = yield* reader.estimate({ index, span }, Number.POSITIVE_INFINITY)
+  const documentsMax = 2 * accepted - savedEntriesMin
+  if (documentsMax < accepted || (yield* reader.estimate({ index, span: all }, documentsMax)) > documentsMax)
+    return undefined
+  const numbers = { start: attribute.prefix, end: severalTermOf(attribute) }
+  if ((yield* reader.count(index, prefixed(numbers.end, everything))) > 0) return undefined
+  if ((yield* reader.count(index, numbers)) !== (yield* reader.count(index, all))) return undefined
+  const below = { start: numbers.start, end: span.start }
+  const above = { start: span.end as string, end: numbers.end }
+  return [below, above].filter((side) => !isEmpty(side))
+}
+
+/** Visits the key of the document of each index entry in the spans. */
+function* visitKeys(reader: QueryReader, index: StoredIndex, spans: readonly Span[], visit: ValueVisitor): Steps<void> {
+  for (const whole of spans)
+    for (let span: Span | undefined = whole; span !== undefined; ) span = yield* visitPart(reader, index, span, visit)
 }
 
 /** Visits the first entries of a span, and returns its rest. */
@@ -100,11 +123,13 @@ function* visitPart(reader: QueryReader, index: StoredIndex, span: Span, visit: 
 function* bitmapOf(selection: Selection, candidates: KeySet, predicate: Predicate): Steps<Int32Array> {
   const bitmap = new Int32Array((candidates.size + 31) >>> 5)
   if (predicate instanceof Condition) {
-    yield* visitKeys(selection, predicate, (bytes, start, end) => {
+    const complement = candidates.size > few.candidates ? yield* complementOf(selection, predicate) : undefined
+    const spans = complement ?? spansOf(predicate, selection)
+    yield* visitKeys(selection.reader, predicate.index, spans, (bytes, start, end) => {
       const number = candidates.numberOf(bytes, start, end)
       if (number >= 0) bitmap[number >>> 5] = (bitmap[number >>> 5] as number) | (1 << (number & 31))
     })
-    return bitmap
+    return complement === undefined ? bitmap : bitmap.map((word) => ~word)
   }
   const isUnited = 'or' in predicate
   const inversion = 'not' in predicate ? -1 : 0

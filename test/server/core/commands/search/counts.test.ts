@@ -1,6 +1,7 @@
 // The totals of queries that have ranges beside other conditions.
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ValueDocument } from '../../../../../lib/indexes/model/document.ts'
+import { KeySet } from '../../../../../lib/indexes/query/key-set.ts'
 import { startCluster } from '../../../cluster/support/steered-cluster.ts'
 import { callOf } from '../../../support/decoding-client.ts'
 import { useCheapHashes, usersWith } from '../../../support/users.ts'
@@ -63,6 +64,33 @@ test('a total has only readable keys, and the writes of its transaction', async 
   await send('SET b:new {"t":"t1","n":[10,11]}')
   await total('@t:{t1} @n:[10 89]')
   expect(await send('EXEC')).toEqual([3, 'OK', [matches.length - 2]])
+})
+
+test('a wide range is counted by the entries outside of it, while each document has one number', async () => {
+  const { send, search } = await searching({})
+  await send(`FT.CREATE i ${schema}`)
+  await send('MSET', ...Array.from({ length: 6_000 }, (_, n) => [`k${n}`, `{"t":"t${n % 6}","n":${n}}`]).flat())
+  using lookups = vi.spyOn(KeySet.prototype, 'numberOf')
+  const total = (range = '@n:[60 (5940]') => search(`@t:{t0} ${range}`, 'LIMIT 0 0 DIALECT 2')
+  expect(await total()).toEqual([980])
+  expect(lookups.mock.calls.length).toBe(120)
+  lookups.mockRestore()
+  expect(await total('@n:[(60 5940]')).toEqual([980])
+  expect(await total('@n:[-inf 5940]')).toEqual([991])
+  expect(await total('@n:[-inf inf]')).toEqual([1_000])
+  expect(await total('-@n:[60 inf]')).toEqual([10])
+  await send('MULTI')
+  await send('SET k600 {"t":"t0","n":-1}')
+  await total()
+  await send('SET k600 {"t":"t0"}')
+  await total()
+  expect(await send('EXEC')).toEqual(['OK', [979], 'OK', [979]])
+  expect(await total()).toEqual([979])
+  // There are as many numbers as documents again.
+  await send('SET k601 {"t":"t1","n":[1,601]}')
+  expect(await total()).toEqual([979])
+  await send('SET k600 {"t":"t0","n":[1,600]}')
+  expect(await total()).toEqual([980])
 })
 
 test('a follower does not count expired documents', async () => {
