@@ -71,7 +71,7 @@ export function* operationsOf(
         if (kind !== kinds.expire && kind !== kinds.tombstone) passField()
         continue
       }
-      const { space, key } = splitKey(payload.subarray(at - keyBytes, at))
+      const { space, key } = splitKey(payload, at - keyBytes, at)
       if (kind === kinds.tombstone) yield { type: 'del', space, key }
       else if (kind === kinds.expire) {
         at += 8

@@ -88,16 +88,16 @@ export function storedKey(space: number, key: Uint8Array): Buffer {
   return Buffer.concat([Buffer.of(...prefix, rest), key])
 }
 
-/** Splits a stored key into the id of its space and the user's bytes. */
-export function splitKey(stored: Uint8Array): { space: number; key: Uint8Array } {
+/** Splits the stored key in a part of the bytes into the id of its space and the user's bytes. */
+export function splitKey(bytes: Uint8Array, start = 0, end = bytes.length): { space: number; key: Uint8Array } {
   let space = 0
-  let at = 0
-  for (let shift = 0; at < stored.length; shift += 7) {
-    const byte = stored[at++] as number
+  let at = start
+  for (let shift = 0; at < end; shift += 7) {
+    const byte = bytes[at++] as number
     space += (byte & 127) * 2 ** shift
     if (byte < 128) break
   }
-  return { space, key: stored.subarray(at) }
+  return { space, key: bytes.subarray(at, end) }
 }
 
 /** Returns the smallest stored key above all keys of a space. `prefix` is the varint of the space's id. */

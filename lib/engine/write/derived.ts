@@ -14,10 +14,10 @@ export type Slices = Generator<undefined, void, void>
 
 export interface Derived {
   /**
-   * Adds the operations that follow from those of a batch. If it throws, nothing of the batch is written. With `fetches`
-   * it yields after each slice of long work.
+   * Adds the operations that follow from those of a batch, and returns the work that is left. With `fetches` that yields
+   * after each slice of long work. If either throws, nothing of the batch is written.
    */
-  derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): Slices
+  derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): Slices | undefined
   /** `derive` for a long write of one hash, without decoding its batch. After a CacheMiss, the batch has to be rewound. */
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void
   /** Whether the writes of hashes have derived operations, and so may be refused. */
@@ -38,7 +38,7 @@ function* addDerived(batch: Batch, spaces: ReadonlyMap<number, Deriving>, fetche
   for (const operation of operationsOf(batch.openPayload(), true))
     checkHeapAt('batch', operations.push(operation), heapCosts.write)
   for (const [id, derived] of spaces) {
-    if (operations.some(({ space }) => space === id)) yield* derived.derive(operations, batch, fetches)
+    if (operations.some(({ space }) => space === id)) yield* derived.derive(operations, batch, fetches) ?? []
   }
 }
 

@@ -4,7 +4,7 @@ import { noop } from '../../base/empty.ts'
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
 import { SliceCounter, unsliced } from '../../base/slices.ts'
-import { CacheMiss, putFlags, type Range } from '../../base/source.ts'
+import { CacheMiss, putFlags, type Range, type Source } from '../../base/source.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { Fetches, Slices } from '../../engine/write/derived.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
@@ -35,10 +35,17 @@ export interface Changes {
   readonly ranges: Range[]
 }
 
+const withSource = ({ documents, system, entriesOf }: IndexSource, source: Source): IndexSource => ({
+  source,
+  documents,
+  system,
+  entriesOf
+})
+
 /** Returns the changes of a batch. With `withHashes`, `after` also shows the sub-entries that the batch writes. */
 export function changesOf(before: IndexSource, operations: readonly LoggedOperation[], withHashes: boolean): Changes {
   const workspace = new Workspace(before.source)
-  const changes: Changes = { before, after: { ...before, source: workspace }, keys: [], ranges: [] }
+  const changes: Changes = { before, after: withSource(before, workspace), keys: [], ranges: [] }
   for (const operation of operations) {
     const { space } = operation
     if (space !== before.documents && !(withHashes && space === before.system)) continue
@@ -63,7 +70,7 @@ export function changesOf(before: IndexSource, operations: readonly LoggedOperat
 /** Returns the changes to one collection. REQUIRES: it was the same in the workspace's snapshot as in `before`. */
 export function changesOfCollection(before: IndexSource, workspace: Workspace, key: Uint8Array): Changes {
   const latest = before.source
-  const source: IndexSource['source'] = {
+  const source: Source = {
     nowMs: latest.nowMs,
     get: (space, asked, wantsValue) =>
       (workspace.hasWriteOf(space, asked) ? workspace : latest).get(space, asked, wantsValue),
@@ -71,7 +78,7 @@ export function changesOfCollection(before: IndexSource, workspace: Workspace, k
     prefetch: (...asked) => latest.prefetch(...asked),
     forget: () => latest.forget()
   }
-  return { before, after: { ...before, source }, keys: [key], ranges: [] }
+  return { before, after: withSource(before, source), keys: [key], ranges: [] }
 }
 
 /** With `fetches`, a CacheMiss starts its fetch, so all keys are fetched together. Anything else is thrown. */

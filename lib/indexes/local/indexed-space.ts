@@ -331,21 +331,22 @@ export class IndexedSpace implements Derived {
     return { derive: (operations, batch, fetches) => this.derive(operations, batch, fetches, functions()) }
   }
 
-  *derive(
+  derive(
     operations: readonly LoggedOperation[],
     batch: Batch,
     fetches: Fetches | undefined,
     records: Iterable<IndexRecord> = this.#records.values()
-  ): Slices {
+  ): Slices | undefined {
     const before = this.#latest(fetches === undefined)
     const hasPuts = operations.some(({ type, space }) => type === 'put' && space === this.space.id)
     try {
       const indexes = this.#maintained(records, before, batch, hasPuts)
       if (indexes.length > 0)
-        yield* deriveChanges(indexes, changesOf(before, operations, this.coversHashes), sinkOf(batch), fetches)
+        return deriveChanges(indexes, changesOf(before, operations, this.coversHashes), sinkOf(batch), fetches)
     } catch (error) {
       noteMiss(error, fetches)
     }
+    return undefined
   }
 
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void {

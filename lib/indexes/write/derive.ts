@@ -39,8 +39,9 @@ interface Change {
   readonly key: string
   readonly keyBytes: Uint8Array
   readonly counter: WorkCounter
-  /** The index that is being updated, and the documents as far as it covers them. */
+  /** The index that is being updated, its position, and the documents as far as it covers them. */
   index: StoredIndex
+  at: number
   before: Document | undefined
   after: Document | undefined
   hasUnknownTerms: boolean
@@ -81,8 +82,8 @@ export class Derivation {
   #isCleared = false
   /** Whether an index may have neighbours, by its id. */
   #withNeighbours: Map<number, boolean> | undefined
-  /** The keys that have taken a term of a unique index in this batch, by `claimOf`. Neighbours claim the term and 00. */
-  #claims: Map<string, string[]> | undefined
+  /** For the position of each unique index, the keys that have taken a term in this batch. Neighbours claim the term and 00. */
+  readonly #claims: (Map<string, string[]> | undefined)[] = []
   #claimedBytes = 0
   #held: Map<string, readonly string[]> | undefined
 
@@ -143,9 +144,10 @@ export class Derivation {
     }
     const counter = new DocumentCounter(whole, unpausedUnitsMax)
     const first = this.#indexes[0] as StoredIndex
-    const change: Change = { key, keyBytes, counter, index: first, before, after, hasUnknownTerms: false }
+    const change: Change = { key, keyBytes, counter, index: first, at: 0, before, after, hasUnknownTerms: false }
     for (let i = 0; i < this.#indexes.length; i++) {
       change.index = this.#indexes[i] as StoredIndex
+      change.at = i
       const { definition } = change.index
       const parsingOld = mayPause ? definition.parsing(before, counter) : undefined
       if (parsingOld !== undefined) yield* parsingOld
@@ -210,11 +212,18 @@ export class Derivation {
       return this.#updateAfter(missOf(error), attribute, change)
     }
     const { old, terms } = difference
-    // The writes of a unique index read, and those of long keys take long.
-    if (change.index.definition.isUnique || (old.size + terms.size) * (64 + change.key.length) > 2 ** 18)
-      return this.#writeAll(difference, change)
-    for (const term of old) this.#remove(term, difference, change)
-    for (const term of terms) this.#add(term, difference, change)
+    // The writes of a unique index read. After a CacheMiss a whole pass is repeated, so it may have only one term.
+    const mayRepeat = !change.index.definition.isUnique || (old.size <= 1 && terms.size <= 1)
+    const isLong = (old.size + terms.size) * (64 + change.key.length) > 2 ** 18
+    if (isLong || !mayRepeat) return this.#writeAll(difference, change)
+    let pass = 0
+    try {
+      for (const term of old) this.#remove(term, difference, change)
+      pass++
+      for (const term of terms) this.#add(term, difference, change)
+    } catch (error) {
+      return following(missOf(error), this.#writeAll(difference, change, pass))
+    }
     return undefined
   }
 
@@ -235,8 +244,9 @@ export class Derivation {
     yield* this.#writeAll(differenceOf(attribute, change, old, terms ?? noTerms), change)
   }
 
-  *#writeAll(difference: Difference, change: Change): Steps<void> {
-    for (let pass = 0; pass < 2; pass++) {
+  /** Pass 0 removes the old terms, and pass 1 adds the new ones. */
+  *#writeAll(difference: Difference, change: Change, firstPass = 0): Steps<void> {
+    for (let pass = firstPass; pass < 2; pass++) {
       const isOld = pass === 0
       for (const term of isOld ? difference.old : difference.terms) {
         for (;;) {
@@ -278,13 +288,14 @@ export class Derivation {
     this.#sink.put(this.#after.entriesOf(index.record.id), storedKey, value, expiresAt, putFlags.shrinking)
     counter.spend(entryUnitsOf(storedKey, value))
     if (!isUnique) return
-    const claim = claimOf(index, isKeyedByTerm(index) && storedKey.length > term.length ? `${term}\0` : term)
-    this.#claims ??= new Map()
-    const keys = this.#claims.get(claim)
-    if (keys === undefined) this.#claims.set(claim, [key])
+    const claim = isKeyedByTerm(index) && storedKey.length > term.length ? `${term}\0` : term
+    const claims = this.#claims[change.at] ?? new Map<string, string[]>()
+    this.#claims[change.at] = claims
+    const keys = claims.get(claim)
+    if (keys === undefined) claims.set(claim, [key])
     else keys.push(key)
     this.#claimedBytes += heapCosts.write + term.length
-    if (this.#claims.size % 64 === 0) checkHeap('write', this.#claimedBytes, this.#claims.size * heapCosts.mapEntry)
+    if (claims.size % 64 === 0) checkHeap('write', this.#claimedBytes, claims.size * heapCosts.mapEntry)
   }
 
   #mayHaveNeighbours(index: StoredIndex, term: string): boolean {
@@ -307,7 +318,7 @@ export class Derivation {
     if (isKeyedByTerm(index)) {
       const neighbour = this.#asNeighbour(term, change)
       if (neighbour !== undefined) return neighbour
-      if (this.#claims?.has(claimOf(index, term)) === true) return undefined
+      if (this.#claims[change.at]?.has(term) === true) return undefined
       if (!index.isComplete && holderOf(index, this.#before, term) !== key) return undefined
     }
     return storedKeyBytesOf(index, term, keyBytes)
@@ -322,7 +333,7 @@ export class Derivation {
     const kept = this.#asNeighbour(term, change)
     if (kept !== undefined) return kept
     if (neighbours.size === 0 || !isKeyedByTerm(index)) return storedKeyBytesOf(index, term, keyBytes)
-    const claimant = this.#claims?.get(claimOf(index, term))?.at(-1)
+    const claimant = this.#claims[change.at]?.get(term)?.at(-1)
     const holder = claimant ?? (this.#isCleared ? undefined : holderOf(index, this.#before, term))
     if (holder === undefined || !neighbours.has(holder)) return storedKeyBytesOf(index, term, keyBytes)
     if (term.length + key.length >= keyBytesMax) throw longNeighbourError(index.definition, key)
@@ -347,7 +358,7 @@ export class Derivation {
       if (added.length === 0) return undefined
     }
     let neighbours: Set<string> | undefined
-    this.#visitRivals(index, term, (rival) => {
+    this.#visitRivals(change, term, (rival) => {
       const held = rival === after.key ? [] : this.#heldBy(rival, index, term, counter)
       if (held.length === 0) return
       added ??= exactTermsAt(index, after, term)
@@ -361,7 +372,7 @@ export class Derivation {
 
   // Returns the exact terms that a key has at a term after the batch. Many keys of a batch may have the same rivals.
   #heldBy(rival: string, index: StoredIndex, term: string, counter: WorkCounter): readonly string[] {
-    const name = claimOf(index, term + rival)
+    const name = `${index.record.id} ${term}${rival}`
     let held = this.#held?.get(name)
     counter.spend(1)
     if (held !== undefined) return held
@@ -375,9 +386,9 @@ export class Derivation {
 
   // Visits the keys that have taken the term in this batch, and those that had it before. There may be very many old
   // duplicates, so it reads a page only when `visit` has accepted the keys before it.
-  #visitRivals(index: StoredIndex, term: string, visit: (rival: string) => void): void {
-    this.#claims?.get(claimOf(index, term))?.forEach(visit)
-    if (isKeyedByTerm(index)) this.#claims?.get(claimOf(index, `${term}\0`))?.forEach(visit)
+  #visitRivals({ index, at }: Change, term: string, visit: (rival: string) => void): void {
+    this.#claims[at]?.get(term)?.forEach(visit)
+    if (isKeyedByTerm(index)) this.#claims[at]?.get(`${term}\0`)?.forEach(visit)
     if (this.#isCleared) return
     if (isKeyedByTerm(index) && !this.#mayHaveNeighbours(index, term)) {
       const holder = holderOf(index, this.#before, term)
@@ -396,6 +407,11 @@ export class Derivation {
 function missOf(error: unknown): CacheMiss {
   if (error instanceof CacheMiss) return error
   throw error
+}
+
+function* following(miss: CacheMiss, steps: Steps<void>): Steps<void> {
+  yield miss
+  yield* steps
 }
 
 function differenceOf(
@@ -417,5 +433,3 @@ function differenceOf(
     (vector === undefined || Buffer.compare(vector, attribute.vectorOf?.(before) as Uint8Array) === 0)
   return { attribute, old, terms, value: vector ?? keyBytes, expiresAt, isSame }
 }
-
-const claimOf = ({ record }: StoredIndex, term: string): string => `${record.id} ${term}`

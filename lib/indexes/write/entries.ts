@@ -1,5 +1,6 @@
 // The index entries of one document.
 
+import { noBytes } from '../../base/empty.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
@@ -89,7 +90,7 @@ export function asNeighbour(index: StoredIndex, at: IndexSource, term: string, p
 }
 
 /** Returns the key of the document that holds a term. REQUIRES: the index is keyed by term. */
-export function holderOf({ record }: StoredIndex, at: IndexSource, term: string): string | undefined {
-  const entry = at.source.get(at.entriesOf(record.id), bytesOf(term), true)
+export function holderOf(index: StoredIndex, at: IndexSource, term: string): string | undefined {
+  const entry = at.source.get(at.entriesOf(index.record.id), storedKeyBytesOf(index, term, noBytes), true)
   return entry && textOf(entry.value)
 }
