@@ -1,7 +1,8 @@
 // The work for a document with many terms.
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { SliceCounter } from '../../../lib/base/slices.ts'
+import { SliceCounter, unsliced } from '../../../lib/base/slices.ts'
 import { atOnce, CacheMiss } from '../../../lib/base/source.ts'
+import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import { open } from '../../../lib/index.ts'
 import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
 import { everything } from '../../../lib/indexes/model/spans.ts'
@@ -63,4 +64,26 @@ test('a write counts the terms that it keeps', async () => {
   atOnce(new Derivation([live], at, at, sink, () => undefined).keyInSteps(Buffer.from('a'), counter))
   expect(counter.isSliceOver).toBe(true)
   expect(sink.put.mock.calls).toEqual([])
+})
+
+test.each([1, 3])('a write of %i unique terms writes each entry once if its reads need the disk', async (terms) => {
+  const db = await open<string, unknown>(scratch(), { valueEncoding: 'json' })
+  onTestFinished(() => db.close())
+  const idsFrom = (first: number) => ({ ids: Array.from({ length: terms }, (_, i) => first + i) })
+  await db.put('a', idsFrom(0))
+  const { live, ready } = db.index('ids', 'ids', { unique: true })
+  await ready
+  const before = live.store.sourceOf(live.space.id, true)
+  const workspace = new Workspace(before.source)
+  workspace.put(live.space.id, Buffer.from('a'), Buffer.from(JSON.stringify(idsFrom(terms))))
+  const get = before.source.get.bind(before.source)
+  const fetched = new Set<string>()
+  before.source.get = (space, key, wantsValue) => {
+    if (fetched.size < fetched.add(key.join()).size) throw new CacheMiss(async () => {})
+    return get(space, key, wantsValue)
+  }
+  const sink = { put: vi.fn(), del: vi.fn(), deleteRange: vi.fn() }
+  const derivation = new Derivation([live], before, { ...before, source: workspace }, sink, () => undefined)
+  const misses = [...derivation.keyInSteps(Buffer.from('a'), unsliced)]
+  expect([misses.length, sink.del.mock.calls.length, sink.put.mock.calls.length]).toEqual([1 + terms, terms, terms])
 })

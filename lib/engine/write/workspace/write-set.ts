@@ -209,6 +209,10 @@ export class WriteSet {
   find(space: number, key: Uint8Array, end: number = this.writes.length, keyHash?: number): Write | undefined {
     const { writes } = this
     if (writes.length === 0) return undefined
+    const only = writes.length === 1 ? writes[0] : undefined
+    // A single put is not worth an index.
+    if (only?.type === 'put')
+      return this.first === 0 && end > 0 && only.space === space && compareKeys(only.key, key) === 0 ? only : undefined
     const index = this.#indexed()
     let at = index.find(space, key, keyHash)
     while (at >= end) at = index.olderOf(at)
