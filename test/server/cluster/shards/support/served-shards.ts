@@ -12,6 +12,7 @@ import { type Slots, without } from '../../../../../server/base/topology/shards/
 import type { ShardsView } from '../../../../../server/base/topology/shards/view.ts'
 import { type ClusterView, leaderOf, leads } from '../../../../../server/base/topology/view.ts'
 import { aloneMs } from '../../../../../server/cluster/member/membership/join.ts'
+import type { MemberView } from '../../../../../server/cluster/member/view.ts'
 import { logToLogger } from '../../../../../server/core/logging/log.ts'
 import { keysAsNames } from '../../../../../server/start/listen.ts'
 import { type Config, effectiveOf } from '../../../../../server/start/options.ts'
@@ -19,8 +20,10 @@ import { runServer, type Serving } from '../../../../../server/start/run.ts'
 import { atEnd } from '../../../../support/cleanup.ts'
 import { clusterScratch, excludeStallsFromTimers } from '../../../support/stalls.ts'
 
+const untilMsMax = 60_000
+
 export async function until(condition: () => unknown): Promise<void> {
-  for (const endMs = Date.now() + 60_000; !(await condition()); await sleep(2))
+  for (const endMs = Date.now() + untilMsMax; !(await condition()); await sleep(2))
     if (Date.now() > endMs) throw new Error(`This has not become true: ${condition}`)
 }
 
@@ -29,6 +32,14 @@ async function withoutWaitingAlone(work: () => Promise<unknown>): Promise<void> 
   const { after } = systemClock
   systemClock.after = (ms, call) => after(ms === aloneMs ? 0 : ms, call)
   await work().finally(() => (systemClock.after = after))
+}
+
+/**
+ * All members share one event loop, so on a busy machine a read barrier can take more than the four seconds after which
+ * a member is stale and disconnects its listeners. The tests of stale members use simulated time.
+ */
+function keepFresh({ server }: Serving): void {
+  Object.defineProperty(server.cluster?.freshness ?? {}, 'isStale', { value: false })
 }
 
 export class ServedMember {
@@ -106,6 +117,7 @@ export class ServedMember {
         return ended
       }
     })
+    keepFresh(this.#serving)
   }
 
   /** Skips what can take seconds: the handover, the drain, and the wait for writes that have lost their majority. */
@@ -219,6 +231,8 @@ export class ServedShards {
   /** Resolves when another member leads. A leader gives up a transfer if the disk of its successor pauses for 1.5 s. */
   async handOver(name: string): Promise<void> {
     const { view } = this.leader(name)
+    // This call spans all attempts, because a leader that steps down between two of them disconnects its clients.
+    void (view as MemberView).transferLeadership(undefined, untilMsMax).catch(() => undefined)
     await until(async () => {
       if (leads(view)) await view.transferLeadership().catch(() => undefined)
       return (leaderOf(view)?.id ?? view.ownId) !== view.ownId
