@@ -67,7 +67,7 @@ function isSample({ words, redis, varve }: Exchange, whole: Exchange): boolean {
 
 /** The elements are from the collection, and a scan that one call completes has all that Redis returns. */
 function isScanStep({ words, redis, varve }: Exchange, whole: Exchange): boolean {
-  const width = words[0] === 'SSCAN' || words.includes('NOVALUES', 3) ? 1 : 2
+  const width = words[0] === 'SSCAN' || words.slice(3).some((word) => /^NOVALUES$/i.test(word)) ? 1 : 2
   const [[theirCursor = '', ...theirs], [ourCursor = '', ...ours]] = [partsOf(redis).values, partsOf(varve).values]
   const all = new Set(elementsIn(whole, false))
   const isWhole = (cursor: string): boolean => words[2] === '0' && textOf(cursor) === '0'

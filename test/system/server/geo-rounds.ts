@@ -1,4 +1,5 @@
 // Random geo commands, valid and invalid, on members that are scattered around one place.
+import { itemsOf } from '../../server/core/commands/differences.ts'
 import type { Random } from '../../server/support/random.ts'
 
 type Words = string[]
@@ -166,7 +167,7 @@ export function areAlike(words: Words, theirs: string, ours: string): boolean {
   return isCut(words) && withoutTies(theirs) === withoutTies(ours)
 }
 
-const partsOf = (reply: string): string[] => reply.split(/(?=\*\d\r\n\$\d+\r\nm)/)
+const partsOf = (reply: string): string[] => [...reply.split('\r\n', 1), ...itemsOf(reply)]
 
 /** Keeps the order of the latitudes, and sorts the members. */
 function withoutMirrors(reply: string): string {
