@@ -57,7 +57,7 @@ export interface ShardsView extends ShardLinks {
   figures(): ShardFigures | undefined
   /** Whether another server answers at the address of this member of any shard. Clients must not be sent there. */
   isDisplaced(memberId: string): boolean
-  /** Answers a member that checks who has this address. */
+  /** Answers a member that checks which shard has this address. */
   belongsTo(mapId: string, shardId: string): boolean
 }
 

@@ -3,8 +3,8 @@
 //
 // 1. Only a member that is out of contact is probed. One that is in contact holds its ports, and its address may lead
 //    elsewhere from here than from the clients, as behind a NAT.
-// 2. An address that does not answer displaces nobody. Nor does the loopback address of another machine or container, which
-//    is not probed.
+// 2. An address that does not answer displaces no member. Nor does the loopback address of another machine or container,
+//    which is not probed.
 // 3. Each member finds this out for itself, and keeps it in memory. The map does not change, so a member that returns is
 //    still known.
 

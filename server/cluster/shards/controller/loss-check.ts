@@ -75,7 +75,7 @@ export class LossCheck {
     this.#wasCalled = true
   }
 
-  /** A client has asked whether this member belongs to a shard. Anybody can ask that, so it is no evidence. */
+  /** A client has asked whether this member belongs to a shard. Any client can ask that, so it is no evidence. */
   probed(): void {
     this.#rounds.wake(retryMs)
   }

@@ -441,7 +441,7 @@ const longMap = (fields: Readonly<Record<string, Reply>>): Reply =>
 
 const wholeBytesMax = 64 * 2 ** 10
 
-/** The same for an array. The reply writer would also free the long values of a plain one, which fields may share. */
+/** The same for an array. */
 const listOf = (items: HeldItems): Reply =>
   items.bytes < wholeBytesMax
     ? items.end('array')

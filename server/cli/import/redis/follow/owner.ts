@@ -31,7 +31,7 @@ export class Owner {
     return this.#name.startsWith(borrowerPrefix) && this.#lender !== undefined
   }
 
-  /** Says who has the import: this process, a borrower, or else another process or none. */
+  /** Says which process has the import: this one, a borrower, or else another one or none. */
   holderOf(records: Records): 'self' | 'borrower' | 'other' {
     const owners = records.flatMap((record) => record?.owner ?? [])
     const others = owners.filter((owner) => !owner.startsWith(this.#name))
@@ -41,7 +41,7 @@ export class Owner {
 
   /**
    * Rejects with `TakenOver` if the owner of a shard has changed since its record was read. `check` gets the claimed
-   * records when nobody else can write to the target, and this process has not yet.
+   * records when no other process can write to the target, and this one has not written yet.
    */
   async claim(
     connections: readonly TargetConnection[],
