@@ -53,11 +53,29 @@ void CallReference(napi_env env, napi_ref function, size_t count, const napi_val
   if (napi_get_and_clear_last_exception(env, &thrown) == napi_ok) napi_fatal_exception(env, thrown);
 }
 
-bool LoopCaller::Open(napi_env env, const char* name) {
+napi_value LastingResource(napi_env env, uint32_t* holds) {
+  const napi_callback has_ref = [](napi_env caller, napi_callback_info info) {
+    void* count = nullptr;
+    napi_value result = nullptr;
+    if (napi_get_cb_info(caller, info, nullptr, nullptr, nullptr, &count) == napi_ok) {
+      napi_get_boolean(caller, *static_cast<uint32_t*>(count) > 0, &result);
+    }
+    return result;
+  };
   napi_value resource = nullptr;
+  napi_value method = nullptr;
+  const bool is_made =
+      napi_create_object(env, &resource) == napi_ok &&
+      napi_create_function(env, "hasRef", NAPI_AUTO_LENGTH, has_ref, holds, &method) == napi_ok &&
+      napi_set_named_property(env, resource, "hasRef", method) == napi_ok;
+  return is_made ? resource : nullptr;
+}
+
+bool LoopCaller::Open(napi_env env, const char* name, napi_value resource) {
+  napi_value type = nullptr;
   env_ = env;
-  return napi_create_string_utf8(env, name, NAPI_AUTO_LENGTH, &resource) == napi_ok &&
-         napi_async_init(env, nullptr, resource, &context_) == napi_ok;
+  return napi_create_string_utf8(env, name, NAPI_AUTO_LENGTH, &type) == napi_ok &&
+         napi_async_init(env, resource, type, &context_) == napi_ok;
 }
 
 LoopCaller::~LoopCaller() {

@@ -9,6 +9,7 @@
 
 #include <node_api.h>
 
+#include <cstdint>
 #include <functional>
 
 #include "binding/libuv.h"
@@ -17,6 +18,11 @@ namespace varve::binding {
 
 // nullptr: this runtime has no usable libuv.
 uv_loop_t* EventLoopOf(napi_env env);
+
+// An object that async_hooks shows for a resource which lasts as long as the environment. Its
+// `hasRef` returns whether `*holds` is above 0. Without that method, tools such as Jest take the
+// resource for one that keeps the process alive. nullptr: it could not be created.
+napi_value LastingResource(napi_env env, uint32_t* holds);
 
 // Calls JavaScript from a callback of the event loop as Node.js does: microtasks run afterwards,
 // and an exception counts as uncaught.
@@ -27,8 +33,8 @@ class LoopCaller {
   LoopCaller(const LoopCaller&) = delete;
   LoopCaller& operator=(const LoopCaller&) = delete;
 
-  // `name` is shown by async_hooks.
-  bool Open(napi_env env, const char* name);
+  // `name` and `resource` are shown by async_hooks. The caller has to keep `resource` alive.
+  bool Open(napi_env env, const char* name, napi_value resource = nullptr);
   void Run(const std::function<void()>& work) const;
   void Call(napi_ref function) const;
 

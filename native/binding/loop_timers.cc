@@ -39,7 +39,11 @@ void CloseHandle(Handle* handle) {
 
 bool LoopTimers::Open() {
   uv_loop_t* const loop = EventLoopOf(env_);
-  if (!loop || !caller_.Open(env_, "varve.timer")) return false;
+  const napi_value resource = loop ? LastingResource(env_, &keeping_alive_) : nullptr;
+  if (!resource || !caller_.Open(env_, "varve.timer", resource) ||
+      napi_create_reference(env_, resource, 1, &resource_) != napi_ok) {
+    return false;
+  }
   auto check = std::make_unique<uv_check_t>();
   auto idle = std::make_unique<uv_idle_t>();
   uv_check_init(loop, check.get());
@@ -59,11 +63,12 @@ uint32_t LoopTimers::Set(uint32_t ms, bool keeps_alive, napi_value callback) {
     ++last_;
   } while (last_ == 0 || timers_.contains(last_));
   const auto due = std::chrono::steady_clock::now() + std::chrono::milliseconds(ms);
-  auto timer = std::make_unique<Timer>(Timer{{}, this, last_, reference, due});
+  auto timer = std::make_unique<Timer>(Timer{{}, this, last_, keeps_alive, reference, due});
   uv_timer_init(loop_, &timer->handle);
   timer->handle.data = timer.get();
   Start(timer.get(), ms);
   if (!keeps_alive) uv_unref(reinterpret_cast<uv_handle_t*>(&timer->handle));
+  if (keeps_alive) ++keeping_alive_;
   timers_.emplace(last_, timer.release());
   return last_;
 }
@@ -91,6 +96,7 @@ void LoopTimers::Fire(Timer* timer) {
 
 void LoopTimers::End(Timer* timer) {
   timers_.erase(timer->id);
+  if (timer->keeps_alive) --keeping_alive_;
   if (timer->callback) napi_delete_reference(env_, timer->callback);
   uv_close(reinterpret_cast<uv_handle_t*>(&timer->handle), [](uv_handle_t* closed) {
     std::unique_ptr<Timer> owned(static_cast<Timer*>(closed->data));
@@ -131,6 +137,7 @@ void LoopTimers::Close() {
   while (!timers_.empty()) End(timers_.begin()->second);
   for (const napi_ref callback : immediates_) napi_delete_reference(env_, callback);
   immediates_.clear();
+  napi_delete_reference(env_, resource_);
   uv_check_stop(check_);
   uv_idle_stop(idle_);
   CloseHandle(check_);

@@ -1,12 +1,15 @@
 // OutcomeQueue: wakes the event loop with a thread-safe function of Node-API.
 #include "binding/outcomes.h"
 
+#include "binding/event_loop.h"
+
 namespace varve::binding {
 
 bool OutcomeQueue::Open(napi_env env, napi_threadsafe_function_call_js on_wake, void* context) {
   napi_value name = nullptr;
   if (napi_create_string_utf8(env, "varve", NAPI_AUTO_LENGTH, &name) != napi_ok) return false;
-  if (napi_create_threadsafe_function(env, nullptr, nullptr, name, 0, 1, nullptr, nullptr, context,
+  const napi_value resource = LastingResource(env, &keeping_alive_);
+  if (napi_create_threadsafe_function(env, nullptr, resource, name, 0, 1, nullptr, nullptr, context,
                                       on_wake, &wake_) != napi_ok) {
     return false;
   }
@@ -21,6 +24,7 @@ void OutcomeQueue::Close() {
 
 void OutcomeQueue::KeepAlive(napi_env env, bool on) {
   if (!wake_) return;
+  keeping_alive_ = on ? 1 : 0;
   if (on) {
     napi_ref_threadsafe_function(env, wake_);
   } else {
