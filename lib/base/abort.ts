@@ -1,5 +1,7 @@
-// Lets a call end as soon as its signal is aborted. `what` begins the message of the error, for example "The count".
+// Lets a call end as soon as its signal is aborted or its database closes. `what` begins the message of the error,
+// for example "The count".
 
+import { noop } from './empty.ts'
 import { VarveError } from './errors.ts'
 
 export const abortedError = (what: string, signal: AbortSignal): VarveError =>
@@ -15,11 +17,41 @@ export function unlessAborted<Result>(
   signal: AbortSignal | undefined,
   work: Promise<Result>
 ): Promise<Result> {
-  if (!signal) return work
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(abortedError(what, signal))
+  return signal ? unlessInterrupted(work, bySignal(what, signal)) : work
+}
+
+/** Calls `interrupt`, perhaps at once, when a call has to end. It stops when the returned function is called. */
+export type Interruption = (interrupt: (error: Error) => void) => () => void
+
+export function bySignal(what: string, signal: AbortSignal | undefined): Interruption {
+  if (!signal) return () => noop
+  return (interrupt) => {
+    const abort = (): void => interrupt(abortedError(what, signal))
     if (signal.aborted) abort()
-    void work.then(resolve, reject).then(onAbort(signal, abort))
+    return onAbort(signal, abort)
+  }
+}
+
+/** Settles like `work`, or rejects at the first interruption. It leaves no listener, even if `work` never ends. */
+export function unlessInterrupted<Result>(work: Promise<Result>, ...interruptions: Interruption[]): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    let stops: (() => void)[] = []
+    let hasFailed = false
+    const stopListening = (): void => {
+      for (const stop of stops) stop()
+      stops = []
+    }
+    const fail = (error: unknown): void => {
+      hasFailed = true
+      stopListening()
+      reject(error)
+    }
+    stops = interruptions.map((listen) => listen(fail))
+    if (hasFailed) stopListening()
+    work.then((result) => {
+      stopListening()
+      resolve(result)
+    }, fail)
   })
 }
 

@@ -48,13 +48,23 @@ export class WakeSignal {
   readonly #listeners = new Set<() => void>()
 
   wake(): void {
-    for (const listener of this.#listeners) listener()
+    if (this.#listeners.size > 0) for (const listener of this.#listeners) listener()
   }
 
   /** Calls the listener at each `wake`, until the returned function is called. */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
+  }
+
+  /** Resolves at the next `wake`. */
+  next(): Promise<void> {
+    return new Promise((resolve) => {
+      const stopListening = this.listen(() => {
+        stopListening()
+        resolve()
+      })
+    })
   }
 }
 

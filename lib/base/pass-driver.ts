@@ -2,10 +2,16 @@
 // cluster use it for the orphan GC and for the removal of expired fields.
 
 import type { Cancel, Clock } from './clock.ts'
+import type { Wake } from './rest.ts'
 
 export interface DrivenPass {
   /** Does the next part of the work. Resolves to the pause before the next step, or to undefined to stop for good. */
   step(): Promise<number | undefined>
+  /**
+   * Is called after each pause. Returns undefined if a step is needed, and otherwise begins a rest (rest.ts). The next
+   * step comes when that is due, or one pause after a write.
+   */
+  rest?(wake: Wake): Cancel | undefined
   /** The pause after a step that has failed. */
   readonly retryMs: number
   /** Is called with the error of a failed step. */
@@ -39,10 +45,16 @@ export class PassDriver {
   #runAfter(pauseMs: number | undefined): void {
     if (pauseMs === undefined || this.#isEnded) return
     this.#cancelTimer = this.#clock.after(pauseMs, () => {
-      const { running } = this.#pass
-      const step: Promise<void> = this.#run().then(() => void running?.delete(step))
-      running?.add(step)
+      const endRest = this.#pass.rest?.((isDue) => (isDue ? this.#begin() : this.#runAfter(pauseMs)))
+      if (endRest === undefined) this.#begin()
+      else this.#cancelTimer = endRest
     })
+  }
+
+  #begin(): void {
+    const { running } = this.#pass
+    const step: Promise<void> = this.#run().then(() => void running?.delete(step))
+    running?.add(step)
   }
 
   async #run(): Promise<void> {

@@ -7,11 +7,12 @@
 // 3. For that, the log keeps the records from `#older` on. Every queued operation lies after this mark.
 // 4. An error ends all subscriptions. Each reader then reads the log itself, and meets the error if it concerns it.
 
-import { type Cancel, sleep } from '../base/clock.ts'
-import { timers } from '../base/timers.ts'
+import { afterAnyTime, type Cancel, sleep, WakeSignal } from '../base/clock.ts'
+import { noop } from '../base/empty.ts'
+import { keepAliveTimers, timers } from '../base/timers.ts'
 import type { Turn } from '../engine/read/turn.ts'
 import { type Logged, sizeOf } from './cursor.ts'
-import { type ChangeSource, type LogReader, type Position, type Slice, waitMs } from './source.ts'
+import type { ChangeSource, LogReader, Position, Slice } from './source.ts'
 import { type Subscriber, Subscription, Subscriptions } from './subscriptions.ts'
 
 export interface DispatcherContext {
@@ -33,12 +34,16 @@ const operationBytes = 256
 const gatherMs = 2
 /** For how long the sync of such slices is put off. */
 const syncDelayMs = 100
+/** For how long the subscribers of a dropped space wait for the operation of the drop. */
+const dropDelayMs = 1000
 
 export class Dispatcher {
   readonly source: ChangeSource
   readonly turn: Turn
   readonly #generationBytes: number
   readonly #subscriptions = new Subscriptions()
+  /** Is woken when the last subscription has ended. */
+  readonly #emptied = new WakeSignal()
   readonly #queued = new Set<Subscription>()
   /** Undefined while there is no subscription. The marks belong to this reader. */
   #reader: LogReader | undefined
@@ -50,6 +55,7 @@ export class Dispatcher {
   #cancelSyncTimer: Cancel | undefined
   #waiters = 0
   #cancelKeepAlive: Cancel | undefined
+  #cancelDropTimer: Cancel | undefined
   /** The loop of a reader that was closed may still wait for the source. The next loop shares that wait. */
   #waiting: Promise<void> | undefined
 
@@ -82,8 +88,11 @@ export class Dispatcher {
     if (!this.#subscriptions.isEmpty) return
     this.#reader?.close()
     this.#reader = undefined
+    this.#emptied.wake()
     this.#cancelSyncTimer?.()
     this.#cancelSyncTimer = undefined
+    this.#cancelDropTimer?.()
+    this.#cancelDropTimer = undefined
   }
 
   /** The next operation of the subscription that is on disk. */
@@ -103,16 +112,20 @@ export class Dispatcher {
   /** Counts the subscribers that begin or cease to wait. The process stays alive while one waits. */
   noteWaiting(change: 1 | -1): void {
     this.#waiters += change
-    if (this.#waiters > 0) this.#cancelKeepAlive ??= timers.after(waitMs, this.#tick, true)
+    if (this.#waiters > 0) this.#cancelKeepAlive ??= afterAnyTime(keepAliveTimers, Number.POSITIVE_INFINITY, noop)
     else {
       this.#cancelKeepAlive?.()
       this.#cancelKeepAlive = undefined
     }
   }
 
-  // Dropping a space that was never written into leaves no operation that would wake its subscribers.
-  readonly #tick = (): void => {
-    this.#cancelKeepAlive = timers.after(waitMs, this.#tick, true)
+  /** Dropping a space that was never written into leaves no operation that would wake its subscribers. */
+  noteDrop(): void {
+    if (!this.#subscriptions.isEmpty) this.#cancelDropTimer ??= timers.after(dropDelayMs, this.#wakeDropped)
+  }
+
+  readonly #wakeDropped = (): void => {
+    this.#cancelDropTimer = undefined
     for (const { subscriber } of this.#subscriptions.all(({ state }) => state === 'dropped')) subscriber.onReady()
   }
 
@@ -141,7 +154,7 @@ export class Dispatcher {
       await this.turn.answer(undefined, 4)
     }
     if (!slice.isLast) return this.turn.answer(undefined, 16)
-    if (concerned.size === 0 && slice.operations.length > 0) await sleep(timers, gatherMs)
+    if (concerned.size === 0 && slice.operations.length > 0) await sleep(timers, gatherMs, this.#emptied)
     if (this.#reader !== reader) return
     this.#waiting ??= this.source.wait(slice.sequence).finally(() => {
       this.#waiting = undefined

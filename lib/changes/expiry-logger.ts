@@ -5,6 +5,7 @@
 import { sleep } from '../base/clock.ts'
 import { toVarveError } from '../base/errors.ts'
 import { bytesOf, textOf } from '../base/key-text.ts'
+import { rest } from '../base/rest.ts'
 import { timers } from '../base/timers.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { storedKey } from '../bytes/codec.ts'
@@ -30,8 +31,8 @@ import type { History } from './history.ts'
 
 const stepEntries = 100
 const stepMs = 3
-/** How often the logger looks for new writes and due entries. */
-const pollMs = 50
+/** The pause after the logger has caught up, in which further writes and due entries gather. */
+const gatherMs = 50
 const retryMs = 1000
 /** A read at this time also finds the entries that have expired, until compaction removes them. */
 const earliestMs = 1
@@ -56,7 +57,7 @@ export class ExpiryLogger {
       } catch (error) {
         if (closing.signal.aborted) return
         emit('background-error', { what: 'logging expiries', error: toVarveError(error) })
-        await sleep(timers, retryMs)
+        await sleep(timers, retryMs, closing.signal)
       }
     }
   }
@@ -76,11 +77,27 @@ export class ExpiryLogger {
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)
         store.context.checkOpen()
         await Promise.all(this.#step(cursor, due))
-        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : sleep(timers, pollMs))
+        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : this.#waitForWork(cursor, nowMs))
       }
     } finally {
       cursor.close()
     }
+  }
+
+  /** REQUIRES: the schedule has no put that is due by `doneMs`. */
+  async #waitForWork(cursor: Cursor, doneMs: number): Promise<void> {
+    const store = this.#store
+    const { closing, log } = this.#history.context
+    await sleep(timers, gatherMs, closing.signal)
+    store.context.checkOpen()
+    if (!cursor.isAtEnd) return
+    const span = { start: dueSpan(doneMs).end, end: dueSpan(Number.MAX_SAFE_INTEGER).end }
+    const [next] = await store.page({ space: systemSpace, span }, 1)
+    store.context.checkOpen()
+    if (!cursor.isAtEnd) return
+    const dueMs = next === undefined ? Number.POSITIVE_INFINITY : dueOf(bytesOf(next[0]), bytesOf(next[1])).atMs
+    await new Promise((wake) => rest(store.context.time.forRests, dueMs, log.changes, wake) ?? wake(true))
+    store.context.checkOpen()
   }
 
   // A copy or a repaired database lacks the log of its original, with the puts that the schedule had not reached yet.

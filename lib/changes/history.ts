@@ -51,13 +51,15 @@ export class History {
   readonly #counts = new Map<number, number>()
   #firstNeeded = Number.POSITIVE_INFINITY
   #memberLineage: Lineage | undefined
-  readonly #wakeSignal = new WakeSignal()
+  readonly #wakeSignal: WakeSignal
   /** The last record that is known to be on disk. */
   #syncedIndex = 0
 
   /** `translate` chooses the error that a failed read of the log reports. */
   constructor(context: HistoryContext, translate = (error: unknown): unknown => error) {
     this.#translate = translate
+    // The owner of a member calls `wake` when entries are applied.
+    this.#wakeSignal = context.applier === undefined ? context.log.changes : new WakeSignal()
     this.context = context
     context.closing.signal.addEventListener('abort', this.wake)
   }
@@ -193,15 +195,10 @@ export class History {
     this.#syncedIndex = Math.max(this.#syncedIndex, replayed)
   }
 
-  /** Resolves after the next write, after `wake`, or after `ms`. The process may end meanwhile. */
-  sleep(ms: number): Promise<unknown> {
-    // The owner of a member calls `wake` when entries are applied.
-    if (this.context.applier === undefined) this.context.log.onAppend = this.wake
-    return sleep(timers, ms, this.#wakeSignal)
+  /** Resolves after the next write, after `wake`, or after `ms` if that is given. The process may end meanwhile. */
+  sleep(ms?: number): Promise<unknown> {
+    return ms === undefined ? this.#wakeSignal.next() : sleep(timers, ms, this.#wakeSignal)
   }
 
-  readonly wake = (): void => {
-    this.context.log.onAppend = undefined
-    this.#wakeSignal.wake()
-  }
+  readonly wake = (): void => this.#wakeSignal.wake()
 }

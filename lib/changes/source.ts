@@ -35,20 +35,27 @@ export interface ChangeSource {
   open(since: Position | 'start'): LogReader
   /** Resolves when the record is on disk. */
   sync(index: number): Promise<void>
-  /** Resolves when there may be an operation after this sequence, and at the latest after a second. */
+  /** Resolves when there may be an operation after this sequence, or the log has failed or is closed. */
   wait(sequence: number): Promise<void>
   /** Throws if the database is closed. */
   checkOpen(): void
 }
 
-export const waitMs = 1000
+const pollMs = 1000
+
+// The log of a member also changes without a write, as by the installation of a snapshot. A log may have failed since
+// the caller has read it.
+function nextWrite(history: History): Promise<unknown> {
+  const { applier, writer } = history.context
+  return history.sleep(applier === undefined && writer.failure === undefined ? undefined : pollMs)
+}
 
 export class LocalSource implements ChangeSource {
   readonly #history: History
   readonly #waitForWrite: () => Promise<unknown>
 
   /** `waitForWrite` resolves when the log may have grown. */
-  constructor(history: History, waitForWrite = (): Promise<unknown> => history.sleep(waitMs)) {
+  constructor(history: History, waitForWrite = (): Promise<unknown> => nextWrite(history)) {
     this.#waitForWrite = waitForWrite
     this.#history = history
   }

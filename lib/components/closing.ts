@@ -18,7 +18,7 @@ const closeFlushBytes = 3 << 20
  * event has reported that.
  */
 export function closeComponents(components: Components): Promise<void> {
-  components.closed ??= closeOnce(components)
+  components.closed ??= closeOnce(components).finally(() => components.endClosing())
   return components.closed
 }
 

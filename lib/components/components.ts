@@ -4,6 +4,8 @@
 import { EventEmitter } from 'node:events'
 import native from '#native'
 import type { Archiver } from '../backup/archive/writer/archiver.ts'
+import type { Interruption } from '../base/abort.ts'
+import { WakeSignal } from '../base/clock.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { VarveError } from '../base/errors.ts'
 import { type Emit, logEvent } from '../base/events.ts'
@@ -99,6 +101,8 @@ export class Components {
   /** In an owner: stops serving other threads or processes when the database closes. */
   stopServing: (() => Promise<void>) | undefined
   readonly #picker: Picker
+  readonly #released = new WakeSignal()
+  #isReleased = false
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
   // These are created at their first use, which loads their code.
@@ -305,7 +309,8 @@ export class Components {
   #spacesContext(): SpacesContext {
     const { engine, tree, writer, turn, slabs, time } = this
     const isFollowing = this.recovered.lock === undefined
-    return { engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember, isFollowing }
+    const onDropped = (): void => this.#dispatcher?.noteDrop()
+    return { engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember, isFollowing, onDropped }
   }
 
   #transactionsContext(): TransactionsContext {
@@ -383,7 +388,20 @@ export class Components {
   beginClosing(): void {
     this.isClosed = true
     this.#collections?.endWaits()
+    this.#history?.wake()
     this.#abort()
+  }
+
+  /** Is the last step of closing. */
+  endClosing(): void {
+    this.#isReleased = true
+    this.#released.wake()
+  }
+
+  /** Ends a wait for code of the user, which may never end. The directory is free by then. */
+  readonly byClosing: Interruption = (interrupt) => {
+    if (this.#isReleased) interrupt(closedError())
+    return this.#released.listen(() => interrupt(closedError()))
   }
 
   get dispatcher(): Dispatcher {
@@ -453,7 +471,7 @@ export class Components {
   }
 
   checkNotClosed(): void {
-    if (this.isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
+    if (this.isClosed) throw closedError()
   }
 
   /** `opened`: the public method that was called. Its caller is recorded for the report of old snapshots. */
@@ -483,6 +501,8 @@ export class Components {
     this.events.emit(event, detail)
   }
 }
+
+const closedError = (): VarveError => new VarveError('VARVE_CLOSED', 'The database is closed.')
 
 const readOnlyRefusal = (): VarveError => new VarveError('VARVE_READ_ONLY', 'The database was opened with readOnly.')
 

@@ -4,6 +4,7 @@ import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
 import type { CopyOptions } from '../backup/copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
+import { unlessInterrupted } from '../base/abort.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
@@ -292,7 +293,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * together, or none if it throws. The function reads from a snapshot and sees its own writes. If another write
    * changes an entry or range that it has read, the function runs again. So it should have no other side effects.
    *
-   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_TRANSACTION_TOO_LARGE
+   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
+   *   if the database is closed while the function runs)
    * @example
    * await db.transaction(async (tx) => {
    *   const balance = Number(await tx.get('ada'))
@@ -307,10 +309,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${describeType(work)}.`)
     warnOfIgnored('transaction', options, ['retries', 'sync'])
     checkRetries(options.retries)
-    return this.components.transactions.run(
-      async (attempt) => work(new Transaction<Key, Value>(this.components, attempt, this)),
-      options
-    )
+    const { components } = this
+    return components.transactions.run((attempt) => {
+      const result = work(new Transaction<Key, Value>(components, attempt, this))
+      return unlessInterrupted(Promise.resolve(result), components.byClosing)
+    }, options)
   }
 
   /**

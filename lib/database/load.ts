@@ -1,6 +1,6 @@
 // Space.load: encodes the entries of an iterable in short batches, and passes them to a Loader.
 
-import { checkSignal } from '../base/abort.ts'
+import { bySignal, checkSignal, unlessInterrupted } from '../base/abort.ts'
 import { noop } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
 import { checkOptions } from '../base/known-options.ts'
@@ -27,6 +27,9 @@ export class EntryLoad {
   readonly #loader: Loader
   #batch = new Batch()
   #count = 0
+  /** The last call of `#submit` for an asynchronous source. */
+  #submitting: Promise<void> | undefined
+  #hasLeft = false
 
   constructor(components: Components, space: KnownSpace, encodings: Encodings, options: AnyOptions) {
     checkOptions('load', options, [...entryOptions, 'signal'])
@@ -48,9 +51,8 @@ export class EntryLoad {
       throw invalid(`load takes an iterable of [key, value], not ${describeType(entries)}.`)
     try {
       // An iterator of a database is both, and its synchronous form blocks on the disk.
-      if (Symbol.asyncIterator in entries) {
-        for await (const entry of entries) if (this.#add(entry)) await this.#submit()
-      } else for (const entry of entries) if (this.#add(entry)) await this.#submit()
+      if (Symbol.asyncIterator in entries) await this.#addAll(entries)
+      else for (const entry of entries) if (this.#add(entry)) await this.#submit()
       await this.#submit()
       await this.#loader.flush()
       // An empty write syncs the log. A database that is closing syncs it anyway.
@@ -60,6 +62,33 @@ export class EntryLoad {
     } finally {
       await this.#loader.discard()
     }
+  }
+
+  // Unlike `for await`, it ends at the signal and at `close` even if the source never answers.
+  async #addAll(entries: AsyncIterable<unknown>): Promise<void> {
+    const source = entries[Symbol.asyncIterator]()
+    try {
+      await this.#unlessEnded(this.#pull(source))
+    } catch (error) {
+      this.#hasLeft = true
+      await this.#unlessEnded(leave(entries, source)).catch(noop)
+      await this.#submitting?.catch(noop)
+      throw error
+    }
+  }
+
+  async #pull(source: AsyncIterator<unknown>): Promise<void> {
+    while (!this.#hasLeft) {
+      const { done, value } = await source.next()
+      if (done || this.#hasLeft) return
+      if (!this.#add(value)) continue
+      this.#submitting = this.#submit()
+      await this.#submitting
+    }
+  }
+
+  #unlessEnded(work: Promise<void>): Promise<void> {
+    return unlessInterrupted(work, bySignal('The load', this.#signal), this.#components.byClosing)
   }
 
   #check(): void {
@@ -89,4 +118,10 @@ export class EntryLoad {
     else this.#batch = new Batch()
     await this.#components.turn.spend(batchMax.operations)
   }
+}
+
+// A stream of Node.js would get the `return` of its iterator only after its next chunk, so it is destroyed directly.
+async function leave(entries: object, source: AsyncIterator<unknown>): Promise<void> {
+  if ('pipe' in entries && 'destroy' in entries && typeof entries.destroy === 'function') entries.destroy()
+  await source.return?.()
 }

@@ -38,6 +38,7 @@ export {
 export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
+export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'

@@ -79,7 +79,7 @@ const rules = [
   ['buckets', /^lib\/(backup\/buckets\/|options\/bucket$)/],
   ['copies', /^lib\/(backup\/|repair\/|components\/copying$|database\/(checkpoint-copies|describe|other-stores)$)/],
   ['processes', /^lib\/sharing\/processes\//],
-  ['sharing', /^lib\/(sharing\/|database\/inspector$|engine\/(read\/kept-view|tree\/manifest-tail)$)/],
+  ['sharing', /^lib\/(sharing\/|database\/inspector$|disk\/watch$|engine\/(read\/kept-view|tree\/manifest-tail)$)/],
   ['member', /^lib\/(member\/|engine\/(log\/entry-log|write\/applier)$)/],
   ['level', /^lib\/adapters\/level\//],
   ['adapters', /^lib\/adapters\//],

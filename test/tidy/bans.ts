@@ -30,7 +30,7 @@ export const bans: readonly Ban[] = [
     what: 'node:fs in the engine',
     pattern: /['"](node:)?fs(\/promises)?['"]/g,
     files: /^lib\//,
-    except: localSocket,
+    except: new RegExp(`${localSocket.source}|^lib/disk/watch\\.ts$`),
     instead: 'lib/disk/fs.ts, the one door to the disk',
     look: 'text'
   },

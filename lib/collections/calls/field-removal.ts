@@ -141,6 +141,13 @@ export class RemovalPass {
     return step.next !== undefined
   }
 
+  /** The time before which no step is needed, unless something is written; undefined if one is needed in any case. */
+  get idleUntilMs(): number | undefined {
+    const [position, whole] = [this.#host.logPosition(), this.#lastWhole]
+    if (this.#next !== undefined || whole === undefined || position !== this.#last.position) return undefined
+    return whole.position === position ? this.#dueMs : Math.min(this.#dueMs, whole.atMs + wholePassMs)
+  }
+
   /** Makes the next pass a whole one. */
   restart(): void {
     this.#lastWhole = undefined

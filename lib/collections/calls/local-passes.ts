@@ -72,6 +72,11 @@ export class LocalOrphanPass {
     })
   }
 
+  /** @see OrphanPass.idleUntilMs */
+  get idleUntilMs(): number | undefined {
+    return this.#pass.idleUntilMs
+  }
+
   /** Makes a step if one is due. Resolves to the pause before the next, which is `passMs` between two passes. */
   async step(passMs: number): Promise<number> {
     if (this.#pass.isDue && !(await this.#pass.step())) return pauseMsMax
@@ -123,6 +128,11 @@ export class LocalRemovalPass {
       logPosition: () => context.writer.counts.records,
       nowMs: context.time.now
     })
+  }
+
+  /** @see RemovalPass.idleUntilMs */
+  get idleUntilMs(): number | undefined {
+    return this.#pass.idleUntilMs
   }
 
   /** Makes a step if one is due, and resolves to the pause before the next. After an error, a whole pass follows. */

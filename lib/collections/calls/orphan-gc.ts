@@ -2,6 +2,7 @@
 // processes that share a database, only the owner runs them.
 import { toVarveError } from '../../base/errors.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
+import { rest } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
@@ -31,17 +32,22 @@ export class OrphanGc {
     const context = this.#context
     if (this.#isEnded || context.dataFormat < 3 || context.applier !== undefined) return
     let orphans: LocalOrphanPass | undefined
-    this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
-      // Creating it earlier would make each `open` load the code of collections.
-      orphans ??= this.#createOrphanPass()
-      return orphans.step(passMs)
+    this.#orphanDriver ??= this.#drive('sweeping collections', passMs, {
+      get idleUntilMs() {
+        return orphans?.idleUntilMs
+      },
+      step: () => {
+        // Creating it earlier would make each `open` load the code of collections.
+        orphans ??= this.#createOrphanPass()
+        return orphans.step(passMs)
+      }
     })
     if (!this.#removesFields || context.dataFormat < 4 || this.#fieldDriver !== undefined) return
     const pass = new LocalRemovalPass(context, {
       mayRun: () => this.#removesFields,
       isServed: (name) => this.servedSpaces.includes(name)
     })
-    this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass.step())
+    this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, pass)
   }
 
   end(): void {
@@ -65,10 +71,16 @@ export class OrphanGc {
     return new LocalOrphanPass(this.#context, () => this.isPaused?.() !== true)
   }
 
-  #drive(what: string, firstMs: number, step: () => Promise<number>): PassDriver {
+  #drive(what: string, firstMs: number, pass: Pick<LocalRemovalPass, 'step' | 'idleUntilMs'>): PassDriver {
     const context = this.#context
     const driver = new PassDriver(timers, {
-      step: async () => (context.writer.failure === undefined ? step() : undefined),
+      step: async () => (context.writer.failure === undefined ? pass.step() : undefined),
+      rest: (wake) => {
+        const { idleUntilMs } = pass
+        return idleUntilMs === undefined
+          ? undefined
+          : rest(context.time.forRests, idleUntilMs, context.log.changes, wake)
+      },
       retryMs,
       onError: (error) => {
         if (!context.isClosed) context.emit('background-error', { what, error: toVarveError(error) })

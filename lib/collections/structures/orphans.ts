@@ -118,7 +118,12 @@ export class OrphanPass {
 
   /** Only a write or an expiry makes new orphans, so an idle database needs no further pass. */
   get isDue(): boolean {
-    return this.isRunning || this.#host.logPosition() !== this.#begunAt || this.#host.nowMs() >= this.#expiresAt
+    return this.#host.nowMs() >= (this.idleUntilMs ?? Number.NEGATIVE_INFINITY)
+  }
+
+  /** The time before which no step is needed, unless something is written; undefined if one is needed in any case. */
+  get idleUntilMs(): number | undefined {
+    return this.isRunning || this.#host.logPosition() !== this.#begunAt ? undefined : this.#expiresAt
   }
 
   /** Resolves to false if the host has put the step off. After an error, the pass begins again. */

@@ -13,7 +13,7 @@
 // segment records this position. Nothing is appended until there is a next segment.
 
 import native from '#native'
-import type { Cancel } from '../../base/clock.ts'
+import { type Cancel, WakeSignal } from '../../base/clock.ts'
 import { noBytes } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
@@ -87,8 +87,8 @@ export class Log {
   #closingFiles: Promise<void> = Promise.resolve()
   readonly #retention: Retention
   #firstIndex: number
-  /** Set while a change feed waits for the next record. */
-  onAppend: (() => void) | undefined = undefined
+  /** Is woken by each record, and when the log fails. Listeners run within the write, and have to allow for false alarms. */
+  readonly changes = new WakeSignal()
   /** Set if the log is archived. */
   onFlush: (() => void) | undefined = undefined
   /** Set while other processes read the files. It is called after each record, and no record is held in memory. */
@@ -165,7 +165,7 @@ export class Log {
     if (bytes > longRecordBytes) this.#longIndex = undefined
     this.#appended = true
     this.publish?.()
-    this.onAppend?.()
+    this.changes.wake()
     if (this.#isResting) this.#noteUse()
     if (!this.#reservesAhead) this.#noteRecent(bytes)
     if (this.#bytes < this.#fullBytes) return

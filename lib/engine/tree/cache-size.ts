@@ -7,6 +7,7 @@
 // the freed memory from returning to the system.
 
 import native from '#native'
+import { quietPauseMs } from '../../base/rest.ts'
 import type { Settings } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
 
@@ -16,7 +17,7 @@ type CacheSettings = Pick<Settings, 'blockCacheBytes' | 'memoryBytes' | 'scarceF
 export type CacheSizing = Pick<CacheSize, 'update' | 'end'>
 
 export const capacityBytesMin: number = 1 << 20
-const checkMs = 250
+const checkMs = { first: 250, most: 10_000 } as const
 /** The shares of its maximum with which the cache starts, and by which it grows. */
 const share = { start: 1 / 8, step: 1 / 64 } as const
 /** A read from the disk takes as long as about 64 from the page cache. At this rate, the disk adds a sixteenth. */
@@ -28,6 +29,8 @@ export class CacheSize {
   readonly #alarm = new Alarm(() => this.#check())
   /** What `memoryBytes` leaves for the cache. */
   #roomBytes = 0
+  /** For how long the cache has had no miss. */
+  #quietMs = 0
   /** The size to which the cache may grow, and the counters at the last check; undefined while the files are small. */
   #growth: { readonly limitBytes: number; readonly stats: native.EngineStats } | undefined
 
@@ -58,6 +61,7 @@ export class CacheSize {
   #check(): void {
     if (this.#growth === undefined) return
     const stats = native.engineStats(this.#engine)
+    this.#quietMs = stats.cacheMisses === this.#growth.stats.cacheMisses ? this.#quietMs + this.#pauseMs : 0
     const grown = this.#growth.limitBytes / this.#settings.blockCacheBytes
     const addedBytes = shouldGrow(this.#growth.stats, stats, grown) ? this.#bytesOf('step') : 0
     this.#growth = { limitBytes: this.#growth.limitBytes + addedBytes, stats }
@@ -68,7 +72,11 @@ export class CacheSize {
     const { blockCacheBytes } = this.#settings
     const limitBytes = Math.min(blockCacheBytes, this.#growth?.limitBytes ?? blockCacheBytes)
     native.setCacheBytes(this.#engine, Math.max(capacityBytesMin, Math.min(limitBytes, this.#roomBytes)))
-    if (limitBytes < blockCacheBytes) this.#alarm.set(checkMs)
+    if (limitBytes < blockCacheBytes) this.#alarm.set(this.#pauseMs)
+  }
+
+  get #pauseMs(): number {
+    return quietPauseMs(this.#quietMs, checkMs.first, checkMs.most)
   }
 }
 

@@ -209,6 +209,7 @@ export class RecordWriter {
     this.failure = error
     this.#context.scheduler.stopDelayingWriters()
     this.#context.health.poison(error)
+    this.#context.log.changes.wake()
     this.#context.emit('poisoned', { error })
     return error
   }

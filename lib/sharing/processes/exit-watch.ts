@@ -36,6 +36,9 @@ export class ExitWatch {
     this.#onExit = onExit
     if (exits.size === 0) process.on('beforeExit', beforeExit)
     exits.add(onExit)
+  }
+
+  checkSoon(): void {
     this.#alarm.set(checkMs)
   }
 
@@ -43,8 +46,9 @@ export class ExitWatch {
     const [last, now] = [this.#last, this.#activity()]
     this.#last = now
     const servesOthers = last !== undefined && now?.own === last.own && now.all > last.all
-    if (servesOthers && !hasOtherWork()) this.#onExit()
-    else this.#alarm.set(checkMs)
+    if (!servesOthers || hasOtherWork()) return
+    this.#alarm.end()
+    this.#onExit()
   }
 
   close(): void {

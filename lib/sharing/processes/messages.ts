@@ -68,6 +68,8 @@ export type NoticeToOwner =
     }
   | { readonly notice: 'functions'; readonly functions: readonly SentIndex[]; readonly claims?: readonly IndexClaim[] }
   | { readonly notice: 'ping' | 'closing' }
+  /** Asks for `resting`, and for one `moved` at the next change of POSITION. Up to 0.4.0, an owner takes it for a ping. */
+  | { readonly notice: 'rest' }
 
 /** `stats` answers a ping, and precedes events and the answers of tasks. varve 0.3.0 gets no `warning`. */
 export type News =
@@ -78,6 +80,7 @@ export type News =
       readonly detail: object
       readonly error: SentError | undefined
     }
+  | { readonly notice: 'resting' | 'moved' }
   | { readonly notice: 'warning'; readonly text: string }
   | { readonly notice: 'progress'; readonly index: SentIndex; readonly done: number; readonly total: number }
 

@@ -7,6 +7,9 @@
 //
 // The connection to a silent owner stays open. So if it continues, it runs the old requests before any later one.
 // The questions of feeds and indexes stay as long as an owner is only paused, and time out if no process can take over.
+//
+// An idle outbox rests, and sends no pings. The owner may stop meanwhile, so afterwards it is *unconfirmed*: messages are
+// held until it has answered a ping.
 
 import type { Cancel } from '../../base/clock.ts'
 import { noBytes } from '../../base/empty.ts'
@@ -14,7 +17,15 @@ import type { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { Carrier } from '../rpc/link.ts'
-import { type Answer, keptBytes, type Question, type Replies, type Requests, type SentError } from '../rpc/messages.ts'
+import {
+  type Answer,
+  keptBytes,
+  type Question,
+  type Replies,
+  type Requests,
+  type SentError,
+  type SourceCall
+} from '../rpc/messages.ts'
 import type { FromOwner, News, NoticeToOwner } from './messages.ts'
 import type { Wire } from './wire.ts'
 
@@ -46,6 +57,7 @@ interface Wait {
 }
 
 const tickMsMax = 500
+const restAfterMs = 5_000
 const interrupted: SentError = { code: 'VARVE_ABORTED', message: 'The owner has left.' }
 
 const keyOf = (message: { readonly id: number } | { readonly question: number }): number =>
@@ -58,6 +70,9 @@ const waitsOf = (message: Unanswered['message']): number[] =>
 
 const endsOf = (message: Unanswered['message']): number[] =>
   'id' in message ? message.calls.flatMap(([call]) => (call.type === 'endWait' ? call.question : [])) : []
+
+const waitsForWrite = (message: Unanswered['message']): boolean =>
+  'question' in message && (message.call as SourceCall).type === 'wait'
 
 /** For each result of the requests, the question of its wait, if it has one. */
 const waitsByResult = ({ calls }: Requests): (number | undefined)[] =>
@@ -74,6 +89,8 @@ export class Outbox implements Carrier {
   posts = 0
   /** Whether the last owner has left writes that its archive lacks, and no other owner is known. */
   hasBacklog = false
+  /** Whether the owner will report its next change, so that its statistics need no pings. */
+  mayRest = false
   readonly #options: OutboxOptions
   readonly #unanswered = new Map<number, Unanswered>()
   /** By their questions. */
@@ -85,7 +102,11 @@ export class Outbox implements Carrier {
   readonly #alarm = new Alarm(() => this.#tick())
   readonly #ticksMax: number
   #wire: Wire | undefined
-  #state: 'vacant' | 'open' | 'silent' | 'leaving' = 'vacant'
+  #state: 'vacant' | 'open' | 'unconfirmed' | 'silent' | 'leaving' = 'vacant'
+  #isOwner = false
+  #isResting = false
+  /** For how long there has been nothing to do. */
+  #quietMs = 0
   #silentTicks = 0
   #lastTickMs = 0
   #defers = false
@@ -102,7 +123,7 @@ export class Outbox implements Carrier {
   }
 
   get isOpen(): boolean {
-    return this.#state === 'open'
+    return this.#state === 'open' || this.#state === 'unconfirmed'
   }
 
   get isOwnerPaused(): boolean {
@@ -124,8 +145,9 @@ export class Outbox implements Carrier {
     this.#afterPause.clear()
   }
 
-  connect(wire: Wire, hello: NoticeToOwner): void {
+  connect(wire: Wire, hello: NoticeToOwner, isOwner: boolean): void {
     this.#wire = wire
+    this.#isOwner = isOwner
     this.#silentTicks = 0
     this.#defers = this.#hasWritten = this.hasBacklog = false
     wire.keepAlive(this.isNeeded)
@@ -141,9 +163,22 @@ export class Outbox implements Carrier {
   post(message: Unanswered['message'], bytes: Uint8Array, outlastsPause?: () => boolean): void {
     const unanswered = { message, bytes: keptBytes(bytes), ticks: 0, outlastsPause }
     this.posts++
+    this.#quietMs = 0
+    this.wake()
     this.#unanswered.set(keyOf(message), unanswered)
     if (this.#state === 'open') this.#send(unanswered)
     else this.#noteEnds(message)
+  }
+
+  /** Ends a rest, at least until the owner has answered a ping with its statistics. */
+  wake(): void {
+    if (!this.#isResting) return
+    this.#isResting = false
+    this.#alarm.clear()
+    this.#setAlarm()
+    if (this.#state !== 'open' || this.#isOwner) return
+    this.#state = 'unconfirmed'
+    this.notify({ notice: 'ping' })
   }
 
   #noteEnds(message: Unanswered['message']): void {
@@ -184,7 +219,7 @@ export class Outbox implements Carrier {
 
   #receive(message: FromOwner, bytes: Buffer): void {
     if (this.#state !== 'leaving') this.#silentTicks = 0
-    if (this.#state === 'silent') this.#open()
+    if (this.#state === 'silent' || this.#state === 'unconfirmed') this.#open()
     if ('id' in message) this.#confirmWaits(message)
     if (!('notice' in message)) this.#answer(message, bytes)
     else if (message.notice === 'farewell') this.#noteFarewell(message.defers, message.hasBacklog)
@@ -229,6 +264,7 @@ export class Outbox implements Carrier {
   #noteFarewell(defers: boolean, hasBacklog = false): void {
     this.hasBacklog = hasBacklog
     this.#state = 'leaving'
+    this.wake()
     this.#defers = defers
     for (const unanswered of this.#unanswered.values()) {
       unanswered.ticks ??= 0
@@ -241,6 +277,7 @@ export class Outbox implements Carrier {
     const unknown = this.#unknown('has ended before it answered')
     this.#wire = undefined
     this.#state = 'vacant'
+    this.wake()
     this.#unconfirmed.clear()
     for (const [question, { isIdle }] of this.#waits)
       this.#answer({ question, error: isIdle && isAllRead ? interrupted : unknown })
@@ -257,14 +294,31 @@ export class Outbox implements Carrier {
   }
 
   #tick(): void {
+    if (this.#isResting) this.wake()
+    else if (this.#beginRest()) return
     this.#setAlarm()
     this.#silentTicks++
     if (this.#state !== 'open') this.#expireUnsent()
     else if (this.#silentTicks === 1) this.notify({ notice: 'ping' })
-    else if (this.#silentTicks > this.#ticksMax) this.#state = 'silent'
+    if (this.isOpen && this.#silentTicks > this.#ticksMax) this.#state = 'silent'
     if (this.#state === 'silent') this.#expireSent()
     if (!this.isOwnerPaused) this.#endPause()
     this.#lastTickMs = timers.monotonicMs()
+  }
+
+  #beginRest(): boolean {
+    const { timeoutMs } = this.#options
+    this.#quietMs = this.mayRest ? this.#quietMs + timeoutMs / this.#ticksMax : 0
+    if (this.#quietMs < restAfterMs || this.#state !== 'open' || this.#silentTicks > 0) return false
+    for (const { message } of this.#unanswered.values()) if (!waitsForWrite(message)) return false
+    let endMs = Number.POSITIVE_INFINITY
+    for (const wait of this.#waits.values()) endMs = Math.min(endMs, wait.isIdle && !wait.isEnding ? wait.endMs : 0)
+    // When the time of a wait is over, it has to be known whether the owner is paused.
+    const restMs = endMs - timers.monotonicMs() - timeoutMs - 2 * tickMsMax
+    if (restMs <= 0) return false
+    if (restMs !== Number.POSITIVE_INFINITY) this.#alarm.set(restMs)
+    this.#isResting = true
+    return true
   }
 
   #expireUnsent(): void {

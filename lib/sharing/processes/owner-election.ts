@@ -80,6 +80,11 @@ export class OwnerElection {
     return this.#components.settings.given.archive === undefined ? ranks.plain : ranks.archiving
   }
 
+  /** Has to be called repeatedly while any process writes. */
+  noteActivity(): void {
+    this.#exitWatch.checkSoon()
+  }
+
   /** Finds the first owner. */
   async start(): Promise<void> {
     const { directory, settings, recovered } = this.#components

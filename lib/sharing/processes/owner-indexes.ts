@@ -94,7 +94,7 @@ export class OwnerIndexes {
 
   async #gather(): Promise<void> {
     for (let step = 0; step < gathering.steps && !this.#components.isClosed; step++)
-      await sleep(timers, gathering.stepMs)
+      await sleep(timers, gathering.stepMs, this.#components.closing.signal)
     this.#hasGathered = true
     this.restore()
   }

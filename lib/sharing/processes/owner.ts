@@ -1,5 +1,6 @@
 // Owner: serves an ordinary open database to all processes that share its directory, its own process among them.
 
+import type { Cancel } from '../../base/clock.ts'
 import { dataFormatOf } from '../../base/data-format.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
@@ -9,6 +10,7 @@ import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
 import { flushVisible } from '../../components/copying.ts'
 import { currentName, positionName, socketName } from '../../disk/files.ts'
+import { afterChange } from '../../disk/watch.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { PinnedVersion } from '../../engine/tree/lsm-tree.ts'
 import { encodeState } from '../../engine/tree/manifest.ts'
@@ -50,7 +52,10 @@ interface Peer extends Declarer {
 }
 
 const queuedBytesMax = 1 << 20
-const checkMs = 1_000
+/** The pause between two checks of the files, while they are not watched and while they are. */
+const checkMs = { polled: 1_000, watched: 60_000 } as const
+/** The files are watched after this many checks without a write. */
+const quietChecks = 5
 
 export class Owner {
   readonly components: Components
@@ -59,10 +64,14 @@ export class Owner {
   readonly #rank: number
   readonly #commitLeases = new CommitLeases()
   readonly #peers = new Set<Peer>()
+  /** The peers that do not look at POSITION until they are told. */
+  readonly #resting = new Set<Peer>()
   /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
   readonly #compressed = new Map<string, KnownSpace>()
   readonly #alarm = new Alarm(() => void this.#checkFiles())
   #wasFileMissing = false
+  #quiet = { records: 0, checks: 0 }
+  #endWatch: Cancel | undefined
   #position: PositionFile | undefined
   #listener: Listener | undefined
   #left: Promise<void> | undefined
@@ -113,20 +122,36 @@ export class Owner {
       } catch (error) {
         this.components.poison(error as Error)
       }
+      if (this.#resting.size === 0) return
+      for (const peer of this.#resting) send(peer, { notice: 'moved' })
+      this.#resting.clear()
     }
     this.#listener = await listen(directory, (channel) => this.admit(channel, false))
-    this.#alarm.set(checkMs)
+    this.#alarm.set(checkMs.polled)
   }
 
   // The next owner creates the files again that a cleaner has removed. It takes two checks, because new files would
   // disturb the removal of the whole directory.
   async #checkFiles(): Promise<void> {
     const { directory, recovered } = this.components
+    this.#watchIfQuiet()
     const names = await recovered.disk.list(directory).catch((): string[] => [])
     const isMissing = names.includes(currentName) && !(names.includes(socketName) && names.includes(positionName))
     if (isMissing && this.#wasFileMissing) this.leaveInBackground()
     this.#wasFileMissing = isMissing
-    this.#alarm.set(checkMs)
+    this.#alarm.set(isMissing || this.#endWatch === undefined ? checkMs.polled : checkMs.watched)
+  }
+
+  #watchIfQuiet(): void {
+    const { directory, writer, closing } = this.components
+    const { records } = writer.counts
+    this.#quiet = { records, checks: records === this.#quiet.records ? this.#quiet.checks + 1 : 0 }
+    if (this.#quiet.checks < quietChecks) return
+    this.#endWatch ??= afterChange(directory, closing.signal, () => {
+      this.#endWatch = undefined
+      this.#alarm.clear()
+      this.#alarm.set(checkMs.polled)
+    })
   }
 
   admit(wire: Wire, isLocal: boolean): void {
@@ -190,6 +215,10 @@ export class Owner {
   #note(peer: Peer, message: NoticeToOwner): void {
     this.#sendStats(peer)
     if (message.notice === 'closing') this.#release(peer)
+    if (message.notice === 'rest' && !peer.isGone) {
+      this.#resting.add(peer)
+      send(peer, { notice: 'resting' })
+    }
     if (!('functions' in message)) return
     peer.functions = message.functions
     if (message.notice === 'hello') this.#greet(peer, message)
@@ -289,6 +318,7 @@ export class Owner {
 
   #forget(peer: Peer): void {
     peer.isGone = true
+    this.#resting.delete(peer)
     this.#commitLeases.end(peer)
     this.#requests.forget(peer)
     for (const copy of peer.pinned.keys()) void this.#unpin(peer, copy)

@@ -115,6 +115,7 @@ export class RemoteAdmin implements Admin {
   /** The reads and transactions are those of this process, and the rest is the owner's. */
   stats(): Stats {
     const { owned } = this.#process
+    if (owned === undefined) this.#process.outbox.wake()
     const local = this.#local.stats()
     const owner = owned?.admin.stats() ?? structuredClone(this.#ownerStats) ?? local
     const { reads, levels, values, spaces, transactions, snapshots, iterators } = local

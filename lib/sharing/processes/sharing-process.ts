@@ -34,6 +34,8 @@ import type { Wire } from './wire.ts'
 
 /** The mirror also follows between reads, so that a read has little to apply, and removed files are released. */
 const followMs = { busy: 4, idle: 64 } as const
+/** After this long without a change, the owner is asked to report the next one, and the mirror rests until then. */
+const restAfterMs = 1_000
 const sliceMs = 3
 
 export async function openSharingProcess(path: string, settings: Settings, candidacy: Candidacy): Promise<Components> {
@@ -69,6 +71,8 @@ class SharingProcess implements AccessRules {
   readonly #caches = new RemoteCaches((call) => this.ask(call))
   readonly #alarm = new Alarm(() => void this.#tick())
   #followMs: number = followMs.busy
+  #quietMs = 0
+  #rest: 'asked' | 'granted' | undefined
   #ownership: Ownership = { isOwner: false, ownerPid: 0 }
   #hasMirror = true
 
@@ -150,17 +154,20 @@ class SharingProcess implements AccessRules {
     const isOpening = this.#ownership.ownerPid === 0
     this.#ownership = ownership
     this.#mirror.closePosition()
-    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening })
+    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening }, isOwner)
+    if (this.#rest !== undefined) this.#endRest()
     this.#caches.noteOwner()
     callListener(() => this.#components.emit('owner-changed', ownership))
   }
 
   #noteNews(news: News): void {
     if (news.notice === 'stats') this.#admin.noteOwnerStats(news.stats as Stats)
+    else if (news.notice === 'resting') this.#rest = 'granted'
+    else if (news.notice === 'moved') this.#endRest()
     else if (news.notice === 'warning') callListener(() => logWarning(this.#components.settings, news.text))
     else if (news.notice === 'progress')
       callListener(() => this.declarations.definitionOf(news.index)?.onProgress?.(news.done, news.total))
-    else {
+    else if (news.notice === 'event') {
       const detail = { ...news.detail, ...(news.error && { error: receivedError(news.error) }) }
       callListener(() => this.#components.events.emit(news.name, detail))
     }
@@ -189,10 +196,28 @@ class SharingProcess implements AccessRules {
   }
 
   async #tick(): Promise<void> {
+    // A change before the grant is not reported, so this check has to follow it.
+    const wasGranted = this.#rest === 'granted'
     // The next read reports an error.
     const wasBehind = await this.#followInSlices().catch(() => false)
     this.#followMs = wasBehind ? followMs.busy : Math.min(followMs.idle, 2 * this.#followMs)
+    this.#quietMs = wasBehind ? 0 : this.#quietMs + this.#followMs
+    if (this.#rest === undefined && this.#quietMs >= restAfterMs) {
+      this.#rest = 'asked'
+      this.outbox.notify({ notice: 'rest' })
+    }
+    this.outbox.mayRest = wasGranted && this.#rest === 'granted'
+    if (this.outbox.mayRest) return
     this.#alarm.set(this.#followMs)
+    this.#election.noteActivity()
+  }
+
+  #endRest(): void {
+    this.#rest = undefined
+    this.#quietMs = 0
+    this.#alarm.set(followMs.busy)
+    this.outbox.mayRest = false
+    this.outbox.wake()
   }
 
   #followSystem(): void {

@@ -67,7 +67,7 @@ class LiveReader {
     const refresh = (): Promise<void> => this.#queueRefresh()
     const history = (): History => new History(components, asOverwritten)
     const changeSource = (): LocalSource => {
-      const poller = new LogPoller(components.history, refresh)
+      const poller = new LogPoller(components.history, refresh, components.environment.outlastsProcess === true)
       return new LocalSource(components.history, () => poller.wait())
     }
     this.mode = { ...local, factories: { ...local.factories, history, changeSource }, refresh, close: () => this.#last }

@@ -1,11 +1,16 @@
 // LogPoller: notices the writes of another process for a read-only database. It polls the files of the log, and
-// refreshes the database when they have changed.
+// refreshes the database when they have changed. While they stay the same it polls ever more rarely, if the operating
+// system reports their next change.
 
+import type { Cancel } from '../../base/clock.ts'
+import { quietPauseMs } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import type { History } from '../../changes/history.ts'
 import { join, parseName } from '../../disk/files.ts'
+import { afterChange } from '../../disk/watch.ts'
 
 const pollMs = 50
+const watchedPollMsMax = 5_000
 /** A refresh replays the log. The pause after it is this many times as long, which bounds its share of a core. */
 const pauseFactor = 4
 /** The coarsest resolution of the modification times of file systems. Within it, a second write leaves no trace. */
@@ -16,12 +21,18 @@ const trustedMs = 10_000
 export class LogPoller {
   readonly #history: History
   readonly #refresh: () => Promise<void>
+  readonly #watches: boolean
+  #endWatch: Cancel | undefined
+  #reportedMs = 0
   #files = ''
   #changedMs = 0
   #refreshedMs = 0
   #pauseMs = pollMs
 
-  constructor(history: History, refresh: () => Promise<void>) {
+  /** `isOnDisk`: the files are not those of a simulation. */
+  constructor(history: History, refresh: () => Promise<void>, isOnDisk = true) {
+    // Other systems do not report each write to a file that stays open.
+    this.#watches = isOnDisk && process.platform === 'linux'
     this.#history = history
     this.#refresh = refresh
   }
@@ -29,15 +40,28 @@ export class LogPoller {
   /** Pauses, and then polls once. */
   async wait(): Promise<void> {
     const { context } = this.#history
-    await this.#history.sleep(this.#pauseMs)
+    const watchedMs = this.#endWatch === undefined ? 0 : quietPauseMs(this.#quietMs, pollMs, watchedPollMsMax)
+    await this.#history.sleep(Math.max(this.#pauseMs, watchedMs))
     try {
       context.checkOpen()
+      if (this.#watches && this.#quietMs >= resolutionMs)
+        this.#endWatch ??= afterChange(context.directory, context.closing.signal, this.#noteReport)
       this.#pauseMs = await this.poll()
     } catch (error) {
       // Closing does not wait for a feed, and releases the directory.
       context.checkOpen()
       throw error
     }
+  }
+
+  get #quietMs(): number {
+    return this.#files === '' ? 0 : timers.monotonicMs() - Math.max(this.#changedMs, this.#reportedMs)
+  }
+
+  readonly #noteReport = (): void => {
+    this.#endWatch = undefined
+    this.#reportedMs = timers.monotonicMs()
+    this.#history.wake()
   }
 
   /** Refreshes the database if its files may have changed. Resolves to the pause before the next call. */

@@ -13,11 +13,13 @@ import { addOperation } from './owner-calls.ts'
 type Outcome = Pick<Answer, 'result'> & { readonly bytes?: Uint8Array }
 
 export class OwnerSource<Sender> {
+  readonly #history: History
   readonly #source: LocalSource
   /** By the sender, and the id that it has given to the reader. */
   readonly #readers = new Map<Sender, Map<number, LogReader>>()
 
   constructor(history: History) {
+    this.#history = history
     this.#source = new LocalSource(history)
   }
 
@@ -44,7 +46,8 @@ export class OwnerSource<Sender> {
 
   forget(sender: Sender): void {
     for (const reader of this.#readers.get(sender)?.values() ?? []) reader.close()
-    this.#readers.delete(sender)
+    // Its `wait` would stay until the next write.
+    if (this.#readers.delete(sender)) this.#history.wake()
   }
 }
 

@@ -5,6 +5,7 @@ import native from '#native'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
+import { quietPauseMs } from '../../base/rest.ts'
 import { closeComponents } from '../../components/closing.ts'
 import { Components } from '../../components/components.ts'
 import { LocalAdmin } from '../../components/local-admin.ts'
@@ -22,8 +23,8 @@ import { RemoteSource } from '../rpc/remote-source.ts'
 
 /** The bits of `native.catchUp`. */
 const [newView, newSystem, closed] = [1, 2, 4]
-/** How often an idle thread releases the view that it has read last. */
-const tickMs = 1_000
+/** How often an idle thread releases the view that it has read last. It does so more rarely while no new one appears. */
+const tickMs = { first: 1_000, most: 30_000 } as const
 
 export async function openAttachedThread(
   directory: string,
@@ -58,6 +59,7 @@ class AttachedThread implements AccessRules {
   readonly #port: native.Port
   readonly #alarm = new Alarm(() => this.#tick())
   #viewNumber = 0
+  #quietMs = 0
   /** Whether the names of spaces and the records of indexes have to be read again. */
   #isOutdated = true
   #hasOwnerClosed = false
@@ -113,7 +115,7 @@ class AttachedThread implements AccessRules {
 
   /** Resolves when the owner has answered. */
   async #greet(): Promise<void> {
-    this.#alarm.set(tickMs)
+    this.#alarm.set(tickMs.first)
     const [format] = await Promise.all([
       this.#link.request<DataFormat>({ type: 'attach' }, false),
       this.#source.greet()
@@ -143,6 +145,9 @@ class AttachedThread implements AccessRules {
     if (news & closed) throw ownerClosed()
     if (news & newView) {
       this.#viewNumber++
+      if (this.#quietMs > tickMs.first) this.#alarm.clear()
+      this.#quietMs = 0
+      this.#alarm.set(tickMs.first)
       this.#components.pins.noteView()
     }
     if (news & newSystem) this.#isOutdated = true
@@ -164,7 +169,9 @@ class AttachedThread implements AccessRules {
   #tick(): void {
     this.#sharedPins.dropReserved()
     this.#catchUpQuietly()
-    this.#alarm.set(tickMs)
+    const pauseMs = quietPauseMs(this.#quietMs, tickMs.first, tickMs.most)
+    this.#quietMs += pauseMs
+    this.#alarm.set(pauseMs)
   }
 
   #checkView(): void {

@@ -12,10 +12,13 @@ import { existsSync } from 'node:fs'
 import { copyFile, mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf } from '../../../lib/internal/base.ts'
+import { messageOf, onAbort } from '../../../lib/internal/base.ts'
+import { afterChange } from '../../../lib/internal/store.ts'
 import type { BackupSource } from './backups.ts'
 
 const pollMs = 250
+/** While the folder is empty and watched. Only a file system that reports no changes needs these polls. */
+const watchedPollMs = 10_000
 /** A process that has not touched its file for this long has ended. */
 const silenceMs = 60_000
 
@@ -62,18 +65,29 @@ export async function answerRequests(
   const { signal } = stopping
   const touches = new Touches()
   let hasFailed = false
-  const poll = async (): Promise<void> => {
+  /** Resolves to whether the folder is empty. */
+  const poll = async (): Promise<boolean> => {
     try {
-      await answerAll(source, folder, touches, signal)
+      const count = await answerAll(source, folder, touches, signal)
       hasFailed = false
+      return count === 0
     } catch (error) {
       if (!hasFailed) onError(error)
       hasFailed = true
+      return false
     }
   }
   await poll()
   const loop = (async () => {
-    while (await sleep(pollMs, true, { signal, ref: false }).catch(() => false)) await poll()
+    while (await sleep(pollMs, true, { signal, ref: false }).catch(() => false)) {
+      const ending = new AbortController()
+      const end = (): void => ending.abort()
+      const [endWatch, stopListening] = [afterChange(folder, signal, end), onAbort(signal, end)]
+      if ((await poll()) && endWatch !== undefined)
+        await sleep(watchedPollMs, undefined, { signal: ending.signal, ref: false }).catch(() => {})
+      endWatch?.()
+      stopListening()
+    }
   })()
   return async () => {
     stopping.abort()
@@ -82,7 +96,8 @@ export async function answerRequests(
   }
 }
 
-async function answerAll(source: BackupSource, folder: string, touches: Touches, signal: AbortSignal): Promise<void> {
+/** Resolves to the number of files that it has found. */
+async function answerAll(source: BackupSource, folder: string, touches: Touches, signal: AbortSignal): Promise<number> {
   const names: string[] = await readdir(folder).catch(() => mkdir(folder, { mode: 0o700 }).then(() => []))
   touches.keepOnly(names.map((name) => join(folder, name)))
   for (const name of names) {
@@ -92,6 +107,7 @@ async function answerAll(source: BackupSource, folder: string, touches: Touches,
       await touching(folder, () => answer(source, join(folder, id), signal))
     }
   }
+  return names.length
 }
 
 async function answer(source: BackupSource, path: string, signal: AbortSignal): Promise<void> {

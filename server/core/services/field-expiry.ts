@@ -1,6 +1,6 @@
 // FieldExpiry: a stand-alone server, or the leader of a cluster, removes the expired fields of hashes
 // (lib/collections/calls/field-removal.ts). Its steps are decisions, so watches and tracking see them like any write.
-import { type Clock, PassDriver } from '../../../lib/internal/base.ts'
+import { type Cancel, type Clock, PassDriver, rest, type Wake, WakeSignal } from '../../../lib/internal/base.ts'
 import {
   RemovalPass,
   type RemovalStep,
@@ -27,6 +27,8 @@ export class FieldExpiry {
   readonly #notifications: Notifications | undefined
   readonly #pause: Pause | undefined
   #stopWatchingSlots: (() => void) | undefined
+  readonly #writes = new WakeSignal()
+  #pass: RemovalPass | undefined
   #driver: PassDriver | undefined
   #isClosed = false
   /** The work that clients have added since the last step. */
@@ -39,9 +41,13 @@ export class FieldExpiry {
     this.#pause = pause
   }
 
-  /** Does nothing while no field has ever had an expiry, so it has to be repeated. */
+  /**
+   * Does nothing while no field has ever had an expiry, so it has to be repeated. It also ends a rest after the writes
+   * that `expect` does not announce, such as those of the program.
+   */
   start(): void {
     const store = this.#store
+    if (this.#pass?.idleUntilMs === undefined) this.#writes.wake()
     if (this.#driver !== undefined || this.#isClosed || store.databases.dataFormat < 4) return
     const time = store.cluster?.time
     const pass = new RemovalPass({
@@ -49,16 +55,19 @@ export class FieldExpiry {
       logPosition: () => store.status().commitIndex,
       nowMs: () => (time === undefined ? this.#clock.dateMs() : time.clientMs() + time.leadMs)
     })
+    this.#pass = pass
     this.#stopWatchingSlots = store.shard?.onChange(() => pass.restart())
     // The store reports a lost leadership, a full disk and a damaged table itself. A failed step is repeated.
-    this.#driver = new PassDriver(this.#clock, { step: () => this.#run(pass), retryMs: removalPauseMs })
+    const driven = { step: () => this.#run(pass), rest: (wake: Wake) => this.#rest(wake), retryMs: removalPauseMs }
+    this.#driver = new PassDriver(this.#clock, driven)
     this.#driver.start(removalPauseMs)
   }
 
   /** @see CollectionStore.expectRemoval */
   expect(units: number): void {
     this.#addedUnits += units
-    this.start()
+    if (this.#driver === undefined) this.start()
+    else this.#writes.wake()
   }
 
   /** Reports expired fields that a decision removes or overwrites. */
@@ -72,6 +81,12 @@ export class FieldExpiry {
     this.#isClosed = true
     this.#driver?.end()
     this.#stopWatchingSlots?.()
+  }
+
+  // A member does not rest, because its role and its time change without a write.
+  #rest(wake: Wake): Cancel | undefined {
+    const dueMs = this.#store.cluster === undefined && this.#addedUnits === 0 ? this.#pass?.idleUntilMs : undefined
+    return dueMs === undefined ? undefined : rest(this.#clock, dueMs, this.#writes, wake)
   }
 
   /** Makes all steps that are due, and resolves to the pause before the next. */

@@ -1,6 +1,8 @@
 // Calls obey their signal at once, whatever they wait for. The jobs of a Machine run only when the test says so.
 import { getEventListeners } from 'node:events'
-import { expect, test } from 'vitest'
+import { Readable } from 'node:stream'
+import { pathToFileURL } from 'node:url'
+import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { outcome, settleJobs } from '../../../lib/disk/jobs.ts'
 import { type Database, open, verifyBackup } from '../../../lib/index.ts'
@@ -101,4 +103,102 @@ test('a verification that is aborted at its last table rejects', async () => {
   const controller = new AbortController()
   const verified = verifyBackup(dest, { signal: controller.signal, onProgress: () => controller.abort() })
   await expect(verified).rejects.toMatchObject({ code: 'VARVE_ABORTED' })
+})
+
+const never = (): Promise<never> => new Promise(() => {})
+const codeOf = (call: Promise<unknown>): Promise<string> => call.then(String, (error) => error.code)
+
+/** A source that stalls after some entries, and whose `return` never ends either. */
+function stalling(count: number) {
+  const state = { returns: 0, onStall: (): void => {} }
+  const stalled = new Promise<void>((resolve) => (state.onStall = resolve))
+  let given = 0
+  const iterator: AsyncIterator<[string, string]> = {
+    next: async () => {
+      if (given < count) return { value: [`k${given++}`, 'value'] }
+      state.onStall()
+      return never()
+    },
+    return: () => {
+      state.returns++
+      return never()
+    }
+  }
+  return { state, stalled, [Symbol.asyncIterator]: () => iterator }
+}
+
+describe.each(['alone', 'shared', 'attach'] as const)('code of the user that never ends (%s)', (mode) => {
+  async function opened() {
+    const owner = await open(scratch(), { shared: mode === 'shared' })
+    const db = mode === 'alone' ? owner : await open(owner.path, { [mode]: true })
+    return { db, [Symbol.asyncDispose]: () => db.close().then(() => owner.close()) }
+  }
+
+  test.each([0, 300])('a load ends at its signal after %i entries, and leaves its source', async (count) => {
+    await using all = await opened()
+    const [source, controller] = [stalling(count), new AbortController()]
+    const code = codeOf(all.db.load(source, { signal: controller.signal }))
+    await source.stalled
+    controller.abort()
+    expect([await code, source.state.returns]).toEqual(['VARVE_ABORTED', 1])
+    expect(getEventListeners(controller.signal, 'abort')).toEqual([])
+    expect(await all.db.load([['a', '1']])).toBe(1)
+  })
+
+  test('close ends loads, transactions, feeds and waits', async () => {
+    await using all = await opened()
+    const { db } = all
+    const source = stalling(300)
+    const stream = new Readable({ objectMode: true, read: () => {} })
+    await db.stream('events').group('mailers').create()
+    const calls = [
+      db.load(source),
+      db.load(stream),
+      db.transaction(never),
+      db.transaction((tx) => Promise.resolve(tx.put('lost', '1')).then(never)),
+      db.changes({ prefix: 'none' }).next(),
+      db.list('jobs').shift({ waitMs: Number.POSITIVE_INFINITY }),
+      db.stream('events').follow().next(),
+      db.stream('events').group('mailers').consumer('one').follow().next()
+    ].map(codeOf)
+    await source.stalled
+    await db.close()
+    expect(await Promise.all(calls)).toEqual(calls.map(() => 'VARVE_CLOSED'))
+    expect([source.state.returns, stream.destroyed]).toEqual([1, true])
+  })
+})
+
+test('an entry that arrives after the abort is not stored, and a generator is cleaned up after an error', async () => {
+  await using db = await open(scratch())
+  const controller = new AbortController()
+  const ends: string[] = []
+  async function* entries(name: string, second: () => Promise<unknown>): AsyncGenerator<[string, string]> {
+    try {
+      yield (await second()) as [string, string]
+    } finally {
+      await turn()
+      ends.push(name)
+    }
+  }
+  expect([await codeOf(db.load(entries('invalid', async () => 5))), ends]).toEqual([
+    'VARVE_INVALID_ARGUMENT',
+    ['invalid']
+  ])
+  let give = (_: unknown): void => {}
+  const late = entries('late', () => new Promise((resolve) => (give = resolve)))
+  const code = codeOf(db.load(late, { signal: controller.signal }))
+  controller.abort()
+  expect(await code).toBe('VARVE_ABORTED')
+  give(['a', '1'])
+  await expect.poll(() => ends).toEqual(['invalid', 'late'])
+  expect(await db.count()).toBe(0)
+})
+
+test('copies do not wait for what onProgress returns', async () => {
+  await using db = await open(scratch())
+  await db.put('a', '1')
+  const [options, url] = [{ onProgress: never }, pathToFileURL(scratch()).href]
+  await db.checkpoint(scratch(), options)
+  await db.backup(url, options)
+  expect(await verifyBackup(url, options)).toMatchObject({ ok: true })
 })

@@ -7,6 +7,7 @@ import { sleep, WakeSignal } from '../../../base/clock.ts'
 import { noop } from '../../../base/empty.ts'
 import { toVarveError, VarveError } from '../../../base/errors.ts'
 import type { Emit } from '../../../base/events.ts'
+import { quietPauseMs } from '../../../base/rest.ts'
 import { timers } from '../../../base/timers.ts'
 import { readIdentity } from '../../../disk/identity.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
@@ -63,6 +64,8 @@ const backoff: Backoff = { firstMs: 250, mostMs: 5_000 }
 /** A lasting failure is reported again after this time. */
 const reportMs = 60_000
 const handoverMs = 300
+/** Without writes, rounds are left out for up to this long. Audits, bases and pruning may be that late. */
+const restMsMax = 10_000
 
 const isConflict = (error: unknown): boolean => error instanceof VarveError && error.code === 'VARVE_ARCHIVE_CONFLICT'
 
@@ -218,8 +221,9 @@ export class Archiver {
 
   async #run(): Promise<void> {
     const { local } = this.#context
-    while (!this.#isClosed) {
+    for (let quiet = { index: -1, sinceMs: 0 }; !this.#isClosed; ) {
       const { signal } = this.#role
+      if (local.end.index !== quiet.index) quiet = { index: local.end.index, sinceMs: timers.monotonicMs() }
       this.#round++
       this.#isWoken = false
       const waitMs = await this.#work(new Chain(this.#place.bucket, signal)).catch((error: unknown) =>
@@ -231,7 +235,26 @@ export class Archiver {
       // A member may meet the timeline of its cluster later: the founder begins it.
       if (isConflict(this.#roundError) && !local.isMember) return
       if (waitMs > 0 && !this.#isWoken) await sleep(timers, waitMs, this.#wakeSignal)
+      if (waitMs > 0 && local.end.index === quiet.index) await this.#rest(timers.monotonicMs() - quiet.sinceMs)
     }
+  }
+
+  // Leaves out rounds that would have nothing to upload. After a write, the next round comes at its usual time.
+  async #rest(quietMs: number): Promise<void> {
+    const [{ local, settings }, { uploader, bases }] = [this.#context, this.#place]
+    const [{ intervalMs }, { end }, beganMs] = [settings, local, timers.monotonicMs()]
+    const rounds = Math.floor(quietPauseMs(quietMs, 0, restMsMax) / intervalMs)
+    if (rounds === 0 || this.#isWoken || local.isMember || bases.isBusy || this.#error !== undefined) return
+    if (!this.#isRestorable(end.index)) return
+    const stopListening = local.changes.listen(() => {
+      stopListening()
+      uploader.measureLagMs(end)
+      this.#wakeSignal.wake()
+    })
+    const isEarly = (await sleep(timers, rounds * intervalMs, this.#wakeSignal)) === 'interrupted'
+    stopListening()
+    if (isEarly && !this.#isWoken)
+      await sleep(timers, intervalMs - ((timers.monotonicMs() - beganMs) % intervalMs), this.#wakeSignal)
   }
 
   // Returns the pause before the next round.

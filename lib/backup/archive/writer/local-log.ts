@@ -49,6 +49,11 @@ export class LocalLog {
     return this.version.member !== undefined
   }
 
+  /** @see Log.changes */
+  get changes(): Log['changes'] {
+    return this.#context.log.changes
+  }
+
   get lineage(): Lineage {
     return this.#context.history.lineage
   }

@@ -120,8 +120,8 @@ export class Uploader {
   }
 
   /** Each call makes later results more exact. */
-  measureLagMs(): number {
-    return this.#lag.measureMs(this.#context.local.end, this.#restorable)
+  measureLagMs(end = this.#context.local.end): number {
+    return this.#lag.measureMs(end, this.#restorable)
   }
 
   noteBase(number: number): void {

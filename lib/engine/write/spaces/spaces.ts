@@ -84,6 +84,8 @@ export interface SpacesContext {
   readonly isReplicated: boolean
   /** true if another thread or process gives the spaces their ids. */
   readonly isFollowing: boolean
+  /** Is called when a space is found to be dropped, by whichever thread or process. */
+  readonly onDropped: () => void
 }
 
 export class Spaces {
@@ -152,6 +154,7 @@ export class Spaces {
     space.state = state
     if (state === 'stored' || state === 'begun') this.#names.add(space.name)
     else this.#names.delete(space.name)
+    if (state === 'dropped') this.#context.onDropped()
   }
 
   #refresh(): void {

@@ -7,7 +7,7 @@
 // 4. Only the shard that owns a key reports it.
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { bytesOf, type Clock, textOf } from '../../../../lib/internal/base.ts'
+import { bytesOf, type Clock, rest, textOf, WakeSignal } from '../../../../lib/internal/base.ts'
 import { ownsKey } from '../../../base/topology/shards/move-steps.ts'
 import type { Change } from '../../store/changes.ts'
 import { databaseIndexes, type Store } from '../../store/store.ts'
@@ -105,6 +105,8 @@ class ExpiryWatch {
   readonly scan: ExpiryScan
   readonly #context: WatchContext
   readonly #times: ExpiryTimes
+  /** Is woken by the changes that may need a step. */
+  readonly #changes = new WakeSignal()
   /** The keys that are being read. A change removes its key, because it is more recent than the result of the read. */
   #reading = { database: 0, keys: new Set<string>() }
   #isScanning = false
@@ -132,6 +134,7 @@ class ExpiryWatch {
     else if (change.type === 'deleteRange') {
       this.#times.deleteRange(change.database, change.range)
       this.scan.rangeDeleted(change.database, change.range)
+      this.#changes.wake()
     } else {
       const { database, isMoved } = change
       // The other shard reports the entry that a moved one replaces.
@@ -141,7 +144,10 @@ class ExpiryWatch {
       const formerMs = this.#times.take(database, key)
       this.scan.written(database, key, timeMs)
       const atMs = change.type === 'put' ? markedExpiryOf(change) : undefined
-      if (atMs !== undefined) this.#times.add(database, key, atMs)
+      if (atMs !== undefined) {
+        this.#times.add(database, key, atMs)
+        this.#changes.wake()
+      }
       if (formerMs !== undefined && formerMs <= timeMs) this.#context.onExpired(database, key, formerMs)
     }
   }
@@ -152,7 +158,16 @@ class ExpiryWatch {
     } catch {
       // The store cannot be read, for example while a cluster has no leader. The step is repeated after the timer.
     }
-    if (!this.#isClosed) this.#cancelTimer = this.#context.clock.after(bucketMs / 2, () => void this.#work())
+    if (!this.#isClosed) this.#pause()
+  }
+
+  #pause(): void {
+    const { clock } = this.#context
+    this.#cancelTimer = clock.after(bucketMs / 2, () => {
+      const dueMs = this.scan.isDone ? this.#times.idleUntilMs : 0
+      this.#cancelTimer = rest(clock, dueMs, this.#changes, (isDue) => (isDue ? void this.#work() : this.#pause()))
+      if (this.#cancelTimer === undefined) void this.#work()
+    })
   }
 
   /** Returns whether there may be more to do. */

@@ -2,6 +2,7 @@
 import { DeletedRanges } from './deleted-ranges.ts'
 
 const prunedAtOnce = 2_000
+const bucketsPassedAtOnce = 10_000
 export const bucketMs = 100
 /** The approximate memory that a key takes in addition to its bytes. */
 const keyOverheadBytes = 256
@@ -19,6 +20,14 @@ export class ExpirySchedule {
 
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** No key is due before this time, and `prune` has nothing to do. */
+  get idleUntilMs(): number {
+    if (this.#deleted !== undefined || this.#pruning !== undefined) return 0
+    if (this.#keysIn.size === 0) return Number.POSITIVE_INFINITY
+    for (let left = bucketsPassedAtOnce; left > 0 && !this.#keysIn.has(this.#first); left--) this.#first++
+    return this.#first * bucketMs
   }
 
   deleteRange(from: string, to: string | undefined): void {

@@ -46,6 +46,14 @@ export class ExpiryTimes {
     return this.#hasGaps
   }
 
+  /** Before this time, `prune`, `due` and `fetchDue` have nothing to do. The times on disk are not known. */
+  get idleUntilMs(): number {
+    if (this.#opening !== undefined) return 0
+    const timesOf = ([table, { idleUntilMs }]: [number, ExpirySchedule]): number[] =>
+      table < databaseIndexes.length || idleUntilMs === 0 ? [idleUntilMs] : []
+    return Math.min(...[...this.#tables].flatMap(timesOf))
+  }
+
   /** REQUIRES: the key is not in the table. */
   add(table: number, key: string, atMs: number): void {
     let excess = -this.#context.bytesMax
@@ -67,7 +75,7 @@ export class ExpiryTimes {
     this.#onDisk((spill) => spill.deleteRange(table, range))
   }
 
-  /** Has to be called several times a second. */
+  /** Has to be called several times a second, apart from `idleUntilMs`. */
   prune(): void {
     for (const schedule of this.#tables.values()) schedule.prune()
   }
