@@ -21,9 +21,10 @@ const readingMsMin = 50
 
 /**
  * Calls `wake` once, when `writes` is woken or the date has reached `dueMs`. An infinite `dueMs` needs no timer.
- * Returns undefined, and does not call `wake`, if the date has been reached already.
+ * Returns undefined, and does not call `wake`, if the date has been reached already. `quietMs` is the time for which
+ * the caller has paused before.
  */
-export function rest(clock: RestClock, dueMs: number, writes: WakeSignal, wake: Wake): Cancel | undefined {
+export function rest(clock: RestClock, dueMs: number, writes: WakeSignal, wake: Wake, quietMs = 0): Cancel | undefined {
   const firstMs = dateOf(clock)
   if (firstMs >= dueMs) return undefined
   let cancelTimer: Cancel | undefined
@@ -45,7 +46,7 @@ export function rest(clock: RestClock, dueMs: number, writes: WakeSignal, wake: 
       else wait(laterMs, restedMs + ms, laterMs === nowMs)
     })
   }
-  if (dueMs !== Number.POSITIVE_INFINITY) wait(firstMs, 0, false)
+  if (dueMs !== Number.POSITIVE_INFINITY) wait(firstMs, quietMs, false)
   return cancel
 }
 

@@ -87,7 +87,7 @@ export class ExpiryLogger {
   /** REQUIRES: the schedule has no put that is due by `doneMs`. */
   async #waitForWork(cursor: Cursor, doneMs: number): Promise<void> {
     const store = this.#store
-    const { closing, log } = this.#history.context
+    const { closing, log, restClock } = this.#history.context
     await sleep(timers, gatherMs, closing.signal)
     store.context.checkOpen()
     if (!cursor.isAtEnd) return
@@ -96,7 +96,7 @@ export class ExpiryLogger {
     store.context.checkOpen()
     if (!cursor.isAtEnd) return
     const dueMs = next === undefined ? Number.POSITIVE_INFINITY : dueOf(bytesOf(next[0]), bytesOf(next[1])).atMs
-    await new Promise((wake) => rest(store.context.time.forRests, dueMs, log.changes, wake) ?? wake(true))
+    await new Promise((wake) => rest(restClock, dueMs, log.changes, wake) ?? wake(true))
     store.context.checkOpen()
   }
 

@@ -5,6 +5,7 @@ import native from '#native'
 import { sleep, WakeSignal } from '../base/clock.ts'
 import { VarveError } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
+import type { RestClock } from '../base/rest.ts'
 import type { ResumePoint } from '../base/resume-token.ts'
 import { timers } from '../base/timers.ts'
 import { join, parseName } from '../disk/files.ts'
@@ -24,6 +25,7 @@ export interface HistoryContext {
   readonly log: Log
   readonly tree: Pick<LsmTree, 'version'>
   readonly writer: Writer
+  readonly restClock: RestClock
   readonly turn: Turn
   readonly emit: Emit
   readonly closing: AbortController

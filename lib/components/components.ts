@@ -9,6 +9,8 @@ import { WakeSignal } from '../base/clock.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { VarveError } from '../base/errors.ts'
 import { type Emit, logEvent } from '../base/events.ts'
+import type { RestClock } from '../base/rest.ts'
+import { timers } from '../base/timers.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
 import type { History } from '../changes/history.ts'
 import { KeyCounts } from '../changes/key-counts.ts'
@@ -44,7 +46,7 @@ import type { Writer, WriterContext } from '../engine/write/writer.ts'
 import type { Evictor } from '../eviction/evictor.ts'
 import { Evictors } from '../eviction/evictors.ts'
 import type { CacheBounds, EvictorOptions } from '../eviction/types.ts'
-import { type Environment, limits, type Settings } from '../options/options.ts'
+import { type Environment, limits, type Settings, systemClock } from '../options/options.ts'
 import { settingsWith } from '../options/stored-options.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { AccessRules, Admin, ConditionalWrites, OpenMode } from './open-mode.ts'
@@ -76,6 +78,7 @@ export class Components {
   /** Only in a cluster member: applies entries that the group has committed. Direct writes are refused there. */
   readonly applier: Applier | undefined
   readonly time: Time
+  readonly restClock: RestClock
   readonly entries: EntryReader
   readonly decisions: Decisions
   readonly conditional: ConditionalWrites
@@ -152,6 +155,7 @@ export class Components {
     this.log = this.#makeLog()
     const { timeMs } = this.#isMember ? recovered.version.flushed : this.log.state()
     this.time = new Time(settings.clock, timeMs, this.#isMember)
+    this.restClock = restClockOf(this.time, settings)
     this.pins = factories.pins({
       clock: this.time.local,
       ageMsMax: settings.limits.snapshotAgeMaxMs,
@@ -501,6 +505,13 @@ export class Components {
     this.events.emit(event, detail)
   }
 }
+
+/** The `clock` of a user is more likely to jump, so it is read more often. */
+const restClockOf = (time: Time, { clock }: Settings): RestClock => ({
+  after: (ms, call) => timers.after(ms, call),
+  dateMs: time.local,
+  readingMsMax: clock === systemClock ? undefined : 1_000
+})
 
 const closedError = (): VarveError => new VarveError('VARVE_CLOSED', 'The database is closed.')
 

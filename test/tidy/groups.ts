@@ -125,7 +125,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/base/topology': [...internal('base'), ...base('net peers')],
   'server/base/config': [...internal('base tools'), ...base('net')],
 
-  'server/core/backup': ['lib', ...internal('base'), ...base('files')],
+  'server/core/backup': ['lib', ...internal('base store'), ...base('files')],
   'server/core/store': [
     'lib',
     ...internal('base workspace collections store eviction indexes'),

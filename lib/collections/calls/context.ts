@@ -1,9 +1,10 @@
 // The components of an open database that the calls of collections use.
 
+import type { WakeSignal } from '../../base/clock.ts'
 import type { DataFormat } from '../../base/data-format.ts'
 import type { Emit } from '../../base/events.ts'
+import type { RestClock } from '../../base/rest.ts'
 import type { Attempts } from '../../disk/attempts.ts'
-import type { Log } from '../../engine/log/log.ts'
 import type { Pins, Point } from '../../engine/read/pins.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import type { Health } from '../../engine/tree/health.ts'
@@ -18,7 +19,8 @@ export interface CollectionsContext extends SourceContext {
   readonly decisions: Decisions
   readonly transactions: { isContested(spaceName: string, key: Uint8Array): boolean }
   readonly health: Health
-  readonly log: Pick<Log, 'changes'>
+  readonly log: { readonly changes: WakeSignal }
+  readonly restClock: RestClock
   readonly pins: Pins
   readonly turn: Turn
   readonly attempts: Attempts

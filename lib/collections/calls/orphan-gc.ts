@@ -79,7 +79,7 @@ export class OrphanGc {
         const { idleUntilMs } = pass
         return idleUntilMs === undefined
           ? undefined
-          : rest(context.time.forRests, idleUntilMs, context.log.changes, wake)
+          : rest(context.restClock, idleUntilMs, context.log.changes, wake, firstMs)
       },
       retryMs,
       onError: (error) => {

@@ -3,17 +3,11 @@
 //
 // In a cluster member only applied records move it, so that all members agree on which entries have expired.
 
-import type { RestClock } from '../../base/rest.ts'
-import { timers } from '../../base/timers.ts'
-import { systemClock } from '../../options/options.ts'
-
 export class Time {
   readonly #clock: () => number
   #lastMs: number
   /** The time for ages and timers. In a member it follows the local clock, which `now` does not. */
   readonly local: () => number
-  /** For work that waits for a date. The `clock` of a user is more likely to jump, so it is read more often. */
-  readonly forRests: RestClock
   /** Called before a record is written or applied. `dateMs` is the reading of the local clock that its time is from. */
   onRecord: ((timeMs: number, dateMs?: number) => void) | undefined = undefined
 
@@ -23,8 +17,6 @@ export class Time {
     this.#clock = isMember ? () => 1 : clock
     this.#lastMs = lastMs
     this.local = isMember ? () => Math.floor(clock()) : this.now
-    const readingMsMax = clock === systemClock ? undefined : 1_000
-    this.forRests = { after: (ms, call) => timers.after(ms, call), dateMs: this.local, readingMsMax }
   }
 
   /** Runs a synchronous read as if the time had reached `timeMs`. */

@@ -9,6 +9,7 @@ import { timers } from '../../../lib/base/timers.ts'
 import { type Database, open } from '../../../lib/index.ts'
 import { EngineTime } from '../../../server/cli/simulation/production/engine-time.ts'
 import { scratch } from '../../support/directory.ts'
+import { isLinux, needsUnixSockets, skipUnless } from '../../support/skip.ts'
 import { Machine } from '../support/machine.ts'
 import { codeOf, inThread, type Options } from '../support/sharers.ts'
 
@@ -118,26 +119,29 @@ test.each(Object.entries(features))('with %s', async (_, [timersMax, use]) => {
   expect(time.timerCount).toBe(0)
 })
 
-test.runIf(process.platform === 'linux')('a reader polls rarely, until a file changes', async () => {
-  const { time, pauses, close, opened } = virtualTime()
-  const path = scratch()
-  await (await open(path, { historyBytes: 1 << 20 })).close()
-  const feed = (await opened(path, { readOnly: true })).changes({ follow: true })
-  feed.next().catch(ignore)
-  const isResting = (): boolean => {
-    if (pauses.includes(5_000)) return true
-    time.passToNextTimer()
-    return false
+test.runIf(skipUnless('inotify', isLinux, 'only Linux has it'))(
+  'a reader polls rarely, until a file changes',
+  async () => {
+    const { time, pauses, close, opened } = virtualTime()
+    const path = scratch()
+    await (await open(path, { historyBytes: 1 << 20 })).close()
+    const feed = (await opened(path, { readOnly: true })).changes({ follow: true })
+    feed.next().catch(ignore)
+    const isResting = (): boolean => {
+      if (pauses.includes(5_000)) return true
+      time.passToNextTimer()
+      return false
+    }
+    await expect.poll(isResting, { interval: 1 }).toBe(true)
+    const file = readdirSync(path).find((name) => name.endsWith('.wal')) as string
+    pauses.length = 0
+    utimesSync(join(path, file), 1, 1)
+    // No virtual time passes, so only the report of the change can lead to the next poll.
+    await expect.poll(() => pauses).toContain(50)
+    await close()
+    expect(time.timerCount).toBe(0)
   }
-  await expect.poll(isResting, { interval: 1 }).toBe(true)
-  const file = readdirSync(path).find((name) => name.endsWith('.wal')) as string
-  pauses.length = 0
-  utimesSync(join(path, file), 1, 1)
-  // No virtual time passes, so only the report of the change can lead to the next poll.
-  await expect.poll(() => pauses).toContain(50)
-  await close()
-  expect(time.timerCount).toBe(0)
-})
+)
 
 test('no timer is left by a close that follows the calls at once', async () => {
   const { time, close, opened } = virtualTime()
@@ -216,7 +220,7 @@ test('a write after a rest is not sent to an owner that has stopped meanwhile', 
   expect(db.getSync('n')).toBeUndefined()
 })
 
-test('an owner that rests creates a removed file again', async () => {
+test.runIf(skipUnless(...needsUnixSockets))('an owner that rests creates a removed file again', async () => {
   const { pauses, opened, pass } = virtualTime()
   const db = await opened(scratch(), { shared: true })
   await expect.poll(() => pass(1_000).then(() => pauses.includes(minuteMs)), { interval: 1 }).toBe(true)

@@ -22,12 +22,13 @@ test('with expiring keys and fields, and a subscriber of expiries', async () => 
   }
   const pauses = (): number[] => after.mock.calls.map(([ms]) => ms)
   await askLines(client, 'SET key value EX 86400', 'HSET hash kept 1', 'HSETEX hash EX 86400 FIELDS 1 field 1')
-  const timersInMinute = async (): Promise<number> => {
+  const timersInMinute = async (): Promise<number[]> => {
     after.mockClear()
     await pass(60)
-    return pauses().length
+    return pauses()
   }
-  await expect.poll(timersInMinute, { interval: 1 }).toBeLessThanOrEqual(14)
+  // Keys and fields each read the date every ten seconds.
+  await expect.poll(timersInMinute, { interval: 1 }).toEqual(Array(12).fill(10_000))
   await askLines(client, 'SET soon value EX 1', 'HSETEX hash EX 1 FIELDS 1 soon 1')
   expect(pauses().slice(-2).sort()).toEqual([100, 50])
   clock.offMs = 86_400_000
