@@ -50,8 +50,8 @@ class LoopTimers {
   const napi_env env_;
   uv_loop_t* loop_ = nullptr;
   LoopCaller caller_;
-  napi_ref resource_ = nullptr;  // of caller_
-  uint32_t keeping_alive_ = 0;   // the number of timers with `keeps_alive`
+  napi_ref resource_ = nullptr;                  // of caller_
+  uint32_t keeping_alive_ = 0;                   // the number of timers with `keeps_alive`
   std::unordered_map<uint32_t, Timer*> timers_;  // deleted by their close callbacks
   uint32_t last_ = 0;
   std::vector<napi_ref> immediates_;

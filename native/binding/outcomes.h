@@ -36,7 +36,7 @@ class OutcomeQueue {
   std::vector<std::unique_ptr<Job>> jobs_;
   bool woken_ = false;
   uint32_t keeping_alive_ = 0;  // 0 or 1; the environment's thread only
-  std::mutex wake_mutex_;  // guards wake_
+  std::mutex wake_mutex_;       // guards wake_
   napi_threadsafe_function wake_ = nullptr;
 };
 
