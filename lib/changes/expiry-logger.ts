@@ -77,21 +77,21 @@ export class ExpiryLogger {
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)
         store.context.checkOpen()
         await Promise.all(this.#step(cursor, due))
-        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : this.#waitForWork(cursor, nowMs))
+        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : this.#waitForWork(cursor))
       }
     } finally {
       cursor.close()
     }
   }
 
-  /** REQUIRES: the schedule has no put that is due by `doneMs`. */
-  async #waitForWork(cursor: Cursor, doneMs: number): Promise<void> {
+  async #waitForWork(cursor: Cursor): Promise<void> {
     const store = this.#store
     const { closing, log, restClock } = this.#history.context
     await sleep(timers, gatherMs, closing.signal)
     store.context.checkOpen()
     if (!cursor.isAtEnd) return
-    const span = { start: dueSpan(doneMs).end, end: dueSpan(Number.MAX_SAFE_INTEGER).end }
+    // The last step may have noted puts that were due already.
+    const span = dueSpan(Number.MAX_SAFE_INTEGER)
     const [next] = await store.page({ space: systemSpace, span }, 1)
     store.context.checkOpen()
     if (!cursor.isAtEnd) return

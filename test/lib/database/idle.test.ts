@@ -182,6 +182,24 @@ test.each([
   expect([await reading, time.timerCount]).toEqual(['VARVE_CLOSED', 0])
 })
 
+test('an entry that has expired before the logger reads its put is logged', async () => {
+  const { pass } = virtualTime()
+  const machine = new Machine(1)
+  const settle = async (): Promise<void> => {
+    while ((await machine.advance()) || (await machine.advance()));
+  }
+  const db = await machine.run(machine.open({ ...logging, clock: () => Date.now() }))
+  await settle()
+  // The logger is in its first pause.
+  await machine.run(db.put('a', '1', { ttl: 1 }))
+  await pass(1_000, settle)
+  const feed = db.changes({ since: 'start', follow: false })
+  const changes = [await machine.run(feed.next()), await machine.run(feed.next())]
+  feed.close()
+  await machine.run(db.close())
+  expect(changes).toMatchObject([{ type: 'put' }, { type: 'expire' }])
+})
+
 test('a clock that stands just before an expiry is read only once a second', async () => {
   const { opened, pass } = virtualTime()
   const db = await opened(scratch(), { clock: () => 1_000 })
