@@ -208,13 +208,17 @@ declare namespace native {
   type MemtableStats = structures.MemtableStats
   function memtableStats(memtable: Memtable): MemtableStats
   type TableProperties = structures.TableProperties
-  /** Lane `disk`. `id` has 16 bytes. `mayClose`: the file need not stay open (file/reopenable.h). */
+  /** 0: the file stays open. 1: the pool of descriptors may close it. 2: likewise, as a minor file (file/reopenable.h). */
+  type Pooling = 0 | 1 | 2
+  /** Sets the limit of the pool of descriptors. All handles of the real disk in a process have the same pool. */
+  function limitOpenFiles(fs: FileSystem, limit: number): void
+  /** Lane `disk`. `id` has 16 bytes. */
   function openTable(
     engine: Engine,
     path: string,
     number: number,
     id: Uint8Array,
-    mayClose?: boolean
+    pooling?: Pooling
   ): Job<{ table: Table; pinnedBytes: number; properties: TableProperties }>
   /** How many views, scans and jobs use the table. */
   function tableUses(table: Table): number

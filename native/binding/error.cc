@@ -1,7 +1,8 @@
 // Converts a Status to a JavaScript error, see error.h.
 #include "binding/error.h"
 
-#include <string_view>
+#include <cerrno>
+#include <string>
 
 #include "binding/convert.h"
 
@@ -18,8 +19,8 @@ void SetNumber(napi_env env, napi_value object, const char* name, double number)
 }  // namespace
 
 napi_value MakeError(napi_env env, const Status& status) {
-  const std::string_view message =
-      status.message().empty() ? CodeName(status.code()) : std::string_view(status.message());
+  std::string message(status.message().empty() ? CodeName(status.code()) : status.message());
+  if (status.os_error() == EMFILE) message += "; raise the limit with ulimit -n";
   napi_value code = MakeText(env, CodeName(status.code()));
   napi_value text = MakeText(env, message);
   napi_value error = nullptr;

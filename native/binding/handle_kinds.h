@@ -18,11 +18,16 @@
 #include "testing/memory_disk.h"
 #include "testing/stepped_executor.h"
 
+namespace varve {
+class DescriptorPool;
+}
+
 namespace varve::binding {
 
 struct DiskHandle {
   std::shared_ptr<FileSystem> fs;
-  MemoryFileSystem* memory = nullptr;  // the same object, if it is a memory file system
+  MemoryFileSystem* memory = nullptr;    // the same object, if it is a memory file system
+  std::shared_ptr<DescriptorPool> pool;  // keeps the limit of a memory file system
 };
 
 struct ExecutorHandle {

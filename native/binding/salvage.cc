@@ -115,6 +115,7 @@ struct SalvageWalWork {
 
   Status Run(JobProgress* progress) {
     request.fs = engine->fs();
+    request.reopens_in = engine->shared_fs();
     return SalvageWal(request, progress, &result);
   }
   napi_value Result(Environment* environment) {

@@ -11,20 +11,24 @@ namespace varve::binding {
 
 namespace {
 
+// The values of `Pooling` in index.d.cts.
+enum Pooling : uint64_t { kStaysOpen, kPooled, kPooledAsMinor };
+
 struct OpenTableWork {
   std::shared_ptr<Engine> engine;
   std::string path;
   uint64_t number = 0;
   FileId id{};
-  bool may_close = false;
+  uint64_t pooling = kStaysOpen;
   std::shared_ptr<TableReader> reader;
 
   Status Run(JobProgress*) {
     std::unique_ptr<File> file;
     VARVE_TRY(engine->fs()->Open(path, OpenMode::kRead, &file));
-    if (may_close) {
-      file =
-          std::make_unique<ReopenableFile>(engine->shared_fs(), std::move(file), OpenMode::kRead);
+    if (pooling != kStaysOpen) {
+      const FileRank rank = pooling == kPooled ? FileRank::kMajor : FileRank::kMinor;
+      file = std::make_unique<ReopenableFile>(engine->shared_fs(), std::move(file), OpenMode::kRead,
+                                              rank);
     }
     VARVE_TRY(TableReader::Open(std::move(file), number, id, engine->cache(), engine->counters(),
                                 &reader));
@@ -52,7 +56,7 @@ napi_value OpenTable(napi_env env, napi_callback_info info) {
   work.path = arguments.Text(1, "path");
   work.number = arguments.Integer(2, "number");
   work.id = arguments.Id(3, "id");
-  work.may_close = !arguments.IsUndefined(4) && arguments.Boolean(4, "mayClose");
+  if (!arguments.IsUndefined(4)) work.pooling = arguments.Integer(4, "pooling", kPooledAsMinor);
   if (arguments.failed()) return nullptr;
   if (kBlocks) {
     const Status status = work.Run(nullptr);
@@ -60,6 +64,16 @@ napi_value OpenTable(napi_env env, napi_callback_info info) {
   }
   const std::shared_ptr<Executor> executor = work.engine->executor();
   return StartJob(&arguments.environment(), executor, Lane::kDisk, std::move(work));
+}
+
+napi_value LimitOpenFiles(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  DiskHandle* disk = arguments.Handle<DiskHandle>(0, "fs");
+  const uint64_t limit = arguments.Integer(1, "limit", INT32_MAX);
+  if (arguments.failed()) return nullptr;
+  disk->pool = DescriptorPool::Of(*disk->fs);
+  disk->pool->SetLimit(limit);
+  return nullptr;
 }
 
 napi_value TableUses(napi_env env, napi_callback_info info) {
@@ -119,6 +133,7 @@ constexpr Export kTableExports[] = {
     {"sampleGarbage", SampleGarbageJob}, {"openTable", OpenTable<false>},
     {"openTableNow", OpenTable<true>},   {"tableUses", TableUses},
     {"tableOffset", TableOffset},        {"verifyTable", VerifyTable},
+    {"limitOpenFiles", LimitOpenFiles},
 };
 
 }  // namespace

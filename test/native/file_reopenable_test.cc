@@ -6,11 +6,13 @@
 #include <fstream>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "core/file/reopenable.h"
 #include "status_helpers.h"
 #include "temporary_directory.h"
+#include "testing/memory_disk.h"
 
 namespace varve::file_reopenable_test {
 namespace {
@@ -61,9 +63,9 @@ TEST_F(ReopenableFileTest, RefusesAFileThatWasReplacedOrRemoved) {
   EXPECT_EQ(file->Open().code(), Code::kNotFound);
 }
 
-TEST_F(ReopenableFileTest, ClosesTheOldestOfTooManyFilesThatAreRead) {
+TEST_F(ReopenableFileTest, ClosesTheOldestOfTooManyMinorFiles) {
   std::vector<std::unique_ptr<ReopenableFile>> files;
-  for (size_t i = 0; i < ReopenableFile::kOpenMax + 2; ++i) {
+  for (size_t i = 0; i < DescriptorPool::kMinorMax + 2; ++i) {
     files.push_back(Create("table" + std::to_string(i), OpenMode::kRead));
   }
   // Only a file that is still open can be read without its name.
@@ -73,6 +75,61 @@ TEST_F(ReopenableFileTest, ClosesTheOldestOfTooManyFilesThatAreRead) {
   EXPECT_EQ(files[0]->Open().code(), Code::kCorruption);
   EXPECT_EQ(Read(*files[2]), "table2");
   EXPECT_EQ(Read(*files[1]), "table1");
+}
+
+class DescriptorPoolTest : public testing::Test {
+ protected:
+  void Create(size_t count) {
+    for (size_t i = 0; i < count; ++i) {
+      const std::string path = "/" + std::to_string(files_.size());
+      ASSERT_OK(WriteWholeFile(fs_.get(), path, path));
+      std::unique_ptr<File> file;
+      ASSERT_OK(fs_->Open(path, OpenMode::kRead, &file));
+      files_.push_back(std::make_unique<ReopenableFile>(fs_, std::move(file), OpenMode::kRead,
+                                                        FileRank::kMajor));
+    }
+  }
+
+  bool IsOpen(size_t number) const {
+    char byte = 0;
+    size_t read = 0;
+    return files_[number]->ReadAtNoWait(0, 1, &byte, &read).ok();
+  }
+
+  const std::shared_ptr<FileSystem> fs_ = std::make_shared<MemoryFileSystem>();
+  const std::shared_ptr<DescriptorPool> pool_ = DescriptorPool::Of(*fs_);
+  std::vector<std::unique_ptr<ReopenableFile>> files_;
+};
+
+TEST_F(DescriptorPoolTest, KeepsAFileThatIsRead) {
+  pool_->SetLimit(3);
+  Create(3);
+  ASSERT_OK(files_[0]->Open());
+  Create(1);
+  EXPECT_TRUE(IsOpen(0));
+  EXPECT_FALSE(IsOpen(1));
+  EXPECT_TRUE(IsOpen(2));
+}
+
+TEST_F(DescriptorPoolTest, ThreadsReadWhileFilesAreClosed) {
+  pool_->SetLimit(2);
+  Create(8);
+  std::vector<std::thread> threads;
+  for (size_t step : {1u, 3u, 5u}) {
+    threads.emplace_back([this, step] {
+      for (size_t i = 0; i < 2000; ++i) {
+        const File& file = *files_[i * step % files_.size()];
+        std::string bytes(2, '\0');
+        size_t read = 0;
+        ASSERT_OK(file.ReadAt(0, bytes.size(), bytes.data(), &read));
+        ASSERT_EQ(bytes, file.path());
+        if (i % 16 == 0) pool_->Relieve();
+      }
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+  while (pool_->Relieve()) continue;
+  for (size_t i = 0; i < files_.size(); ++i) EXPECT_FALSE(IsOpen(i));
 }
 
 }  // namespace

@@ -178,11 +178,12 @@ Status PosixFileSystemImpl::RemoveDirectory(const std::string& path) {
 Status PosixFileSystemImpl::SyncDirectory(const std::string& path) {
   posix::Place place;
   VARVE_TRY(Find(path, &place));
-  int descriptor = -1;
-  VARVE_TRY(posix::OpenDirectory(place, path, &descriptor));
+  // The sync that follows a rename must not fail for lack of descriptors.
+  int descriptor = place.at();
+  if (!place.is_held()) VARVE_TRY(posix::OpenDirectory(place, path, &descriptor));
   const int result = posix::Uninterrupted([&] { return posix::SyncDescriptor(descriptor); });
   const int error = errno;
-  close(descriptor);
+  if (!place.is_held()) close(descriptor);
   // EINVAL: the file system cannot sync directories, so nothing more can be done.
   if (result == 0 || error == EINVAL) return Status::Ok();
   return Status::FromErrno(error, "cannot sync the directory", path);

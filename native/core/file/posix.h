@@ -61,10 +61,15 @@ struct Place {
   std::string name;
 
   int at() const { return directory ? directory->descriptor() : AT_FDCWD; }
+  // Whether it is the held directory itself, which needs no further descriptor.
+  bool is_held() const { return directory && name == "."; }
 };
 
 // Finds the device and inode of the file at `place`. Returns 0 or an errno.
 int FindFile(const Place& place, FileKey* key);
+
+// openat. While the process has no descriptor left, it closes files of the pool and tries again.
+int OpenDescriptor(int at, const char* name, int flags, mode_t mode = 0);
 
 // Opens a file, and returns its descriptor, or -1 with errno set. The accounts that share a held
 // directory must be able to open each other's files. So root gives a new file to the owner of the

@@ -133,7 +133,7 @@ int OpenForDirectWrites(int descriptor, std::string* why) {
   // one.
   const std::string path = "/proc/self/fd/" + std::to_string(descriptor);
   const int flags = O_WRONLY | O_DIRECT | O_DSYNC | O_CLOEXEC;
-  const int direct = Uninterrupted([&] { return open(path.c_str(), flags); });
+  const int direct = OpenDescriptor(AT_FDCWD, path.c_str(), flags);
   if (direct == -1) *why = Status::FromErrno(errno, "O_DIRECT is refused", "").message();
   return direct;
 }

@@ -93,7 +93,7 @@ Status MakeAbsolute(const std::string& path, std::string* absolute) {
 
 Status OpenDirectory(const Place& place, const std::string& path, int* descriptor) {
   const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
-  *descriptor = Uninterrupted([&] { return openat(place.at(), place.name.c_str(), flags); });
+  *descriptor = OpenDescriptor(place.at(), place.name.c_str(), flags);
   if (*descriptor != -1) return Status::Ok();
   return Status::FromErrno(errno, "cannot open the directory", path);
 }

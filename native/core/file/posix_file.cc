@@ -15,6 +15,7 @@
 #include <mutex>
 
 #include "core/file/posix.h"
+#include "core/file/reopenable.h"
 #include "core/util/immortal.h"
 
 static_assert(sizeof(off_t) == 8, "build with _FILE_OFFSET_BITS=64");
@@ -308,10 +309,19 @@ int SyncDescriptor(int descriptor) {
   return fsync(descriptor);
 }
 
+int OpenDescriptor(int at, const char* name, int flags, mode_t mode) {
+  DescriptorPool& pool = *DescriptorPool::OfSystem();
+  // An empty pool may have been relieved by another thread, so one more try follows.
+  for (bool is_last = false;; is_last = !pool.Relieve()) {
+    const int descriptor = Uninterrupted([&] { return openat(at, name, flags, mode); });
+    if (descriptor != -1 || is_last || !IsOutOfDescriptors(errno)) return descriptor;
+  }
+}
+
 int OpenAt(const Place& place, int flags) {
   mode_t mode = 0644;
   const auto open_with = [&](int all) {
-    return Uninterrupted([&] { return openat(place.at(), place.name.c_str(), all, mode); });
+    return OpenDescriptor(place.at(), place.name.c_str(), all, mode);
   };
   struct stat directory;
   const bool creates_in_held =

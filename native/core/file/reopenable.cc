@@ -1,81 +1,165 @@
-// ReopenableFile: the list of open files, and the calls that open a closed one.
+// The choice of the files to close, and the calls that open a closed one.
 #include "core/file/reopenable.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <utility>
-#include <vector>
 
 #include "core/util/immortal.h"
 
 namespace varve {
 namespace {
 
-// The open files with OpenMode::kRead, oldest first. Each backend has its own list, so that a
-// simulated disk makes the same calls whatever else the process does.
-struct OpenFileLists {
-  std::mutex mutex;  // taken before the mutex of a file
-  std::map<const void*, std::vector<const ReopenableFile*>> by_backend;
-};
+constexpr size_t kPoolLimitMin = 4;
+// A relief closes an eighth of the files, within these bounds.
+constexpr size_t kRelievedMin = 4, kRelievedMax = 64;
 
-OpenFileLists* ListsOfOpenFiles() {
-  static Immortal<OpenFileLists> lists;
-  return lists.get();
-}
+struct SimulatedPools {
+  std::mutex mutex;
+  std::map<const void*, std::weak_ptr<DescriptorPool>> by_backend;
+};
 
 }  // namespace
 
+bool IsOutOfDescriptors(int os_error) { return os_error == EMFILE || os_error == ENFILE; }
+
+const std::shared_ptr<DescriptorPool>& DescriptorPool::OfSystem() {
+  static Immortal<std::shared_ptr<DescriptorPool>> pool(
+      std::make_shared<DescriptorPool>(std::max(FreeDescriptors() / 2, kPoolLimitMin)));
+  return *pool.get();
+}
+
+std::shared_ptr<DescriptorPool> DescriptorPool::Of(const FileSystem& fs) {
+  if (fs.backend() == SystemFileSystem()->backend()) return OfSystem();
+  static Immortal<SimulatedPools> pools;
+  const std::lock_guard lock(pools->mutex);
+  std::shared_ptr<DescriptorPool> pool = pools->by_backend[fs.backend()].lock();
+  if (pool != nullptr) return pool;
+  std::erase_if(pools->by_backend, [](const auto& one) { return one.second.expired(); });
+  pool = std::make_shared<DescriptorPool>(SIZE_MAX);
+  pools->by_backend[fs.backend()] = pool;
+  return pool;
+}
+
+void DescriptorPool::SetLimit(size_t limit) {
+  Closed closed;
+  const std::lock_guard lock(mutex_);
+  limit_ = limit;
+  Trim(&closed);
+}
+
+bool DescriptorPool::Relieve() {
+  const std::lock_guard relief(relief_mutex_);
+  Closed closed;
+  const std::lock_guard lock(mutex_);
+  const size_t wanted = std::clamp(size() / 8, kRelievedMin, kRelievedMax);
+  while (closed.size() < wanted && CloseOne(false, &closed)) continue;
+  return !closed.empty();
+}
+
+DescriptorPool::Queue* DescriptorPool::QueueOf(const ReopenableFile* file) {
+  return file->rank_ == FileRank::kMinor ? &minor_ : &major_;
+}
+
+void DescriptorPool::Add(const ReopenableFile* file) {
+  Closed closed;
+  const std::lock_guard lock(mutex_);
+  Queue* const queue = QueueOf(file);
+  file->entry_ = queue->insert(queue->end(), {file, turns_++});
+  Trim(&closed);
+}
+
+void DescriptorPool::Remove(const ReopenableFile* file) {
+  const std::lock_guard lock(mutex_);
+  if (file->entry_) QueueOf(file)->erase(*file->entry_);
+}
+
+void DescriptorPool::Trim(Closed* closed) {
+  while (minor_.size() > kMinorMax && CloseOne(true, closed)) continue;
+  while (size() > limit_ && CloseOne(false, closed)) continue;
+}
+
+bool DescriptorPool::CloseOne(bool only_minor, Closed* closed) {
+  const size_t candidates = only_minor ? minor_.size() : size();
+  // The second round gives no further chance.
+  for (size_t step = 0; step < 2 * candidates; ++step) {
+    const bool takes_minor = only_minor || major_.empty() ||
+                             (!minor_.empty() && minor_.front().turn < major_.front().turn);
+    Queue& queue = takes_minor ? minor_ : major_;
+    const ReopenableFile* const file = queue.front().file;
+    if (!file->was_used_.exchange(false, std::memory_order_relaxed) || step >= candidates) {
+      const std::lock_guard lock(file->mutex_);
+      if (std::unique_ptr<File> taken = file->TakeUnpinned()) {
+        closed->push_back(std::move(taken));
+        file->entry_.reset();
+        queue.pop_front();
+        return true;
+      }
+    }
+    queue.front().turn = turns_++;
+    queue.splice(queue.end(), queue, queue.begin());
+  }
+  return false;
+}
+
 ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file,
-                               OpenMode mode)
-    : File(file->path()), fs_(std::move(fs)), mode_(mode), file_(std::move(file)) {
-  Enlist();
+                               OpenMode mode, FileRank rank)
+    : File(file->path()),
+      fs_(std::move(fs)),
+      pool_(DescriptorPool::Of(*fs_)),
+      rank_(rank),
+      file_(std::move(file)),
+      mode_(mode) {
+  if (mode == OpenMode::kRead) pool_->Add(this);
 }
 
-ReopenableFile::~ReopenableFile() {
-  OpenFileLists* const lists = ListsOfOpenFiles();
-  const std::lock_guard lock(lists->mutex);
-  const auto list = lists->by_backend.find(fs_->backend());
-  if (list == lists->by_backend.end()) return;
-  std::erase(list->second, this);
-  if (list->second.empty()) lists->by_backend.erase(list);
+ReopenableFile::~ReopenableFile() { pool_->Remove(this); }
+
+bool ReopenableFile::Pin() const {
+  if ((state_.fetch_add(1, std::memory_order_acquire) & kOpen) == 0) {
+    Unpin();
+    return false;
+  }
+  was_used_.store(true, std::memory_order_relaxed);
+  return true;
 }
 
-void ReopenableFile::Enlist() const {
-  if (mode_ != OpenMode::kRead) return;
-  std::shared_ptr<File> closed;  // destroyed after the mutexes are released
-  OpenFileLists* const lists = ListsOfOpenFiles();
-  const std::lock_guard lock(lists->mutex);
-  std::vector<const ReopenableFile*>& list = lists->by_backend[fs_->backend()];
-  list.push_back(this);
-  if (list.size() <= kOpenMax) return;
-  const ReopenableFile* const oldest = list.front();
-  list.erase(list.begin());
-  const std::lock_guard its_lock(oldest->mutex_);
-  closed.swap(oldest->file_);
+std::unique_ptr<File> ReopenableFile::TakeUnpinned() const {
+  uint32_t unpinned = kOpen;
+  if (!state_.compare_exchange_strong(unpinned, 0, std::memory_order_acquire)) return nullptr;
+  return std::move(file_);
 }
 
-void ReopenableFile::Close(std::string start) {
-  std::shared_ptr<File> closed;
+bool ReopenableFile::Close(std::string start) {
+  std::unique_ptr<File> closed;
   const std::lock_guard lock(mutex_);
-  closed.swap(file_);
+  if (mode_ == OpenMode::kRead) return true;
   start_ = std::move(start);
+  closed = TakeUnpinned();
+  return file_ == nullptr;
 }
 
-std::shared_ptr<File> ReopenableFile::IfOpen() const {
-  const std::lock_guard lock(mutex_);
-  return file_;
+void ReopenableFile::Retire() {
+  std::unique_lock lock(mutex_);
+  if (std::exchange(mode_, OpenMode::kRead) == OpenMode::kRead) return;
+  start_.clear();
+  const bool is_open = file_ != nullptr;
+  lock.unlock();
+  if (is_open) pool_->Add(this);
 }
 
-Status ReopenableFile::Reopen(std::shared_ptr<File>* file) const {
+Status ReopenableFile::ReopenAndPin() const {
+  std::unique_lock lock(mutex_);
+  const OpenMode mode = mode_;
+  const std::string expected = start_;
+  lock.unlock();
   std::unique_ptr<File> opened;
-  const Status status = fs_->Open(path(), mode_, &opened);
-  if (status.IsNotFound() && mode_ == OpenMode::kRead) {
+  const Status status = fs_->Open(path(), mode, &opened);
+  if (status.IsNotFound() && mode == OpenMode::kRead) {
     return Status::Corruption("the file was removed while it was in use").At(path(), 0);
   }
   VARVE_TRY(status);
-  std::unique_lock lock(mutex_);
-  const std::string expected = start_;
-  lock.unlock();
   if (!expected.empty()) {
     std::string found(expected.size(), '\0');
     size_t read = 0;
@@ -84,18 +168,20 @@ Status ReopenableFile::Reopen(std::shared_ptr<File>* file) const {
   }
   lock.lock();
   const bool is_first = file_ == nullptr;  // another thread may have been faster
+  const bool joins_pool = is_first && mode_ == OpenMode::kRead;
   if (is_first) file_ = std::move(opened);
-  *file = file_;
+  state_.fetch_add(is_first ? kOpen + 1 : 1, std::memory_order_release);
   lock.unlock();
-  if (is_first) Enlist();
+  if (joins_pool) pool_->Add(this);
   return Status::Ok();
 }
 
 template <typename Use>
 Status ReopenableFile::With(const Use& use) const {
-  std::shared_ptr<File> file = IfOpen();
-  if (file == nullptr) VARVE_TRY(Reopen(&file));
-  return use(*file);
+  if (!Pin()) VARVE_TRY(ReopenAndPin());
+  Status status = use(*file_);
+  Unpin();
+  return status;
 }
 
 Status ReopenableFile::Open() const {
@@ -109,8 +195,10 @@ Status ReopenableFile::ReadAt(uint64_t offset, size_t size, char* to, size_t* re
 
 Status ReopenableFile::ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* read) const {
   *read = 0;
-  const std::shared_ptr<File> file = IfOpen();
-  return file ? file->ReadAtNoWait(offset, size, to, read) : Status::WouldBlock();
+  if (!Pin()) return Status::WouldBlock();
+  Status status = file_->ReadAtNoWait(offset, size, to, read);
+  Unpin();
+  return status;
 }
 
 Status ReopenableFile::WriteAt(uint64_t offset, Slice bytes) {
@@ -126,7 +214,9 @@ Status ReopenableFile::Sync() {
 }
 
 void ReopenableFile::StartWriteback(uint64_t offset, uint64_t size) {
-  if (const std::shared_ptr<File> file = IfOpen()) file->StartWriteback(offset, size);
+  if (!Pin()) return;
+  file_->StartWriteback(offset, size);
+  Unpin();
 }
 
 Status ReopenableFile::Allocate(uint64_t size) {
@@ -142,7 +232,9 @@ Status ReopenableFile::Size(uint64_t* size) const {
 }
 
 void ReopenableFile::AdviseSequential(uint64_t offset, uint64_t size) const {
-  if (const std::shared_ptr<File> file = IfOpen()) file->AdviseSequential(offset, size);
+  if (!Pin()) return;
+  file_->AdviseSequential(offset, size);
+  Unpin();
 }
 
 Status ReopenableFile::WriteDirect(const DirectWrite& write) {
@@ -150,8 +242,10 @@ Status ReopenableFile::WriteDirect(const DirectWrite& write) {
 }
 
 int ReopenableFile::DirectDescriptor() {
-  const std::shared_ptr<File> file = IfOpen();
-  return file ? file->DirectDescriptor() : -1;
+  if (!Pin()) return -1;
+  const int descriptor = file_->DirectDescriptor();
+  Unpin();
+  return descriptor;
 }
 
 Status ReopenableFile::CheckName() const {

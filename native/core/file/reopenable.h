@@ -1,34 +1,96 @@
-// ReopenableFile: a file that can give up its descriptor, and is opened again at its next use. So
-// the descriptors of a process need not grow with the number of its small files.
+// ReopenableFile: a file that can give up its descriptor, and is opened again at its next use.
+// DescriptorPool decides which of the files that are only read stay open. So the descriptors of a
+// process need not grow with the number of its files.
 //
-// Thread safety: as for File. Any thread may call Close.
+// Thread safety: as for File. Any thread may call Close and Retire, and use a pool.
 #pragma once
 
+#include <atomic>
+#include <list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "core/file/file.h"
 
 namespace varve {
 
-// 1. Of the files with OpenMode::kRead, at most kOpenMax of one backend are open. The one that was
-//    opened first is closed for the next one. Their readers verify what they read, so the identity
-//    of such a file is not checked when it is opened again.
-// 2. Other files are closed only by Close.
+class ReopenableFile;
+
+// How many further files this process may open. It is defined with the system's file system.
+size_t FreeDescriptors();
+// Whether a file could not be opened because the process or the system has too many open files.
+bool IsOutOfDescriptors(int os_error);
+
+// Files that are small, or seldom read, are kMinor.
+enum class FileRank : uint8_t { kMajor, kMinor };
+
+// 1. At most `limit` files are open, and at most kMinorMax minor ones. So many small databases take
+//    few descriptors, whatever the limit is.
+// 2. Files are closed in the order in which they were opened, but one that was used meanwhile gets
+//    a second chance (the CLOCK algorithm). A read therefore takes no lock.
+// 3. A file is never closed during a call, so calls in progress may exceed the limit.
+class DescriptorPool {
+ public:
+  static constexpr size_t kMinorMax = 32;
+
+  // The pool of the real disk. Its limit is half of the descriptors that are free at the first call.
+  static const std::shared_ptr<DescriptorPool>& OfSystem();
+  // Each simulated disk has a pool of its own, without a limit at first, so that it sees the same
+  // calls whatever else the process does. That pool lasts while anything refers to it.
+  static std::shared_ptr<DescriptorPool> Of(const FileSystem& fs);
+
+  explicit DescriptorPool(size_t limit) : limit_(limit) {}
+  void SetLimit(size_t limit);
+  // Closes some files, because the process has no descriptor left. Returns false if none could be
+  // closed. Files that another thread's call has chosen are closed by then, too.
+  bool Relieve();
+
+ private:
+  friend class ReopenableFile;
+  struct Entry {
+    const ReopenableFile* file;
+    uint64_t turn;  // orders the entries of both queues
+  };
+  using Queue = std::list<Entry>;
+  using Closed = std::vector<std::unique_ptr<File>>;
+
+  void Add(const ReopenableFile* file);
+  void Remove(const ReopenableFile* file);
+  // REQUIRES, for the next four: mutex_ is held. The caller destroys `closed` after releasing it.
+  size_t size() const { return major_.size() + minor_.size(); }
+  Queue* QueueOf(const ReopenableFile* file);
+  void Trim(Closed* closed);
+  // Returns false if all candidates are in a call.
+  bool CloseOne(bool only_minor, Closed* closed);
+
+  std::mutex relief_mutex_;  // taken before mutex_
+  std::mutex mutex_;         // taken before the mutex of a file
+  size_t limit_;
+  uint64_t turns_ = 0;
+  Queue major_, minor_;
+};
+
+// 1. A file with OpenMode::kRead belongs to the pool of its file system. Its readers verify what
+//    they read, so its identity is not checked when it is opened again.
+// 2. Other files are closed only by Close, until they are retired.
 // 3. A file that is gone when it has to be opened again gives kCorruption if it is only read, and
-//    otherwise kNotFound.
+//    otherwise kNotFound. So its owner must not remove it while it has readers.
 class ReopenableFile final : public File {
  public:
-  static constexpr size_t kOpenMax = 32;
-
   // `file` is open in `fs`. `mode` is kRead or kReadWrite.
-  ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file, OpenMode mode);
+  ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file, OpenMode mode,
+                 FileRank rank = FileRank::kMinor);
   ~ReopenableFile() override;
 
-  // `start`: the first bytes of the file, by which it is recognised later. REQUIRES: all writes are
-  // on disk, because another descriptor might not report their failure.
-  void Close(std::string start);
+  // Closes a file that is written. Returns false if it is in a call. `start`: its first bytes, by
+  // which it is recognised later. REQUIRES: all writes are on disk, because another descriptor
+  // might not report their failure.
+  bool Close(std::string start);
+  // Changes the mode to kRead. REQUIRES: all writes are on disk.
+  void Retire();
   // Opens the file if it is closed.
   Status Open() const;
 
@@ -48,19 +110,31 @@ class ReopenableFile final : public File {
   Status CheckName() const override;
 
  private:
-  std::shared_ptr<File> IfOpen() const;
-  Status Reopen(std::shared_ptr<File>* file) const;
+  friend class DescriptorPool;
+  static constexpr uint32_t kOpen = uint32_t{1} << 31;
+
+  // Keeps the file open until Unpin. Returns false, and needs no Unpin, if the file is closed.
+  bool Pin() const;
+  void Unpin() const { state_.fetch_sub(1, std::memory_order_release); }
+  Status ReopenAndPin() const;
   // Calls `use` with the open file, which stays open during the call.
   template <typename Use>
   Status With(const Use& use) const;
-  // Counts this file as open, and closes the oldest one if there are too many.
-  void Enlist() const;
+  // Returns null if the file is closed or pinned. REQUIRES: mutex_ is held.
+  std::unique_ptr<File> TakeUnpinned() const;
 
   const std::shared_ptr<FileSystem> fs_;
-  const OpenMode mode_;
-  mutable std::mutex mutex_;            // protects the next two members
-  mutable std::shared_ptr<File> file_;  // null while it is closed
+  const std::shared_ptr<DescriptorPool> pool_;
+  const FileRank rank_;
+  // kOpen, which changes under mutex_, plus the number of pins.
+  mutable std::atomic<uint32_t> state_{kOpen};
+  mutable std::atomic<bool> was_used_{false};  // since the pool has last looked at the file
+  mutable std::mutex mutex_;                   // protects the next three members
+  mutable std::unique_ptr<File> file_;         // null while it is closed; a pin allows reading it
+  OpenMode mode_;
   std::string start_;
+  // The pool's mutex protects this member.
+  mutable std::optional<DescriptorPool::Queue::iterator> entry_;
 };
 
 }  // namespace varve

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "core/file/reopenable.h"
 #include "core/util/immortal.h"
 
 namespace varve {
@@ -188,6 +189,9 @@ Status WindowsFileSystem::FreeBytes(const std::string& path, uint64_t* bytes) {
 }
 
 }  // namespace
+
+// A process may have 2^24 handles.
+size_t FreeDescriptors() { return size_t{1} << 24; }
 
 FileSystem* SystemFileSystem() {
   static Immortal<WindowsFileSystem> file_system;

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "core/file/reopenable.h"
 #include "core/memtable/operations.h"
 #include "core/wal/record_reader.h"
 
@@ -68,6 +69,10 @@ class WalSalvager {
     segment.begun = state == HeaderState::kValid;
     segment.is_stale = segment.begun && segment.header.identity.number < listed.number;
     segment.is_in_log = state != HeaderState::kBlank;
+    if (request_.reopens_in != nullptr) {
+      segment.file = std::make_unique<ReopenableFile>(request_.reopens_in, std::move(segment.file),
+                                                      OpenMode::kRead);
+    }
     segments_.push_back(std::move(segment));
     return Status::Ok();
   }
@@ -108,7 +113,9 @@ class WalSalvager {
       if (progress_->cancelled.load(std::memory_order_relaxed)) return Status::Aborted();
       RecordReader::Found found;
       const Status status = reader->FindFrom(offset, &found);
-      if (status.code() == Code::kUnsupported) return status;
+      if (status.code() == Code::kUnsupported || IsOutOfDescriptors(status.os_error())) {
+        return status;
+      }
       if (!status.ok()) {
         // The rest of the segment is read one sector at a time, and sectors that cannot be read are
         // skipped.

@@ -15,6 +15,8 @@ namespace varve {
 
 struct WalSalvage {
   FileSystem* fs = nullptr;
+  // The same file system, if the segments may be closed while they are not used (file/reopenable.h).
+  std::shared_ptr<FileSystem> reopens_in;
   std::vector<ReplaySegment> segments;  // in ascending order of their numbers
   // Tables contain the entries up to this position. index 0: only the sequence is known.
   LogPosition flushed;

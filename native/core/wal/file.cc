@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "core/util/immortal.h"
 
@@ -90,8 +91,15 @@ bool WalFile::Close(std::string header) {
   if (reopenable_ == nullptr || holds_writes_) return false;
   descriptor_ = -1;
   last_block_copy_.reset();
-  reopenable_->Close(std::move(header));
-  return true;
+  return reopenable_->Close(std::move(header));
+}
+
+void WalFile::Retire() {
+  std::lock_guard<std::mutex> lock(mutex_);
+  if (reopenable_ == nullptr) return;
+  // The pool counts one descriptor for each file.
+  if (std::exchange(descriptor_, -1) >= 0) reopenable_->Close("");
+  reopenable_->Retire();
 }
 
 Status WalFile::Reserve(uint64_t end) {

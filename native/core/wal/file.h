@@ -49,8 +49,11 @@ class WalFile final : public File {
   void MakeElastic(std::shared_ptr<FileSystem> fs, uint64_t reserved_max);
   uint64_t reserved() const;
   // Closes the descriptors of an elastic file until its next use. `header`: its first bytes. Returns
-  // false while writes are held. REQUIRES: everything is on disk.
+  // false while it is used or holds writes. REQUIRES: everything is on disk.
   bool Close(std::string header);
+  // Leaves the descriptor of an elastic file to the pool. REQUIRES: everything is on disk, and
+  // nothing more is written.
+  void Retire();
   Status Reopen() const { return reopenable_ ? reopenable_->Open() : Status::Ok(); }
 
   // Holds all writes from now on; the first one has to start at `end`. Returns false if this is not

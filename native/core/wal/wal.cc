@@ -70,7 +70,17 @@ Status Wal::Rotate(std::shared_ptr<WalSegment> segment, const SegmentIdentity& i
   segment->SetHeader(NewSegmentHeader(identity));
   VARVE_TRY(WriteHeader(segment.get()));
   Activate(std::move(segment));
+  RetireOldSegments();
   return Status::Ok();
+}
+
+void Wal::RetireOldSegments() {
+  // The latest entries are still to be applied or replicated, which must not need a free descriptor.
+  constexpr uint32_t kKeptOpen = 3;
+  for (const auto& [slot, segment] : segments_) {
+    if (slot + kKeptOpen > slot_) break;
+    if (segment->bytes() == segment->synced_bytes_.load()) segment->file_->Retire();
+  }
 }
 
 LogPosition Wal::position() const {

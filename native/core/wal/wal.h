@@ -169,6 +169,7 @@ class Wal {
   Status CheckNewSegment(const WalSegment& segment, const SegmentIdentity& identity) const;
   SegmentHeader NewSegmentHeader(const SegmentIdentity& identity) const;
   Status WriteHeader(WalSegment* segment);
+  void RetireOldSegments();
   void Activate(std::shared_ptr<WalSegment> segment);
   Status Poison(Status cause);
   Status EndOfEntry(uint64_t index, SegmentEnd* end) const;

@@ -205,6 +205,7 @@ export const validArguments: Record<FunctionName, Make> = {
   createMemtable: ({ engine }) => [engine, 1000],
   memtableStats: ({ memtable }) => [memtable],
   openTable: ({ engine }) => [engine, '/d/1.sst', 1, idOf(1)],
+  limitOpenFiles: ({ fs }) => [fs, 1000],
   tableUses: ({ table }) => [table],
   tableOffset: ({ table }) => [table, bytes(3)],
   sampleGarbage: ({ engine }) => [engine, 1],
