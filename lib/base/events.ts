@@ -5,7 +5,8 @@ import { nearest } from './nearest.ts'
 
 /**
  * Whether the database accepts writes: 'ok'; 'slowed' while writes resolve later, because flushes and compactions do
- * not keep up; 'stopped' while puts are refused because of a full disk; 'poisoned' if the files could not be written.
+ * not keep up; 'stopped' while puts are refused for lack of disk space or file descriptors; 'poisoned' if the files
+ * could not be written.
  */
 export type HealthState = 'ok' | 'slowed' | 'stopped' | 'poisoned'
 
@@ -19,9 +20,9 @@ export interface Ownership {
 /** The events by name, each with the details that its listeners receive. */
 export interface Events {
   /**
-   * Writers have to wait for flushes and compactions ('pressure'), or puts are refused because the disk is full
-   * ('disk'). `frozen` is the number of memtables that are waiting to be flushed, and `level0` the number of tables
-   * that are waiting to be compacted.
+   * Writers have to wait for flushes and compactions ('pressure'), puts are refused because the disk is full
+   * ('disk'), or all writes because no file can be opened ('descriptors'). `frozen` is the number of memtables that are
+   * waiting to be flushed, and `level0` the number of tables that are waiting to be compacted.
    */
   readonly stall:
     | { readonly reason: 'pressure'; readonly frozen: number; readonly level0: number }
@@ -32,9 +33,10 @@ export interface Events {
         readonly freeBytes: number | undefined
         readonly reserveBytes: number
       }
+    | { readonly reason: 'descriptors'; readonly error: VarveError }
   /** The end of a stall. */
   readonly recovered:
-    | { readonly reason: 'pressure' }
+    | { readonly reason: 'pressure' | 'descriptors' }
     | { readonly reason: 'disk'; readonly freeBytes: number | undefined }
   /** `db.health` has changed. `before` is the previous state. */
   readonly health: { readonly health: HealthState; readonly before: HealthState }
@@ -154,7 +156,7 @@ function oldOf(detail: unknown): string {
 
 function stallOf(detail: unknown): string {
   const { reason } = detail as { reason?: unknown }
-  return reason === 'disk' ? failureText(detail) : 'writers wait for flush and compaction'
+  return reason === 'pressure' ? 'writers wait for flush and compaction' : failureText(detail)
 }
 
 function failureText(detail: unknown): string {

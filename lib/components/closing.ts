@@ -2,7 +2,7 @@
 // directory is released.
 
 import native from '#native'
-import { isFull, isNotFound } from '../disk/fs.ts'
+import { isNotFound, isShortage } from '../disk/fs.ts'
 import type { Manifest } from '../engine/tree/manifest.ts'
 import type { Components } from './components.ts'
 import { shrinkAtClose } from './shrinking.ts'
@@ -107,7 +107,7 @@ async function recordSyncedIndex({ provableIndex, tree, installer }: Components,
       () => undefined
     )
   } catch (error) {
-    // The record is an additional safeguard. On a full disk it is left out.
-    if (!isFull(error)) throw error
+    // The record is an additional safeguard. Without space or descriptors it is left out.
+    if (!isShortage(error)) throw error
   }
 }

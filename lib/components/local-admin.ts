@@ -44,8 +44,14 @@ export class LocalAdmin implements Admin {
     await compactSpan(this.#components, span)
   }
 
-  resume(): Promise<void> {
-    return this.#components.health.resume()
+  async resume(): Promise<void> {
+    const { health, scheduler } = this.#components
+    if (health.descriptorShortage !== undefined) {
+      scheduler.retryNow()
+      await scheduler.drainFlushes()
+      await scheduler.finishCompactions()
+    }
+    await health.resume()
   }
 
   dropSpace(name: unknown, sync: boolean): Promise<void> {

@@ -27,7 +27,7 @@ import { type Applies, replay } from '../engine/log/replay.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
 import { Retention } from '../engine/log/retention.ts'
 import { withNewLineage, withSession } from '../engine/tree/lineage.ts'
-import { mayClose, type OpenedTable } from '../engine/tree/lsm-tree.ts'
+import { type OpenedTable, poolingOf } from '../engine/tree/lsm-tree.ts'
 import { currentManifest, Manifest, readManifest } from '../engine/tree/manifest.ts'
 import { emptyVersion, type TableFile, type Version } from '../engine/tree/version.ts'
 import type { Environment, Settings } from '../options/options.ts'
@@ -131,8 +131,8 @@ async function recoverLocked(
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const isClosable = (file: TableFile): boolean => mayClose(file, settings.tableBytes)
-  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, isClosable)
+  const pooling = (file: TableFile): native.Pooling => poolingOf(file, settings.tableBytes)
+  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, pooling)
   let nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
@@ -310,8 +310,9 @@ export async function loadState(
     })
   }
   const { version, nextNumber } = readManifest(path, await disk.readFile(path))
+  const present = new Set(names)
   for (const { number } of version.levels.flat()) {
-    if (names.includes(tableName(number)) || (version.member !== undefined && role !== 'standalone')) continue
+    if (present.has(tableName(number)) || (version.member !== undefined && role !== 'standalone')) continue
     const missing = join(directory, tableName(number))
     throw new VarveError('VARVE_CORRUPTION', `A table of the manifest is missing (${missing} at 0).`, {
       file: missing,
@@ -327,16 +328,14 @@ export async function openTables(
   version: Version,
   held: Held,
   role: Role,
-  isClosable: (file: TableFile) => boolean
+  pooling: (file: TableFile) => native.Pooling
 ): Promise<Pick<Recovered, 'tables' | 'damaged'>> {
   const damaged = new Map<number, VarveError>()
   const isMember = version.member !== undefined && role !== 'standalone'
   const opening = version.levels.flat().map(async (file) => {
     const path = join(directory, tableName(file.number))
     try {
-      const { table, pinnedBytes } = await outcome(
-        native.openTable(engine, path, file.number, file.id, isClosable(file))
-      )
+      const { table, pinnedBytes } = await outcome(native.openTable(engine, path, file.number, file.id, pooling(file)))
       held.add(table)
       return [[file.number, { handle: table, pinnedBytes }] as const]
     } catch (error) {

@@ -277,10 +277,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /**
-   * Checks the free disk space at once, and accepts puts again if there is enough. Without this call the database does
-   * so within seconds. Rejects with the reason if writes are still refused.
+   * Checks the free disk space at once, and accepts puts again if there is enough. Likewise after a lack of file
+   * descriptors. Without this call the database does so within seconds. Rejects with the reason if writes are still
+   * refused.
    *
-   * @throws VarveError: VARVE_DISK_FULL, VARVE_POISONED
+   * @throws VarveError: VARVE_DISK_FULL, VARVE_IO_ERROR, VARVE_POISONED
    */
   async resume(): Promise<void> {
     this.components.checkOwner()

@@ -113,6 +113,8 @@ export async function openComponents(
     const outside = new Disk(environment.fs, environment.executor)
     // This runs before the first await, because the process may change its working directory later.
     const directory = outside.absolute(path)
+    const { openFilesMax } = settings.limits
+    if (openFilesMax !== undefined) native.limitOpenFiles(environment.fs, openFilesMax)
     await refuseOtherStore(outside, directory)
     components = await createComponents(directory, settings, environment, role)
   } catch (error) {

@@ -196,6 +196,9 @@ export function isFull(error: unknown): error is VarveError {
   return error instanceof VarveError && error.code === 'VARVE_DISK_FULL'
 }
 
+/** Whether disk space or descriptors were lacking. The operation may succeed later. */
+export const isShortage = (error: unknown): boolean => isFull(error) || isOutOfDescriptors(error)
+
 /** Runs a synchronous native call and converts its errors to VarveError. */
 export function attempt<Result>(call: () => Result): Result {
   try {

@@ -51,6 +51,12 @@ export interface LimitOptions {
   readonly snapshotAgeMaxMs?: number
   /** Maximum number of entries that a transaction may read. The commit checks each of them again. Default 10 000. */
   readonly checkedEntriesMax?: number
+  /**
+   * How many tables, value files and old log files stay open, in all databases of the process together. Others are
+   * opened when they are read. The latest `open` that gives a value decides. Default: half of the file descriptors that
+   * are free at the first `open`.
+   */
+  readonly openFilesMax?: number
 }
 
 /** @internal */
@@ -59,6 +65,8 @@ export interface Limits {
   readonly diskReserveBytes: number | undefined
   readonly snapshotAgeMaxMs: number
   readonly checkedEntriesMax: number
+  /** undefined: the limit of the process stays as it is. */
+  readonly openFilesMax: number | undefined
 }
 
 /** Options of `createMemoryBudget`. They mean the same as those of `open`, for all databases of the budget together. */
@@ -385,7 +393,7 @@ function eventsOf(given: EventListeners = {}): EventListeners {
   return given
 }
 
-const knownLimits = ['diskReserveBytes', 'snapshotAgeMaxMs', 'checkedEntriesMax']
+const knownLimits = ['diskReserveBytes', 'snapshotAgeMaxMs', 'checkedEntriesMax', 'openFilesMax']
 
 function limitsOf(given: LimitOptions = {}): Limits {
   if (typeof given !== 'object' || given === null) throw invalid('limits must be an object.')
@@ -393,14 +401,16 @@ function limitsOf(given: LimitOptions = {}): Limits {
     if (!knownLimits.includes(name))
       throw invalid(`There is no limit '${name}'${suggestion(name, knownLimits)}. Limits: ${knownLimits.join(', ')}.`)
   }
-  const { diskReserveBytes, snapshotAgeMaxMs, checkedEntriesMax } = given
+  const { diskReserveBytes, snapshotAgeMaxMs, checkedEntriesMax, openFilesMax } = given
   return Object.freeze({
     diskReserveBytes:
       diskReserveBytes === undefined
         ? undefined
         : bytesOption('limits.diskReserveBytes', diskReserveBytes, 0, 0, Number.MAX_SAFE_INTEGER),
     snapshotAgeMaxMs: bytesOption('limits.snapshotAgeMaxMs', snapshotAgeMaxMs, 600_000, 0, 2 ** 31 - 1),
-    checkedEntriesMax: bytesOption('limits.checkedEntriesMax', checkedEntriesMax, 10_000, 1, 2 ** 31 - 1)
+    checkedEntriesMax: bytesOption('limits.checkedEntriesMax', checkedEntriesMax, 10_000, 1, 2 ** 31 - 1),
+    openFilesMax:
+      openFilesMax === undefined ? undefined : bytesOption('limits.openFilesMax', openFilesMax, 0, 1, 2 ** 31 - 1)
   })
 }
 

@@ -8,7 +8,7 @@ import { Database } from '../database/database.ts'
 import { openComponents } from '../database/open.ts'
 import { lockDirectory } from '../disk/directory.ts'
 import { identityName, join, nameOf, parseName, positionName, tableName } from '../disk/files.ts'
-import type { Disk } from '../disk/fs.ts'
+import { type Disk, isOutOfDescriptors } from '../disk/fs.ts'
 import { checkIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
 import { replay } from '../engine/log/replay.ts'
@@ -152,6 +152,7 @@ async function verifyFiles(
       await check()
       files.push({ name: file, bytes: size, ok: true })
     } catch (error) {
+      if (isOutOfDescriptors(error)) throw error
       files.push({ name: file, bytes: size, ok: false, error: toVarveError(error).message })
     }
     done += size
@@ -159,21 +160,24 @@ async function verifyFiles(
   }
   if (identity !== undefined) await note(identityName, identity.size, () => checkIdentity(disk, directory))
   const engine = native.createEngine(disk.executor, disk.fs, 0)
-  for (const table of tables) {
-    await note(tableName(table.number), table.fileBytes, async () => {
-      if (reader !== undefined) return outcome(native.verifyTable(reader.tree.table(table.number).handle))
-      const opened = await outcome(
-        native.openTable(engine, join(directory, tableName(table.number)), table.number, table.id)
-      )
-      return outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
-    })
+  try {
+    for (const table of tables) {
+      await note(tableName(table.number), table.fileBytes, async () => {
+        if (reader !== undefined) return outcome(native.verifyTable(reader.tree.table(table.number).handle))
+        const opened = await outcome(
+          native.openTable(engine, join(directory, tableName(table.number)), table.number, table.id)
+        )
+        return outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
+      })
+    }
+    await note(
+      'wal',
+      walBytes.reduce((sum, one) => sum + one, 0),
+      async () => reader ?? replayOnly(engine, directory, wals, version)
+    )
+  } finally {
+    native.release(engine)
   }
-  await note(
-    'wal',
-    walBytes.reduce((sum, one) => sum + one, 0),
-    async () => reader ?? replayOnly(engine, directory, wals, version)
-  )
-  native.release(engine)
   return { ok: files.every((file) => file.ok), files }
 }
 

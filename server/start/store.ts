@@ -72,7 +72,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { effective } = context
   const archive = archiveOptionsOf(context)
   const { storage, server } = effective.config
-  const { cacheBytes, durability, diskReserveBytes } = storage
+  const { cacheBytes, durability, diskReserveBytes, openFilesMax } = storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
     if (archive !== undefined) await refuseShardAt(dataDir)
@@ -81,6 +81,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
       cacheBytes,
       durability,
       diskReserveBytes,
+      openFilesMax,
       readThreads: server.threads,
       ...(archive && { archive })
     }
@@ -181,7 +182,10 @@ async function nodeOptions(
     engine: {
       ...storedOptionsOf(effective),
       ...(storage.cacheBytes === undefined ? {} : { blockCacheBytes: storage.cacheBytes }),
-      ...(storage.diskReserveBytes === undefined ? {} : { limits: { diskReserveBytes: storage.diskReserveBytes } })
+      limits: {
+        ...(storage.diskReserveBytes === undefined ? {} : { diskReserveBytes: storage.diskReserveBytes }),
+        ...(storage.openFilesMax === undefined ? {} : { openFilesMax: storage.openFilesMax })
+      }
     },
     clock: systemClock,
     tls: cert !== undefined && key !== undefined && ca !== undefined ? { cert, key, ca, mode } : undefined,

@@ -2,6 +2,7 @@
 
 import { invalid, toVarveError, VarveError } from '../../base/errors.ts'
 import { isUrl } from '../../base/urls.ts'
+import { isOutOfDescriptors } from '../../disk/fs.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
@@ -214,6 +215,7 @@ export async function verifyListed(
     } catch (error) {
       // A bucket that cannot be reached is not damaged.
       if (error instanceof VarveError && error.code === 'VARVE_BUCKET' && !isCold(error)) throw error
+      if (isOutOfDescriptors(error)) throw error
       found = error
     }
     const name = storedName(one.table)

@@ -6,6 +6,7 @@ import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
 import { nameOf, tableName } from '../../disk/files.ts'
+import { isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
@@ -90,7 +91,7 @@ export class CompactionRunner {
   }
 
   #setAside(error: unknown): void {
-    if (!(error instanceof VarveError) || error.file === undefined) return
+    if (!(error instanceof VarveError) || error.file === undefined || isOutOfDescriptors(error)) return
     if (error.code !== 'VARVE_CORRUPTION' && error.code !== 'VARVE_IO_ERROR') return
     const { file } = error
     const { tree } = this.#context

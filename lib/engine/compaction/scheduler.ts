@@ -2,13 +2,13 @@
 //
 // A frozen memtable starts a flush. Each installed flush or compaction asks the picker for the next compaction. Failed
 // work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
-// full disk they are refused instead.
+// full disk, or without descriptors, they are refused instead.
 
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { sleep, WakeSignal } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import { isFull, isPermanent } from '../../disk/fs.ts'
+import { isFull, isOutOfDescriptors, isPermanent, isShortage } from '../../disk/fs.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing } from '../tree/pacing.ts'
@@ -39,6 +39,8 @@ export interface BackgroundCounts {
 }
 
 const backoff: Backoff = { firstMs: 20, mostMs: 5_000 }
+/** Nothing tells when descriptors are free again, and an attempt without them fails early. */
+const descriptorBackoff: Backoff = { firstMs: 20, mostMs: 500 }
 /** After this many failures (more than a second), the calls that wait for a flush reject with the error. */
 const toldTries = 7
 /** A merge of level 0 may be followed by that of another level, and by a value GC. */
@@ -65,7 +67,7 @@ export class Scheduler {
   #paused = 0
   /** A compaction is due, but there is not enough disk space for it. */
   #isShort = false
-  /** Number of consecutive compactions that failed because the disk was full. */
+  /** Number of consecutive compactions that failed for lack of disk space or descriptors. */
   #shortages = 0
   #flushWaiters: ((error: Error) => void)[] = []
 
@@ -99,6 +101,7 @@ export class Scheduler {
 
   /** Starts the flush and the compaction that are due. */
   wake(): void {
+    if (this.#context.tree.pressure() < 2) this.#context.health.endDescriptorShortage()
     this.#context.health.reportChange()
     if (this.#closing || this.#gaveUp || this.#failure !== undefined) return
     if (this.#flushing === undefined && this.#context.tree.frozen.length > 0) {
@@ -258,6 +261,7 @@ export class Scheduler {
     for (let tries = 1; ; tries++) {
       try {
         await work()
+        this.#context.health.endDescriptorShortage()
         return
       } catch (error) {
         let failures = tries
@@ -269,16 +273,18 @@ export class Scheduler {
           return
         }
         if (error instanceof VarveError && error.code === 'VARVE_POISONED') return
-        if (isFull(error)) {
+        if (isOutOfDescriptors(error)) this.#context.health.noteDescriptorShortage(error as Error)
+        if (isShortage(error)) {
           // Releases the delayed writers, because the flush or compaction that they wait for will not end soon. Their
           // writes are already in the log.
           this.#gate.release()
           if (triesMax === 1) failures = ++this.#shortages
         }
         // The flush may take long, so the calls that wait for it reject.
-        if (tries >= (isFull(error) ? 2 : toldTries))
+        if (tries >= (isShortage(error) ? 2 : toldTries))
           for (const reject of this.#flushWaiters.splice(0)) reject(error as Error)
-        const end = await sleep(timers, backoffMs(failures, backoff), this.#wakeSignal)
+        const delayMs = backoffMs(failures, isOutOfDescriptors(error) ? descriptorBackoff : backoff)
+        const end = await sleep(timers, delayMs, this.#wakeSignal)
         if (end === 'interrupted' || tries >= triesMax) return
       }
     }
@@ -291,7 +297,7 @@ export class Scheduler {
     return this.#permanentFailure
   }
 
-  /** There may be free space again: repeats failed work at once. */
+  /** There may be free space or descriptors again: repeats failed work at once. */
   retryNow(): void {
     this.#shortages = 0
     this.#wakeSignal.wake()

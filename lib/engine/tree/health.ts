@@ -3,7 +3,8 @@
 //   ok        all writes are accepted
 //   slowed    flush and compaction do not keep up, so the promises of writers are delayed
 //   stopped   the disk is full or nearly full: puts are refused; deletes, flushes and compactions use the reserve, and
-//             reads work as usual
+//             reads work as usual. Or writers would wait for a flush or compaction that gets no descriptor: all writes
+//             are refused until it succeeds
 //   poisoned  the log or the manifest could not be written. All writes are refused until the database is opened again
 //
 // The lock, which a network file system may lose, and the free space are checked after each new log segment, flush and
@@ -77,6 +78,8 @@ export class Health {
   #reported: HealthState = 'ok'
   #isClosed = false
   readonly counts = { stops: 0 }
+  /** The error for all writes while descriptors are lacking. A plain field, because each write reads it. */
+  descriptorShortage: VarveError | undefined = undefined
 
   constructor(context: HealthContext) {
     this.#context = context
@@ -85,13 +88,13 @@ export class Health {
 
   get state(): HealthState {
     if (this.#poison !== undefined) return 'poisoned'
-    if (this.#stop !== undefined) return 'stopped'
+    if (this.refusal !== undefined) return 'stopped'
     return this.#context.tree.pressure() > 0 ? 'slowed' : 'ok'
   }
 
   /** The error for puts while they are refused. */
   get refusal(): VarveError | undefined {
-    return this.#stop?.error
+    return this.descriptorShortage ?? this.#stop?.error
   }
 
   /** The last measured free space; undefined if it is not known. */
@@ -137,6 +140,7 @@ export class Health {
    * the space that was left if that is less. The rest stays for deletes and compactions.
    */
   get reserveRoomBytes(): number {
+    if (this.descriptorShortage !== undefined) return 0
     if (this.#stop === undefined) return Number.POSITIVE_INFINITY
     if (this.#freeBytes === undefined || this.reserveBytes === 0) return 0
     const leftBytes = Math.min(this.#stop.spaceBytesMax, this.#requiredBytes(0) - this.#upcomingBytes())
@@ -206,6 +210,24 @@ export class Health {
     else this.#stop.neededBytes = Math.max(this.#stop.neededBytes, neededBytes)
   }
 
+  /** A flush or compaction could not open a file. Writes are refused if they would have to wait for it. */
+  noteDescriptorShortage({ message, cause }: Error): void {
+    if (this.descriptorShortage !== undefined || this.#context.tree.pressure() < 2) return
+    const text = `Writes are refused until the process has free file descriptors: ${message}.`
+    const error = new VarveError('VARVE_IO_ERROR', text, { cause })
+    this.descriptorShortage = error
+    this.#context.emit('stall', { reason: 'descriptors', error })
+    this.reportChange()
+  }
+
+  /** A flush or compaction has succeeded, or writers need not wait for one. */
+  endDescriptorShortage(): void {
+    if (this.descriptorShortage === undefined) return
+    this.descriptorShortage = undefined
+    this.#context.emit('recovered', { reason: 'descriptors' })
+    this.reportChange()
+  }
+
   /** A flush or compaction may have freed space, so the next check follows at once. */
   noteFreedSpace(): void {
     if (this.#stop !== undefined) {
@@ -246,7 +268,7 @@ export class Health {
       })
       await this.#measuring
     }
-    const failure = this.#poison ?? this.#stop?.error
+    const failure = this.#poison ?? this.refusal
     if (failure !== undefined) throw failure
   }
 

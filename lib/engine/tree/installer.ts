@@ -5,7 +5,7 @@
 import type { DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
-import { attempt, type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
+import { attempt, type Disk, isFull, isShortage } from '../../disk/fs.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
 import { type Format, formatOf, type Manifest } from './manifest.ts'
@@ -97,7 +97,7 @@ export class Installer {
           })
       )
     } catch (error) {
-      if (!isFull(error) && !isOutOfDescriptors(error)) throw this.#poison(error)
+      if (!isShortage(error)) throw this.#poison(error)
       // An incomplete line is ignored when the manifest is read.
       await this.#discard(tables)
       throw error
@@ -133,7 +133,7 @@ export class Installer {
     try {
       await this.#context.manifest.renew(this.#context.nextNumber, format)
     } catch (error) {
-      throw isFull(error) ? error : this.#poison(error)
+      throw isShortage(error) ? error : this.#poison(error)
     }
   }
 

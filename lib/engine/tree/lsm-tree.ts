@@ -58,9 +58,12 @@ export interface LsmTreeOptions {
   readonly tableBytes: number
 }
 
-/** Whether a table is so small that it keeps its descriptor only while few such files are open in the process. */
-export const mayClose = ({ fileBytes }: TableFile, tableBytes: number): boolean =>
-  fileBytes < Math.min(1 << 20, tableBytes / 8)
+/**
+ * How a table shares the descriptors of the process: small ones get few. REQUIRES: its file is not removed while it is
+ * open.
+ */
+export const poolingOf = ({ fileBytes }: TableFile, tableBytes: number): native.Pooling =>
+  fileBytes < Math.min(1 << 20, tableBytes / 8) ? 2 : 1
 
 export class LsmTree {
   readonly #options: LsmTreeOptions
@@ -170,7 +173,7 @@ export class LsmTree {
   async open(file: TableFile): Promise<void> {
     const { engine, directory, tableBytes } = this.#options
     const path = join(directory, tableName(file.number))
-    const job = native.openTable(engine, path, file.number, file.id, mayClose(file, tableBytes))
+    const job = native.openTable(engine, path, file.number, file.id, poolingOf(file, tableBytes))
     const { table, pinnedBytes } = await outcome(job)
     this.#tables.set(file.number, { handle: table, pinnedBytes })
   }

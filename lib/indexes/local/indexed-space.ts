@@ -7,6 +7,7 @@ import { invalid, VarveError } from '../../base/errors.ts'
 import { nearest } from '../../base/nearest.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
+import { isShortage } from '../../disk/fs.ts'
 import type { Derived, Fetches, Slices } from '../../engine/write/derived.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -394,10 +395,10 @@ export class IndexedSpace implements Derived {
       .catch(noop)
   }
 
-  // Starts a build that has not begun, or has failed on a full disk. REQUIRES: the disk accepts puts.
+  // Starts a build that has not begun, or has failed for lack of space or descriptors. REQUIRES: the disk accepts puts.
   #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
-    const hasMetFullDisk = live === undefined || (live.failure as VarveError | undefined)?.code === 'VARVE_DISK_FULL'
-    if (definition !== undefined && hasMetFullDisk) void Promise.resolve().then(() => this.#maintain(name))
+    const maySucceed = live === undefined || isShortage(live.failure)
+    if (definition !== undefined && maySucceed) void Promise.resolve().then(() => this.#maintain(name))
   }
 
   // Refuses a put if the index is unique, because an index whose build has failed cannot recognise a duplicate.

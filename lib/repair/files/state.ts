@@ -6,7 +6,7 @@
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { currentName, join, parseName, tableName } from '../../disk/files.ts'
-import type { Disk } from '../../disk/fs.ts'
+import { type Disk, isOutOfDescriptors } from '../../disk/fs.ts'
 import { currentManifest, readableEdits, readManifest } from '../../engine/tree/manifest.ts'
 import type { TableFile, Version } from '../../engine/tree/version.ts'
 import { changedOptions, type StoredOptions } from '../../options/stored-options.ts'
@@ -46,6 +46,7 @@ export async function twice<Result>(call: () => Promise<Result>): Promise<Result
 
 /** Returns the error if it is a sign of damage, and throws it otherwise. */
 export function damageOf(error: unknown): VarveError {
+  if (isOutOfDescriptors(error)) throw error
   if (error instanceof VarveError && ['VARVE_CORRUPTION', 'VARVE_IO_ERROR', 'VARVE_TOO_LARGE'].includes(error.code)) {
     return error
   }

@@ -110,6 +110,8 @@ export function newTable(context: RepairContext): NewFile {
   return file
 }
 
+const pooled: native.Pooling = 1
+
 export async function withOpened<Result>(
   { engine, directory, signal }: RepairContext,
   tables: readonly TableFile[],
@@ -119,7 +121,7 @@ export async function withOpened<Result>(
   try {
     for (const { number, id } of tables) {
       const path = join(directory, tableName(number))
-      handles.push((await twice(() => outcome(native.openTable(engine, path, number, id), signal))).table)
+      handles.push((await twice(() => outcome(native.openTable(engine, path, number, id, pooled), signal))).table)
     }
     return await use(handles)
   } finally {

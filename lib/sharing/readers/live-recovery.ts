@@ -1,7 +1,8 @@
 // LiveRecovery: reads the state of a directory without a lock, while another process may write to it. The result is a
 // state that the database has had, with all writes that were acknowledged before the call.
 //
-// - A table never changes, and stays readable through its descriptor after the writer has removed it.
+// - A table never changes, and stays readable through its descriptor after the writer has removed it. So the pool of
+//   descriptors does not get it.
 // - The writer reuses a segment of the log only after the manifest has recorded a flush. So a replay counts only if the
 //   manifest records the same flush before and after it. Otherwise it is repeated.
 // - A writer that flushes faster than the log can be replayed soon has all those writes in tables. Any part of the log
@@ -140,7 +141,7 @@ export class LiveRecovery {
           { ...version, levels: [[file]] },
           new Set(),
           'standalone',
-          () => false
+          () => 0
         )
         table = tables.get(file.number) as OpenedTable
         this.#opened.set(identity, table)

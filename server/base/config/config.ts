@@ -74,6 +74,7 @@ export interface ServerConfig {
     readonly eviction: Values['storage.eviction']
     readonly compression: 'none' | 'lz4' | 'zstd'
     readonly diskReserveBytes: number | undefined
+    readonly openFilesMax: number | undefined
     readonly historyBytes: number | undefined
     readonly logExpiries: true | undefined
   }
@@ -166,6 +167,7 @@ export function configOf(values: Values): ServerConfig {
       dataBytesMax: values['storage.max_size'],
       eviction: values['storage.eviction'],
       diskReserveBytes: values['storage.disk_reserve'],
+      openFilesMax: values['storage.open_files'],
       historyBytes: values['storage.history'],
       logExpiries: values['storage.log_expiries'] || undefined
     },

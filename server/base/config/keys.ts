@@ -132,6 +132,10 @@ const keys = {
     size,
     'disk space that puts leave free; default: 1/8 of the space that is free or used by the database, at most 64 MiB'
   ),
+  'storage.open_files': optional(
+    integer(1, 2 ** 31 - 1),
+    'tables, value files and old log files that stay [open](library/many-databases.md#descriptors); default: half of the free file descriptors'
+  ),
   'storage.history': optional(
     size,
     'size of the log that is kept for [change feeds](server/changes.md) after it is flushed; not set: the stored value, if any'

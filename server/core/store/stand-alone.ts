@@ -40,6 +40,7 @@ export interface DatabaseStoreOptions {
   readonly durability?: 'interval' | 'sync' | 'os'
   readonly compression?: 'none' | 'lz4' | 'zstd'
   readonly diskReserveBytes?: number | undefined
+  readonly openFilesMax?: number | undefined
   readonly historyBytes?: number
   readonly logExpiries?: boolean
   readonly archive?: ArchiveOptions
@@ -93,12 +94,15 @@ export class DatabaseStore implements Store {
   }
 
   static async open(path: string, options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {
-    const { cacheBytes, diskReserveBytes, ...others } = options
+    const { cacheBytes, diskReserveBytes, openFilesMax, ...others } = options
     const memory =
       cacheBytes === undefined ? {} : { blockCacheBytes: cacheBytes, memoryBytes: cacheBytes + memoryBesideCacheBytes }
-    const limits = diskReserveBytes === undefined ? {} : { limits: { diskReserveBytes } }
+    const limits = {
+      ...(diskReserveBytes === undefined ? {} : { diskReserveBytes }),
+      ...(openFilesMax === undefined ? {} : { openFilesMax })
+    }
     return new DatabaseStore(
-      await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...memory, ...limits, ...others }),
+      await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...memory, limits, ...others }),
       options.durability === 'sync'
     )
   }
