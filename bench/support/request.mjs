@@ -25,6 +25,7 @@ export const suites = {
   compression: { file: './compression.mjs', names: ['compression'], entries: 150_000 },
   opening: { file: './opening.mjs', names: ['opening'], entries: 2_000_000 },
   databases: { file: './databases.mjs', names: ['databases'] },
+  descriptors: { file: './descriptors.mjs', names: ['descriptors'] },
   serve: { file: './serve.mjs', names: ['serve'] },
   starts: { file: './starts.mjs', names: ['starts'] },
   copies: { file: './copies.mjs', names: ['copies'], entries: 1_000_000 },

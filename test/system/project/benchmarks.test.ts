@@ -49,7 +49,8 @@ const isLinux = process.platform === 'linux'
 const isWhole = campaign('benchmarks, each in all its parts', { short: false, long: true })
 
 for (const [suite, { names }] of Object.entries(suites).filter(([suite]) => !withOwnTest.includes(suite))) {
-  test.runIf(skipUnless('benchmarks of Linux', suite !== 'churn' || isLinux, 'they read /proc'))(suite, async () => {
+  const runsHere = isLinux || !['churn', 'descriptors'].includes(suite)
+  test.runIf(skipUnless('benchmarks of Linux', runsHere, 'they read /proc'))(suite, async () => {
     for (const name of isWhole ? names : names.slice(0, 1)) expect(await trial(name)).toMatchObject({ bench: suite })
   })
 }
