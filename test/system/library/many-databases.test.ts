@@ -23,6 +23,6 @@ test.runIf(skipUnless('open and close', existsSync('/proc/self/task'), 'needs /p
     expect(found.descriptors).toBeLessThanOrEqual(3 * count)
     expect(found.threads).toBeLessThanOrEqual(16)
     expect(found).toMatchObject({ complete: count, replacedLog: 'VARVE_POISONED', afterShortage: 'written' })
-    expect(found.inShortage).toBe('VARVE_IO_ERROR')
+    expect(found).toMatchObject({ firstInShortage: 'written', inShortage: 'VARVE_IO_ERROR' })
   }
 )

@@ -25,19 +25,24 @@ for (let i = 0; i < count; i++) {
 const found = { descriptors: countOf('fd') - before.descriptors, threads: countOf('task') - before.threads }
 
 // The first databases have closed their logs by now.
-const [replaced, starved] = all
+const [replaced] = all
 for (const name of readdirSync(replaced.path))
   if (name.endsWith('.wal')) writeFileSync(join(replaced.path, name), 'other')
 found.replacedLog = await outcomeOf(replaced.put('d', 'lost'))
 
+// Each write opens a log in place of tables, and the program takes the other descriptors, until no table is open.
 const taken = []
-try {
-  for (;;) taken.push(openSync('/dev/null', 'r'))
-} catch {
-  found.inShortage = await outcomeOf(starved.put('d', 'refused'))
-}
+let starved = 0
+do {
+  try {
+    for (;;) taken.push(openSync('/dev/null', 'r'))
+  } catch {
+    found.inShortage = await outcomeOf(all[++starved].put('d', 'early'))
+    found.firstInShortage ??= found.inShortage
+  }
+} while (found.inShortage === 'written' && starved < count / 2)
 for (const descriptor of taken) closeSync(descriptor)
-found.afterShortage = await outcomeOf(starved.put('d', '1'))
+found.afterShortage = await outcomeOf(all[starved].put('d', 'late'))
 
 found.complete = Number((await replaced.values().all()).join() === '0,0,0')
 await replaced.close()
