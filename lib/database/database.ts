@@ -258,7 +258,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Whether the database accepts writes:
    * - 'ok': all writes are accepted.
    * - 'slowed': writes resolve later, because flushes and compactions do not keep up.
-   * - 'stopped': puts are refused, because the disk is full or nearly full.
+   * - 'stopped': puts are refused, because the disk is full or nearly full; or all writes, for lack of file descriptors.
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {
@@ -271,7 +271,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.components.health.reserveRoomBytes
   }
 
-  /** The error of puts while the disk is full. @internal */
+  /** The error of puts while the disk is full, or descriptors are lacking. @internal */
   get putRefusal(): Error | undefined {
     return this.components.health.refusal
   }

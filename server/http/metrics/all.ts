@@ -15,7 +15,7 @@ import { exposeServer, type ServerFigures } from './server.ts'
 export interface MetricSources {
   /** Undefined while the server is starting. */
   readonly server: ServerFigures | undefined
-  readonly database: (Pick<Database, 'stats' | 'health'> & { readonly path?: string }) | undefined
+  readonly database: (Pick<Database, 'stats' | 'health'> & Partial<Pick<Database, 'path' | 'putRefusal'>>) | undefined
   /** The cluster of a member that does not serve yet. */
   readonly view?: ClusterView | undefined
   /** The name of the member's shard. It labels all samples, so that queries can tell the groups apart. */
@@ -82,7 +82,7 @@ export function checksOf({
   return {
     accepting: server.isStopping ? 'the server is stopping' : undefined,
     log: health === 'poisoned' ? 'a write of the log failed: start the server again' : undefined,
-    disk: health === 'stopped' ? 'the disk is full: puts are refused until there is space' : undefined,
+    disk: health === 'stopped' ? stopReason(database.putRefusal) : undefined,
     ...(stalls?.reason === undefined ? {} : { stall: stalls.reason }),
     ...(server.cluster?.freshness?.isStale === true ? { reads: stale } : {}),
     ...(server.cluster === undefined ? {} : { leader: leaderFault(server.cluster) }),
@@ -113,3 +113,9 @@ const damaged = 'a table of this member is damaged: it takes the tables of the l
 
 const leaderFault = ({ view }: ClusterFigures): string | undefined =>
   leaderOf(view) === undefined ? 'no leader is known: calls wait for one' : undefined
+
+function stopReason(refusal: Error | undefined): string {
+  return (refusal as NodeJS.ErrnoException | undefined)?.code === 'VARVE_IO_ERROR'
+    ? 'the process has no file descriptor left: writes are refused until some are free; raise the limit with ulimit -n'
+    : 'the disk is full: puts are refused until there is space'
+}

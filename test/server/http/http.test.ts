@@ -94,6 +94,13 @@ describe('health', () => {
     expect(JSON.parse(verbose[1])).toMatchObject({ ok: false, checks: { [check]: { ok: false } } })
   })
 
+  test('a server without descriptors does not blame a full disk', () => {
+    const putRefusal = Object.assign(new Error('Too many open files'), { code: 'VARVE_IO_ERROR' })
+    const database = { stats: () => store.database.stats(), health: 'stopped', putRefusal } as const
+    const { disk } = checksOf({ server: figures, database })
+    expect(disk).toMatch(/no file descriptor left.*ulimit -n/)
+  })
+
   test('a slowed server is ready', async () => {
     health = 'slowed'
     const [status] = await get('/readyz')
