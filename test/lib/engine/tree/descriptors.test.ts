@@ -2,6 +2,7 @@
 import { constants } from 'node:os'
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
+import { verifyBackupIn } from '../../../../lib/backup/copies/backups.ts'
 import type { Database } from '../../../../lib/database/database.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
 import { campaign } from '../../../support/campaign.ts'
@@ -107,4 +108,37 @@ test('verify and repair do not take a file that they cannot open for damaged', a
   }
   native.memoryFaults(machine.fs, null)
   expect(await filesOf(machine)).toEqual(before)
+})
+
+test('verifyBackup does not take a file that it cannot open for damaged', async () => {
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open(pooled))
+  await machine.run(db.put('a', 'b').then(() => db.backup('/backups')))
+  await machine.run(db.close())
+  const verify = () => machine.run(verifyBackupIn('/backups', {}, machine.environment))
+  native.memoryFaults(machine.fs, { atCall: 0, operations: 1 })
+  expect((await verify()).ok).toBe(true)
+  const opens = native.memoryCalls(machine.fs)
+  expect(opens).toBeGreaterThan(1)
+  for (let atCall = 1; atCall <= opens; atCall++) {
+    // The catalogues are read again after a failure, so only this one open may fail.
+    native.memoryFaults(machine.fs, { atCall, operations: 1, errno: constants.errno.EMFILE })
+    await expect(verify()).rejects.toMatchObject(shortage)
+  }
+})
+
+test('a write restarts the build of an index that has found no descriptor', async () => {
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open({ ...pooled, valueEncoding: 'json' }))
+  const put = (key: string, n: number) => machine.run(db.put(key, { n, text: key.repeat(1000) } as never))
+  for (const [n, key] of keys.entries()) await put(key, n)
+  await machine.run(db.compact())
+  const { ready } = db.index('n', 'n', { unique: true })
+  starve(machine)
+  await expect(machine.run(ready)).rejects.toMatchObject(shortage)
+  native.memoryFaults(machine.fs, null)
+  await expect(put('new', 7)).rejects.toThrow("The unique index 'n' is not built")
+  await expect(put('new', 7)).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
+  await put('new', -1)
+  await machine.run(db.close())
 })
