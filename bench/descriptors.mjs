@@ -3,7 +3,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { open } from '../dist/lib/index.js'
@@ -11,6 +11,7 @@ import { limit } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 
 const program = fileURLToPath(import.meta.url)
+const memory = '/dev/shm'
 const fewDescriptors = 256
 const valueBytes = 8 << 10
 const valuesPerFile = 4
@@ -20,7 +21,7 @@ const descriptors = () => readdirSync('/proc/self/fd').length
 
 export async function run({ count = sized(20_000, 40), directory }) {
   const keys = count * valuesPerFile
-  await fill(directory, keys)
+  await fillQuickly(directory, keys)
 
   const measured = (most) => {
     const limited = ['-c', `ulimit -n ${most}; exec "$@"`, 'sh', process.execPath, program, directory, String(keys)]
@@ -30,6 +31,19 @@ export async function run({ count = sized(20_000, 40), directory }) {
   console.table(rows)
   // The directory and the lock are outside of the pool.
   return { rows, limits: [limit('descriptors under the limit', rows[0].descriptors, fewDescriptors / 2 + 2, '')] }
+}
+
+// A load syncs two files for each value file, which takes no time in memory. It needs room for the values twice.
+async function fillQuickly(directory, keys) {
+  const room = existsSync(memory) ? statfsSync(memory) : { bavail: 0, bsize: 0 }
+  if (room.bavail * room.bsize < 3 * keys * valueBytes) return fill(directory, keys)
+  const draft = mkdtempSync(join(memory, 'varve-'))
+  try {
+    await fill(draft, keys)
+    cpSync(draft, directory, { recursive: true })
+  } finally {
+    rmSync(draft, { recursive: true })
+  }
 }
 
 async function fill(directory, keys) {
