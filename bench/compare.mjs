@@ -41,7 +41,8 @@ export function run({ names: [, suite], flags, directory, UsageError }) {
   if (needsSqlite && !isTrial()) install(sqlite)
   // A trial installs nothing.
   const others = list.split(',').filter((store) => !(needsSqlite && isTrial() && store === sqlite))
-  const common = [suite, ...Object.entries(passed).map(([name, value]) => `--${name}=${value}`)]
+  const given = Object.entries(passed).filter(([, value]) => value !== false)
+  const common = [suite, ...given.map(([name, value]) => (value === true ? `--${name}` : `--${name}=${value}`))]
   const [runs, failed, start] = [[], [], Date.now()]
   let timeoutMs
   for (let round = 1; round <= Number(rounds); round++) {

@@ -105,6 +105,7 @@ export const longParts = {
   'request-shapes': { tests: 'system/server/request-shapes' },
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
+  benchmarks: { tests: 'system/project/benchmarks' },
   project: { tests: 'system/', programs: ['scripts/lint.mjs --only=units'] },
   native: {
     programs: [
