@@ -182,6 +182,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.components.orphanGc.isPaused = isBuilding
   }
 
+  /** For a server, whose writers wait for the removal of orphans too. @internal */
+  get orphanPacing(): Pick<Components['orphanGc'], 'keepUp' | 'writtenBytes' | 'size'> {
+    return this.components.orphanGc
+  }
+
   /** A server removes the expired fields of hashes in these spaces, because it has to report them. @internal */
   leaveExpiredFieldsIn(spaceNames: readonly string[]): void {
     this.components.orphanGc.servedSpaces = spaceNames

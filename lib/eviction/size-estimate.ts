@@ -70,6 +70,8 @@ export class Sample {
   keys = 0
   /** The number of keys and sub-entries that the sample holds. */
   size = 0
+  /** Whether it has ever had a collection. The files keep the sub-entries for longer than the sample does. */
+  hasCollections = false
   #threshold: number
   readonly #spaces = new Map<number, Map<string, SampledKey>>()
   readonly #collections = new Map<string, SampledCollection>()
@@ -85,10 +87,6 @@ export class Sample {
 
   get threshold(): number {
     return this.#threshold
-  }
-
-  get hasCollections(): boolean {
-    return this.#collections.size > 0
   }
 
   /** Replaces the entry of a key. Returns its collection, if the entry is a head with sub-entries. */
@@ -227,6 +225,7 @@ export class Sample {
   #collection(id: string): SampledCollection {
     const known = this.#collections.get(id) ?? { id, subEntries: new Map(), bytes: 0, head: undefined, state: 'new' }
     this.#collections.set(id, known)
+    this.hasCollections = true
     return known
   }
 

@@ -3,11 +3,12 @@
 
 import { noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
-import { timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { tiers } from '../../engine/read/reader.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
+import type { PaceHost } from '../structures/orphan-pace.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
 import type { CollectionsContext } from './context.ts'
 import { RemovalPass, type RemovalStep, removalPauseMs, removalStep, removalWorkOf } from './field-removal.ts'
@@ -54,22 +55,31 @@ const pauseMsMax = 1_000
 
 export class LocalOrphanPass {
   readonly #context: CollectionsContext
+  readonly #mayRun: () => boolean
   readonly #pass: OrphanPass
   /** For how long the last step has occupied the event loop. */
   #spentMs = 0
 
-  constructor(context: CollectionsContext, mayRun: () => boolean) {
+  constructor(context: CollectionsContext, host: Omit<PaceHost, 'after'>) {
     this.#context = context
+    this.#mayRun = host.mayRun
     this.#pass = new OrphanPass({
-      decide: async (from) => {
-        const step = await decide(context, mayRun, (workspace, mayBlock) => this.#delete(workspace, from, mayBlock))
-        this.#spentMs = step?.spentMs ?? 0
-        await step?.written
+      ...host,
+      after: (ms, call) => keepAliveTimers.after(ms, call),
+      decide: (from) => {
+        const step = this.#decide(from)
+        const ended: Promise<void> = step.then(noop, noop).then(() => void context.orphanGcPasses.delete(ended))
+        context.orphanGcPasses.add(ended)
         return step
       },
       logPosition: () => context.writer.counts.records,
       nowMs: context.time.now
     })
+  }
+
+  /** @see OrphanPace.keepUp */
+  keepUp(): Promise<void> | undefined {
+    return this.#pass.pace.keepUp()
   }
 
   /** Makes a step if one is due. Resolves to the pause before the next, which is `passMs` between two passes. */
@@ -81,6 +91,16 @@ export class LocalOrphanPass {
   async runWhole(): Promise<void> {
     do await this.#pass.step()
     while (this.#pass.isRunning)
+  }
+
+  async #decide(from: Uint8Array | undefined): Promise<OrphanStep | undefined> {
+    const context = this.#context
+    const step = await decide(context, this.#mayRun, (workspace, mayBlock) => this.#delete(workspace, from, mayBlock))
+    this.#spentMs = step?.spentMs ?? 0
+    // The deletes only have to be applied. Their promise also waits for a sync, and with the writers for this pass.
+    if (step?.written !== undefined) await Promise.race([step.written, context.writer.drain()])
+    await context.turn.spend(ownersPerStep)
+    return step
   }
 
   #delete(workspace: Workspace, from: Uint8Array | undefined, mayBlock: boolean): OrphanStep {

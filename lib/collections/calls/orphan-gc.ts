@@ -3,6 +3,7 @@
 import { toVarveError } from '../../base/errors.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
 import { timers } from '../../base/timers.ts'
+import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
 import { LocalOrphanPass, LocalRemovalPass } from './local-passes.ts'
@@ -10,6 +11,8 @@ import { LocalOrphanPass, LocalRemovalPass } from './local-passes.ts'
 /** The pause between two passes over the orphans. */
 const passMs = 10_000
 const retryMs = 10_000
+/** Writes ask for no step before this, so that a short program does not load the code of collections. */
+const unpacedBytes = 2 ** 20
 
 export class OrphanGc {
   /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
@@ -17,6 +20,7 @@ export class OrphanGc {
   /** @see Database.leaveExpiredFieldsIn */
   servedSpaces: readonly string[] = []
   readonly #context: CollectionsContext
+  #orphans: LocalOrphanPass | undefined
   #orphanDriver: PassDriver | undefined
   #fieldDriver: PassDriver | undefined
   #isEnded = false
@@ -30,11 +34,11 @@ export class OrphanGc {
   start(): void {
     const context = this.#context
     if (this.#isEnded || context.dataFormat < 3 || context.applier !== undefined) return
-    let orphans: LocalOrphanPass | undefined
+    context.writer.backpressure.keepUpWithOrphans = () => this.keepUp()
     this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
       // Creating it earlier would make each `open` load the code of collections.
-      orphans ??= this.#createOrphanPass()
-      return orphans.step(passMs)
+      this.#orphans ??= this.#createOrphanPass()
+      return this.#orphans.step(passMs)
     })
     if (!this.#removesFields || context.dataFormat < 4 || this.#fieldDriver !== undefined) return
     const pass = new LocalRemovalPass(context, {
@@ -42,6 +46,28 @@ export class OrphanGc {
       isServed: (name) => this.servedSpaces.includes(name)
     })
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass.step())
+  }
+
+  /** @see OrphanPace.keepUp */
+  keepUp(): Promise<void> | undefined {
+    if (this.#isEnded || this.#orphanDriver === undefined || this.writtenBytes() < unpacedBytes) return undefined
+    try {
+      this.#orphans ??= this.#createOrphanPass()
+    } catch {
+      // The code cannot be loaded. That must not fail a write, and the driver reports it.
+      return undefined
+    }
+    return this.#orphans.keepUp()
+  }
+
+  readonly writtenBytes = (): number =>
+    this.#context.applier?.counts.payloadBytes ?? this.#context.writer.backpressure.writtenBytes
+
+  readonly size = (): DatabaseSize => {
+    const { tree, writer } = this.#context
+    let dataBytes = tree.unflushedBytes()
+    for (const level of tree.version.levels) for (const table of level) dataBytes += table.plainBytes ?? table.fileBytes
+    return { dataBytes, hasCache: writer.observers.meter !== undefined }
   }
 
   end(): void {
@@ -62,7 +88,8 @@ export class OrphanGc {
   }
 
   #createOrphanPass(): LocalOrphanPass {
-    return new LocalOrphanPass(this.#context, () => this.isPaused?.() !== true)
+    const { writtenBytes, size } = this
+    return new LocalOrphanPass(this.#context, { mayRun: () => this.isPaused?.() !== true, writtenBytes, size })
   }
 
   #drive(what: string, firstMs: number, step: () => Promise<number>): PassDriver {

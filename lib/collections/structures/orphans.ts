@@ -4,6 +4,7 @@ import { isCorruption } from '../../base/errors.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
 import { trailerOf } from './field-expiry/trailer.ts'
 import { idOf } from './head.ts'
+import { OrphanPace, type PaceHost } from './orphan-pace.ts'
 import type { CollectionStore } from './store.ts'
 import {
   allOwners,
@@ -87,7 +88,7 @@ function fewSubEntries(store: SubEntryStore, id: Buffer): Buffer[] | undefined {
 }
 
 /** What an OrphanPass needs of a stand-alone database or of the leader of a cluster. */
-export interface OrphanPassHost {
+export interface OrphanPassHost extends PaceHost {
   /**
    * Runs `orphanGcStep` from a position as a decision, and stores its deletes. Undefined: it may not run at present.
    */
@@ -98,9 +99,11 @@ export interface OrphanPassHost {
   nowMs(): number
 }
 
-/** The repeated pass over all large collections. It knows whether a step is needed, and its host sets the pace. */
+/** The repeated pass over all large collections. Its steps follow the writes (`pace`), and a timer of its host. */
 export class OrphanPass {
+  readonly pace: OrphanPace
   readonly #host: OrphanPassHost
+  #stepping: Promise<boolean> | undefined
   /** Where the running pass continues. */
   #next: Uint8Array | undefined
   /** The `logPosition` at the beginning of the last pass. */
@@ -110,6 +113,7 @@ export class OrphanPass {
 
   constructor(host: OrphanPassHost) {
     this.#host = host
+    this.pace = new OrphanPace(host, () => this.step())
   }
 
   get isRunning(): boolean {
@@ -121,12 +125,23 @@ export class OrphanPass {
     return this.isRunning || this.#host.logPosition() !== this.#begunAt || this.#host.nowMs() >= this.#expiresAt
   }
 
-  /** Resolves to false if the host has put the step off. After an error, the pass begins again. */
-  async step(): Promise<boolean> {
+  /**
+   * Makes a step, or joins the running one. Resolves to false if the host has put it off. After an error, the pass
+   * begins again.
+   */
+  step(): Promise<boolean> {
+    this.#stepping ??= this.#step().finally(() => {
+      this.#stepping = undefined
+    })
+    return this.#stepping
+  }
+
+  async #step(): Promise<boolean> {
     const position = this.#host.logPosition()
     try {
       const step = await this.#host.decide(this.#next)
       if (step === undefined) return false
+      this.pace.noteStep(step, !this.isRunning)
       if (!this.isRunning) this.#begunAt = position
       this.#expiresAt = this.isRunning ? Math.min(this.#expiresAt, step.expiresAt) : step.expiresAt
       this.#next = step.next

@@ -31,6 +31,10 @@ const delayMsMax = 1000
 const mergeCostOf = (bytes: number, operations: number): number => Math.min(bytes, bytes / 6 + 100 * operations)
 
 export class Backpressure {
+  /** The bytes of all written records. */
+  writtenBytes = 0
+  /** Returns what writers have to wait for, if the removal of dead collections is behind. */
+  keepUpWithOrphans: (() => Promise<void> | undefined) | undefined
   readonly #context: BackpressureContext
   /** Makes closing wait for a delayed record. */
   readonly #track: (work: Promise<unknown>) => void
@@ -56,6 +60,7 @@ export class Backpressure {
   /** Must be called for each written record, before `admit`. */
   noteWritten(bytes: number, operations: number): void {
     const { tree, memtableBytes } = this.#context
+    this.writtenBytes += bytes
     if (tree.pressure() !== 1) return
     const excess = tree.backlog - limits.level0Slow
     const most = Math.min(excess < 0 ? rate.flush : rate.level0, memtableBytes / flushMsMin)
@@ -81,7 +86,9 @@ export class Backpressure {
   }
 
   #delayOf({ eviction }: PendingRecord): Promise<void> | undefined {
-    return eviction === undefined ? this.#delay() : eviction.then(() => this.#delay())
+    const orphans = this.keepUpWithOrphans?.()
+    const removal = eviction?.then(() => orphans) ?? orphans
+    return removal === undefined ? this.#delay() : removal.then(() => this.#delay())
   }
 
   #delay(): Promise<void> | undefined {

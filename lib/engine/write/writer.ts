@@ -76,6 +76,10 @@ export class Writer {
     return this.#recordWriter.observers
   }
 
+  get backpressure(): RecordWriter['backpressure'] {
+    return this.#recordWriter.backpressure
+  }
+
   get isStalled(): boolean {
     return this.#recordWriter.backpressure.isStalled
   }

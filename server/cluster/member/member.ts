@@ -271,6 +271,10 @@ export class ClusterMember implements Store {
     return new PinnedDatabase(this.reads, database)
   }
 
+  keepUpWithOrphans(): Promise<void> | undefined {
+    return this.#orphanGc.keepUp()
+  }
+
   get isLocked(): boolean {
     return this.#writes.isLocked
   }

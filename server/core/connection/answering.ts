@@ -145,7 +145,7 @@ export class Answering implements Output, Asker {
     }
     const finish = () =>
       this.#connection.resume(() => this.#finishBurst(pending, whole.count - whole.from, [reply as Reply]))
-    const backpressure = this.#caller.server.activity.quota.eviction?.backpressure()
+    const backpressure = this.#caller.server.activity.backpressure()
     if (backpressure === undefined) finish()
     else backpressure.then(finish, this.#connection.abandon)
   }

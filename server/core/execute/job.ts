@@ -257,7 +257,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       this.leavesWaiters = false
       return waits.served().then(() => this.#afterWrite(replies))
     }
-    const backpressure = activity.quota.eviction?.backpressure()
+    const backpressure = activity.backpressure()
     return backpressure !== undefined && this.requests.some(mayAddData) ? backpressure.then(() => replies) : replies
   }
 

@@ -67,6 +67,12 @@ export class Activity {
     this.#summaries = await this.#store.databases.summaries().catch(() => [])
   }
 
+  /** What the reply to a write has to wait for; undefined while eviction and the removal of dead collections keep up. */
+  backpressure(): Promise<void> | undefined {
+    const orphans = this.#store.keepUpWithOrphans?.()
+    return this.quota.eviction?.backpressure()?.then(() => orphans) ?? orphans
+  }
+
   /** Has to be called about once a second. */
   tick(): void {
     this.usage.tick()

@@ -123,6 +123,11 @@ export class DatabaseStore implements Store {
     return readValues(this.reads, keys)
   }
 
+  /** The database delays its records for that too, but not those that are written under the write lock. */
+  keepUpWithOrphans(): Promise<void> | undefined {
+    return this.database.orphanPacing.keepUp()
+  }
+
   get isLocked(): boolean {
     return this.#queue.isLocked
   }

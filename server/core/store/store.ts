@@ -327,6 +327,8 @@ export interface Store extends BasicStore {
   readonly library?: Library | undefined
   /** A sliced execution holds the write lock, so a write would have to wait. */
   readonly isLocked?: boolean
+  /** Has to follow writes. Returns what their replies have to wait for, if the removal of dead collections is behind. */
+  keepUpWithOrphans?(): Promise<void> | undefined
   /** Linearizable reads. */
   readonly reads: Reads
   readsAt(consistency: ReadConsistency): Reads

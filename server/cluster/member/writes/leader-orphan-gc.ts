@@ -3,8 +3,9 @@
 // being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
 // expired in the other shard.
 
-import { type Cancel, noop, PassDriver } from '../../../../lib/internal/base.ts'
+import { type Cancel, PassDriver } from '../../../../lib/internal/base.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/internal/collections.ts'
+import type { Member } from '../../../../lib/internal/member.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { isInTransit } from '../../../base/topology/shards/move-steps.ts'
 import type { ShardState } from '../../../core/store/shard-state.ts'
@@ -15,6 +16,7 @@ import type { LogTime } from '../time/log-time.ts'
 import { tickMs } from '../timing.ts'
 
 export interface LeaderOrphanGcContext {
+  readonly database: Pick<Member['database'], 'orphanPacing'>
   readonly databases: MemberDatabases
   readonly leadership: Leadership
   readonly shard: ShardState
@@ -39,31 +41,48 @@ export class LeaderOrphanGc {
     decide: (from) =>
       this.#context.decide({ keys: [], count: 4 * ownersPerStep, decide: (view) => this.#deleteOrphans(view, from) }),
     logPosition: () => this.#context.databases.lastApplying,
-    nowMs: () => this.#context.time.nowMs()
+    nowMs: () => this.#context.time.nowMs(),
+    mayRun: () => this.#mayRun,
+    writtenBytes: () => this.#context.database.orphanPacing.writtenBytes(),
+    size: () => this.#context.database.orphanPacing.size(),
+    after: (ms, call) => this.#after(ms, call)
   })
-  /** The timer of the driver. It counts the ticks of the member, so it stops with them. */
-  #timer: { leftMs: number; call(): void } = { leftMs: 0, call: noop }
+  /** They count the ticks of the member, so they stop with them. */
+  readonly #timers = new Set<{ leftMs: number; call(): void }>()
 
   constructor(context: LeaderOrphanGcContext) {
     this.#context = context
-    const after = (leftMs: number, call: () => void): Cancel => {
-      this.#timer = { leftMs, call }
-      return noop
-    }
+    const after = this.#after.bind(this)
     // The member reports a lost leadership, a full disk and a damaged table itself.
     new PassDriver({ after }, { step: () => this.#step(), retryMs: passMs }).start(passMs)
   }
 
   tick(): void {
-    const timer = this.#timer
-    if (timer.leftMs <= 0) return
-    timer.leftMs -= tickMs
-    if (timer.leftMs <= 0) timer.call()
+    if (!this.#mayRun) this.#pass.pace.reset()
+    for (const timer of [...this.#timers]) {
+      timer.leftMs -= tickMs
+      if (timer.leftMs <= 0 && this.#timers.delete(timer)) timer.call()
+    }
+  }
+
+  /** @see OrphanPace.keepUp */
+  keepUp(): Promise<void> | undefined {
+    return this.#pass.pace.keepUp()
+  }
+
+  #after(leftMs: number, call: () => void): Cancel {
+    const timer = { leftMs, call }
+    this.#timers.add(timer)
+    return () => void this.#timers.delete(timer)
+  }
+
+  get #mayRun(): boolean {
+    const { databases, leadership, time } = this.#context
+    return databases.dataFormat >= 3 && leadership.isReady && time.isSet
   }
 
   async #step(): Promise<number> {
-    const { databases, leadership, time } = this.#context
-    if (databases.dataFormat < 3 || !leadership.isReady || !time.isSet) this.#pass.restart()
+    if (!this.#mayRun) this.#pass.restart()
     else if (this.#pass.isDue) await this.#pass.step()
     return this.#pass.isRunning ? tickMs : passMs
   }
