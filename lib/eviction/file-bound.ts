@@ -6,7 +6,7 @@ import native from '#native'
 import { noBytes } from '../base/empty.ts'
 import { spaceEnd, storedKey } from '../bytes/codec.ts'
 import { allSubEntries } from '../collections/structures/sub-entries.ts'
-import { LeveledPicker } from '../engine/compaction/leveled.ts'
+import { LeveledPicker, pickLevel0Split } from '../engine/compaction/leveled.ts'
 import { type Compaction, outputBytesOf } from '../engine/compaction/picker.ts'
 import type { SpaceLimit } from '../engine/compaction/scheduler.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
@@ -107,12 +107,13 @@ export class FileBound implements SpaceLimit {
     const { scale, all, own, isExcessive } = sizes
     if (!isExcessive && own < otherShare * all) return undefined
     const mergeBytes = Math.min(spaceBytes, Math.max(most.merge * scale, (most.files - most.level0) * scale - all))
-    const picked = isExcessive
+    const chosen = isExcessive
       ? (this.#deepen(sizes, mergeBytes) ??
         this.#deepen(sizes, spaceBytes) ??
         this.#picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
       : (this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, mergeBytes) ??
         this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
+    const picked = chosen && withinBytes(chosen, tree, mergeBytes)
     if (picked === undefined || outputBytesOf(picked) > spaceBytes) {
       if (isExcessive) this.#irreducibleBytes = own
       return undefined
@@ -195,6 +196,18 @@ const splitBytesMin = 16 << 10
 
 const plainBytesOf = (tables: readonly TableFile[]): number =>
   tables.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0)
+
+/**
+ * Splits level 0 instead of merging it, if the merge has deleted ranges and may write more than `bytesMax`. The picker
+ * takes such a merge to write nothing, but the range of a deleted collection frees only a small part of a cache.
+ */
+function withinBytes(picked: Compaction, { version, busy }: LsmTree, bytesMax: number): Compaction {
+  const [upper, lower] = picked.inputs
+  if (upper?.level !== 0 || lower === undefined) return picked
+  const tables = picked.inputs.flatMap((input) => input.tables)
+  const isUnknown = tables.some(({ rangeTombstones }) => rangeTombstones > 0) && bytesOf(tables) > bytesMax
+  return (isUnknown ? pickLevel0Split(version, busy, lower.level) : undefined) ?? picked
+}
 
 /** If the compaction splits level 0, this sizes its outputs so that each overlaps one whole table below it. */
 function aligned(picked: Compaction, { levels }: Version): Compaction {

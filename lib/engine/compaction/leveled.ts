@@ -130,7 +130,7 @@ const splitOutputsMax = 64
 
 // If there is no room to merge level 0 into the base level, it goes to the level above, in tables that each overlap
 // little of the base level. They are then merged down one at a time.
-function pickLevel0Split(version: Version, busy: ReadonlySet<number>, base: number): Compaction | undefined {
+export function pickLevel0Split(version: Version, busy: ReadonlySet<number>, base: number): Compaction | undefined {
   const level0 = version.levels[0] ?? []
   if (base < 2 || level0.some((table) => busy.has(table.number))) return undefined
   const outputs = Math.min(splitOutputsMax, Math.max(1, version.levels[base]?.length ?? 0))

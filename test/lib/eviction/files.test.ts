@@ -37,6 +37,27 @@ test.each([
   expect(peakBytes / maxBytes).toBeLessThan(2)
 })
 
+test('with lists that expire, the inputs and outputs of compactions stay within twice the bound', async () => {
+  const [machine, maxBytes] = [newMachine(), 16 << 20]
+  let [nowMs, peakBytes] = [1e12, 0]
+  const db = await machine.run(machine.open({ compression: 'none', clock: () => nowMs }))
+  const cache = db.space('cache', { maxBytes })
+  db.on('compaction', ({ bytesRead }) => {
+    peakBytes = Math.max(
+      peakBytes,
+      db.stats().levels.reduce((sum, { bytes }) => sum + bytes, bytesRead)
+    )
+  })
+  const elements = Array<string>(50).fill(valueFor(4000))
+  for (const key of keysFrom(0, 160)) {
+    await machine.run(Promise.all([cache.list(key).pushMany(elements), cache.touch(key, { ttl: 70 })]))
+    nowMs++
+  }
+  await machine.run(db.close())
+  expect(peakBytes / maxBytes).toBeGreaterThan(1)
+  expect(peakBytes / maxBytes).toBeLessThan(2)
+})
+
 test('a process that writes once and closes evicts too', async () => {
   const machine = newMachine()
   for (const [options, keys] of [
