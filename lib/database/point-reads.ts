@@ -342,7 +342,12 @@ export class PointReads {
     })
   }
 
-  /** With 'head', only a head is read with its value, and a paged string is not joined. @internal */
+  /** Tells a cache that the caller gets the value of this key. The other reads of values inline it. */
+  noteUse(key: string | Uint8Array): void {
+    this.#space.usage?.touch(encodedKeyHash(key))
+  }
+
+  /** With 'head', only a head is read with its value, and a paged string is not joined. It is no use. @internal */
   async storedEntry(
     key: string | Uint8Array,
     snapshot: Snapshot | undefined,
@@ -352,7 +357,6 @@ export class PointReads {
     this.checkReadable()
     if (snapshot === undefined && blockedAt(this.#space, key) !== undefined) await this.#afterBlocked()
     const sequence = snapshot === undefined ? -1 : snapshot.check()
-    if (wanted === true) this.#space.usage?.touch(encodedKeyHash(key))
     const read = (wantsValue = wanted === true): Promise<StoredEntry | undefined> => {
       const { id } = this.#space
       const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs

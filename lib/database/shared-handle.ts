@@ -6,6 +6,7 @@ import { encodingsOf } from '../bytes/encodings.ts'
 import type { Waiters } from '../collections/waits/waiters.ts'
 import type { Components } from '../components/components.ts'
 import type { WriteListener } from '../engine/write/observer.ts'
+import type { KeyUses } from '../engine/write/spaces/spaces.ts'
 import { Database } from './database.ts'
 
 export class SharedHandle {
@@ -54,6 +55,11 @@ export class SharedHandle {
   /** Whether operations with this id belong to the named space; '' is the default space. It reads nothing. */
   isSpace(name: string, id: number): boolean {
     return this.#components.spaces.hasId(name, id)
+  }
+
+  /** Takes the reads of the named space, if anything evicts its keys. */
+  usageOf(name: string): KeyUses | undefined {
+    return this.#components.spaces.usageOf(name)
   }
 
   hasIndexesByFunction(names: readonly string[]): boolean {

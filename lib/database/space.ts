@@ -200,6 +200,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<Entry<ValueOf<AskedValue, Value>> | undefined> {
     const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
     const keyed = encodeKey(keyEncoding, key)
+    this.#points.noteUse(keyed)
     const entry = await this.#points.storedEntry(keyed, options?.snapshot, true)
     return entry && toEntry<ValueOf<AskedValue, Value>>(keyed, entry, valueEncoding)
   }
@@ -751,6 +752,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     if (typeof decide !== 'function') throw invalid(`decide takes a function, not ${describeType(decide)}.`)
     const { valueEncoding } = this.encodings
     const keyed = keys.map((key) => this.#place(key, this.encodings))
+    for (const { key } of keyed) this.#points.noteUse(key)
     return this.components.conditional.decide(
       this.knownSpace,
       keyed,

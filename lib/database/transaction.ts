@@ -2,6 +2,7 @@
 // (engine/write/transactions/attempt.ts).
 
 import { invalid } from '../base/errors.ts'
+import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
 import { warnOfIgnored, warnOfIgnoredBounds } from '../base/known-options.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
@@ -77,6 +78,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
     const entry = await this.#stored(bytes, textOf(bytes))
+    this.#access.space.usage?.touch(encodedKeyHash(bytes))
     if (entry?.isTyped) throw holdsCollection(bytes)
     return entry && (decodeValueAt(bytes, valueEncoding, entry.value) as ValueOf<AskedValue, Value>)
   }

@@ -31,6 +31,7 @@ const shares = { slack: 1 / 16, undershoot: 1 / 256, tick: 1 / 512 } as const
 const scanShare = 1 / 8
 /** The limits on laps without an eviction. The first lap may be partial, so only two laps pass every key. */
 const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
+const defaultKeysMin = 4_096
 const rangesMax = 1_000
 const delayMsMax = 1_000
 const backoff = { firstMs: 100, mostMs: 5_000 } as const
@@ -95,6 +96,7 @@ export class Evictor {
     const { clock = timers, random = () => (mixed(++draws) >>> 0) / 2 ** 32 } = options
     this.usage = new Usage(clock, random, () => native.visibleSequence(context.engine))
     this.usage.setPolicy(options.policy)
+    this.#makeRoom(0)
     const data = () => {
       if (this.#isClosed || this.#start !== undefined || !Number.isFinite(this.maxBytes)) return undefined
       const { bytes, hasCollections } = this.sample
@@ -271,7 +273,7 @@ export class Evictor {
       this.usage.beginTick(sequence)
     }
     this.sample.settle()
-    this.usage.grow(this.sample.keys)
+    this.#makeRoom(this.sample.keys)
     this.#files.noteWritten(putBytes)
     this.#work()
     return putBytes > 0
@@ -312,6 +314,12 @@ export class Evictor {
     if (this.#registry.isReading) return
     this.sample.expire(this.#context.time.now())
     this.sample.settle()
+  }
+
+  #makeRoom(keys: number): void {
+    const wanted = Math.max(keys, this.options.keysMin ?? defaultKeysMin)
+    this.usage.grow(wanted)
+    this.#writes.grow(wanted)
   }
 
   #limitSample(): void {
@@ -374,9 +382,10 @@ export class Evictor {
     if (this.#isClosed) return
     this.#limitSample()
     this.#expire()
-    this.usage.grow(this.sample.keys)
+    this.#makeRoom(this.sample.keys)
     if (this.#start !== undefined && this.scan.isDone) {
       this.#start = undefined
+      this.usage.noteKeysKnown()
       this.#ceiling = this.#highestCeiling
       this.#files.refresh()
     }

@@ -25,6 +25,8 @@ export class Evictors implements RecordMeter, Registry {
   readonly #context: EvictionContext
   readonly #all = new Set<Evictor>()
   readonly #bySpace = new Map<number, Evictor[]>()
+  /** The evictors that see the reads of a space, by its name. A server's evictor and a cache may share a space. */
+  readonly #readers = new Map<string, Evictor[]>()
   /** The ids of collections that have an owner but no head yet, because they are being built over several records. */
   readonly #headless = new Set<string>()
   #ended: Promise<unknown> = Promise.resolve()
@@ -45,6 +47,7 @@ export class Evictors implements RecordMeter, Registry {
     const evictor = new Evictor(this.#context, this, options)
     this.#findSpaces(evictor)
     this.#all.add(evictor)
+    this.#changeReaders(evictor, (readers) => [...readers, evictor])
     this.#context.writer.observers.meter = this
     evictor.restart(0)
     return evictor
@@ -52,6 +55,7 @@ export class Evictors implements RecordMeter, Registry {
 
   remove(evictor: Evictor, ended: Promise<unknown>): void {
     this.#all.delete(evictor)
+    this.#changeReaders(evictor, (readers) => readers.filter((other) => other !== evictor))
     for (const id of [...evictor.spaces.keys()]) this.#unlink(evictor, id)
     this.linkIndexes(evictor, [])
     this.#ended = this.#ended.then(() => ended)
@@ -103,6 +107,19 @@ export class Evictors implements RecordMeter, Registry {
   finish(): Promise<void> | undefined {
     while (this.#rest !== undefined) this.step()
     return this.#delay
+  }
+
+  #changeReaders({ options }: Evictor, change: (readers: Evictor[]) => Evictor[]): void {
+    if (options.seesReads !== true) return
+    for (const name of options.spaces) {
+      const readers = change(this.#readers.get(name) ?? [])
+      const touch = (hash: number): void => {
+        for (const { usage } of readers) usage.touch(hash)
+      }
+      if (readers.length === 0) this.#readers.delete(name)
+      else this.#readers.set(name, readers)
+      this.#context.spaces.setUsage(name, readers.length > 1 ? { touch } : readers[0]?.usage)
+    }
   }
 
   #findSpaces(evictor: Evictor): void {

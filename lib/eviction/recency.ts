@@ -14,6 +14,8 @@ import type { Rankable } from './entries.ts'
 import type { EvictionClock } from './types.ts'
 
 const tickMsMax = 500
+/** With room for so many keys, the marks have a whole segment. */
+const earlyReadsMax = 1_024
 const givenFlag = 1 << 23
 const timeMask = givenFlag - 1
 const minuteMs = 60_000
@@ -26,6 +28,10 @@ export class Usage {
   readonly #lastSequence: () => number
   readonly #history: TickHistory
   #marks = this.#newMarks()
+  /** The largest number of keys so far. */
+  #keys = 0
+  /** The number of further reads that each count as a key, because the number of keys is not known yet. */
+  #earlyReadsLeft = earlyReadsMax
   #countsUses = false
   /** True if a mark may hold an idle time from `setIdle`. A put then has to remove the mark of its key. */
   #hasGivenTimes = false
@@ -46,6 +52,7 @@ export class Usage {
   /** Records a read of the key with this `keyHash`. */
   touch(hash: number): void {
     if (!this.#isTickOpen) this.beginTick(this.#lastSequence())
+    if (this.#earlyReadsLeft > 0) this.grow(earlyReadsMax - --this.#earlyReadsLeft)
     if (this.#countsUses) this.#count(hash, counter.first + 1)
     else this.#marks.set(hash, this.#history.tick & timeMask)
   }
@@ -101,6 +108,7 @@ export class Usage {
     this.#countsUses = !this.#countsUses
     this.#hasGivenTimes = false
     this.#marks = this.#newMarks()
+    this.#marks.grow(this.#keys)
   }
 
   notePut({ hash, sequence }: Rankable): void {
@@ -114,7 +122,14 @@ export class Usage {
   }
 
   grow(keys: number): void {
+    this.#keys = Math.max(this.#keys, keys)
     this.#marks.grow(keys)
+    this.#history.grow(keys)
+  }
+
+  /** From here on, only `grow` makes room for marks. */
+  noteKeysKnown(): void {
+    this.#earlyReadsLeft = 0
   }
 
   /** Begins a new tick, so that later uses count as more recent than the writes up to `sequence`. */
@@ -182,6 +197,8 @@ const decayed = (mark: number, nowMs: number): number =>
 const bucketSlots = 4
 const segmentBits = 12
 const segmentSlots = bucketSlots << segmentBits
+/** Until the first segment has its full size, it has `perKey` slots for each key, so that hardly a mark is lost. */
+const firstSlots = { least: 1 << 8, perKey: 16 } as const
 const markBits = 24
 const markMask = (1 << markBits) - 1
 const segmentsMax = 1 << (markBits - segmentBits)
@@ -190,17 +207,25 @@ const noMark = -1
 
 /** Returns the byte that tells the keys of a bucket apart. It is never 0, because 0 is an empty slot. */
 const tagOf = (hash: number): number => hash >>> markBits || 1
-const bucketOf = (hash: number): number => (hash * bucketSlots) & (segmentSlots - 1)
+const bucketOf = (segment: Int32Array, hash: number): number => (hash * bucketSlots) & (segment.length - 1)
+
+/** Copies a hash table into both halves of a new one, in which one more bit of a hash chooses the place. */
+export function twice<Table extends Int32Array | Uint8Array>(table: Table, doubled: Table): Table {
+  doubled.set(table)
+  doubled.set(table, table.length)
+  return doubled
+}
 
 /**
  * A lossy map from the hash of a key to a mark of 24 bits, in 4 bytes. The low bits of a hash choose a bucket of four
  * slots, and its high byte tells the keys of a bucket apart. A full bucket loses its least valuable mark.
  *
- * The table consists of segments. It doubles by listing each segment twice, and `grow` later copies one at a time.
+ * The table consists of segments. At first there is one, which grows to the full size. Then the table doubles by listing
+ * each segment twice, and `grow` later copies one at a time.
  */
 export class Marks {
   readonly #worthOf: (mark: number) => number
-  readonly #segments = [new Int32Array(segmentSlots)]
+  readonly #segments = [new Int32Array(firstSlots.least)]
   /** The index of the first segment that still shares its memory with an earlier one. */
   #sharedFrom = 1
 
@@ -217,7 +242,7 @@ export class Marks {
   set(hash: number, mark: number): void {
     const segment = this.#segmentOf(hash)
     const at = find(segment, hash)
-    segment[at < 0 ? this.#cheapest(segment, bucketOf(hash)) : at] = (tagOf(hash) << markBits) | mark
+    segment[at < 0 ? this.#cheapest(segment, bucketOf(segment, hash)) : at] = (tagOf(hash) << markBits) | mark
   }
 
   delete(hash: number): void {
@@ -229,6 +254,9 @@ export class Marks {
   /** Takes one short step towards a slot for each key: it copies a shared segment, or doubles the list of segments. */
   grow(keys: number): void {
     const segments = this.#segments
+    const wanted = Math.min(firstSlots.perKey * keys, segmentSlots)
+    for (let first = this.#segmentOf(0); first.length < wanted; first = this.#segmentOf(0))
+      segments[0] = twice(first, new Int32Array(2 * first.length))
     if (this.#sharedFrom < segments.length) {
       segments[this.#sharedFrom] = (segments[this.#sharedFrom] as Int32Array).slice()
       this.#sharedFrom++
@@ -254,15 +282,16 @@ export class Marks {
 }
 
 function find(segment: Int32Array, hash: number): number {
-  const bucket = bucketOf(hash)
+  const bucket = bucketOf(segment, hash)
   const tag = tagOf(hash)
   for (let at = bucket; at < bucket + bucketSlots; at++) if ((segment[at] as number) >>> markBits === tag) return at
   return -1
 }
 
-const pointsMax = 4_096
-/** The distance between two ticks that thinning keeps, as a share of their age. */
-const precision = 1 / 128
+/** The limits for the number of remembered ticks. Between them, it is the number of keys. */
+const points = { least: 256, most: 4_096 } as const
+/** Thinning keeps ticks whose distance is a share of their age: this number divided by that of the points. */
+const spacing = 32
 /** The assumed length of tick 0. */
 const prehistoryMs = 100 * 86_400_000
 
@@ -276,6 +305,7 @@ export class TickHistory {
   tick = 1
   /** The time at which the present tick began. */
   tickMs: number
+  #pointsMax: number = points.least
   #ticks = [0, 1]
   #sequences: number[]
   #timesMs: number[]
@@ -292,7 +322,11 @@ export class TickHistory {
     this.#sequences.push(Math.max(sequence, this.#sequences.at(-1) as number))
     this.#timesMs.push(nowMs)
     this.tickMs = nowMs
-    if (this.#ticks.length >= pointsMax) this.#thin()
+    if (this.#ticks.length >= this.#pointsMax) this.#thin()
+  }
+
+  grow(keys: number): void {
+    if (keys > this.#pointsMax) this.#pointsMax = Math.min(Math.ceil(keys), points.most)
   }
 
   /** Returns the tick of the write with this sequence. The result has a fraction, which orders the writes of a tick. */
@@ -310,6 +344,7 @@ export class TickHistory {
   }
 
   #thin(): void {
+    const precision = spacing / this.#pointsMax
     let last = 0
     const kept = this.#ticks.map((tick) => {
       if (tick > 1 && tick - last < (this.tick - tick) * precision) return false

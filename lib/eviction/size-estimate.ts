@@ -17,7 +17,8 @@ import type { EvictionContext } from './types.ts'
 
 /** The longest key that the sample keeps whole. Of a longer key it keeps this many bytes and the hash. */
 const nameBytesMax = 256
-const filterMask = 0xffff
+/** The filter has `perEntry` counts for each entry of the sample, within these limits. */
+const filterCounts = { least: 1 << 6, most: 1 << 16, perEntry: 8 } as const
 const unsortedRangesMax = 12
 /** The shortest time between two searches for expired keys, because each visits the whole sample. */
 const expiryPauseMs = 20
@@ -77,7 +78,7 @@ export class Sample {
   readonly #collections = new Map<string, SampledCollection>()
   readonly #changed = new Set<SampledCollection>()
   /** The number of sampled keys for each value of the low bits of a hash. A count of 0 spares most writes a lookup. */
-  readonly #filter = new Uint16Array(filterMask + 1)
+  #filter = new Uint16Array(filterCounts.least)
   #nextExpiryMs = Number.POSITIVE_INFINITY
 
   /** `threshold` is a whole number of bytes, so that the sums have no rounding errors. */
@@ -100,12 +101,13 @@ export class Sample {
     if (!this.#spaces.has(space)) this.#spaces.set(space, new Map())
     this.#spaces.get(space)?.set(key.name, key)
     this.#count(key, 1)
+    if (this.#filter.length < Math.min(filterCounts.perEntry * this.size, filterCounts.most)) this.#doubleFilter()
     if (expiresAt < this.#nextExpiryMs) this.#nextExpiryMs = expiresAt
     return collection
   }
 
   delete(entry: SizedEntry): void {
-    if (this.#filter[entry.hash & filterMask] === 0) return
+    if (this.#filter[entry.hash & (this.#filter.length - 1)] === 0) return
     const key = this.#spaces.get(entry.space)?.get(nameOf(entry))
     if (key !== undefined) this.#remove(key)
   }
@@ -240,8 +242,18 @@ export class Sample {
     this.bytes += weight
     this.keys += weight / bytes
     this.size += sign
-    this.#filter[hash & filterMask] = (this.#filter[hash & filterMask] as number) + sign
+    this.#countInFilter(hash, sign)
     if (collection !== undefined) this.#changed.add(collection)
+  }
+
+  #countInFilter(hash: number, sign: 1 | -1): void {
+    const at = hash & (this.#filter.length - 1)
+    this.#filter[at] = (this.#filter[at] as number) + sign
+  }
+
+  #doubleFilter(): void {
+    this.#filter = new Uint16Array(2 * this.#filter.length)
+    this.forEach(({ hash }) => void this.#countInFilter(hash, 1))
   }
 
   #addTo(collection: SampledCollection, bytes: number, entries: number): void {

@@ -47,11 +47,12 @@ export class SpaceCaches implements CacheBounds {
         ...bound,
         spaces: [space.name],
         delaysPuts: true,
+        seesReads: true,
+        keysMin: 0,
         mayEvict: () => space.state !== 'dropped' && this.#context.writer.failure === undefined,
         remove: (victims) => this.#remove(space, victims)
       })
       this.#evictors.set(space, evictor)
-      space.usage = evictor.usage
     }
   }
 
@@ -82,7 +83,6 @@ export class SpaceCaches implements CacheBounds {
   #end(space: KnownSpace): void {
     this.#evictors.get(space)?.close()
     this.#evictors.delete(space)
-    space.usage = undefined
   }
 
   #endDropped(): void {

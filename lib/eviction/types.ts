@@ -66,6 +66,10 @@ export interface EvictorOptions extends EvictionBound {
   accepts?(key: Buffer): boolean
   /** Whether the database's writer makes puts wait for `Evictor.whenCaughtUp`. If not, the host has to do that. */
   readonly delaysPuts?: boolean
+  /** Whether the reads of the library count as uses. The host reports all others to `Evictor.usage`. */
+  readonly seesReads?: boolean
+  /** The evictor takes memory for at least so many keys. With fewer than the default, idle times are less exact. */
+  readonly keysMin?: number
   readonly clock?: EvictionClock
   /** Returns a number from 0 to below 1. */
   readonly random?: () => number

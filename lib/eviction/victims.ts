@@ -4,7 +4,7 @@
 
 import { noop } from '../base/empty.ts'
 import { keyOf, pageEntries, type Rankable, readPage, type SizedEntry } from './entries.ts'
-import type { Usage } from './recency.ts'
+import { twice, type Usage } from './recency.ts'
 import type { Sample, SampledKey } from './size-estimate.ts'
 import type { EvictionBound, EvictionContext, Victim } from './types.ts'
 
@@ -173,7 +173,8 @@ export class Hand {
   }
 }
 
-const slotMask = 0x7fff
+/** The filter has `perKey` slots for each key, within these limits. */
+const stampSlots = { least: 1 << 6, most: 1 << 15, perKey: 8 } as const
 const stampMask = 0xff
 
 /**
@@ -182,7 +183,7 @@ const stampMask = 0xff
  * number of the latest page.
  */
 export class RecentWrites {
-  readonly #stamps = new Uint8Array(slotMask + 1)
+  #stamps = new Uint8Array(stampSlots.least)
   #pageNumber = 0
   /** The number of the last page in which any key may have changed, whatever the stamps say. */
   #unknownUpTo = 0
@@ -192,7 +193,12 @@ export class RecentWrites {
   }
 
   note(hash: number): void {
-    this.#stamps[hash & slotMask] = this.#pageNumber
+    this.#stamps[hash & (this.#stamps.length - 1)] = this.#pageNumber
+  }
+
+  grow(keys: number): void {
+    while (this.#stamps.length < Math.min(stampSlots.perKey * keys, stampSlots.most))
+      this.#stamps = twice(this.#stamps, new Uint8Array(2 * this.#stamps.length))
   }
 
   noteAll(): void {
@@ -201,7 +207,7 @@ export class RecentWrites {
 
   /** Returns false if in doubt. A stamp of 8 bits that has wrapped around can only look too recent, which is safe. */
   isUnwrittenSince(pageNumber: number, hash: number): boolean {
-    const age = (this.#pageNumber - (this.#stamps[hash & slotMask] as number)) & stampMask
+    const age = (this.#pageNumber - (this.#stamps[hash & (this.#stamps.length - 1)] as number)) & stampMask
     return pageNumber > this.#unknownUpTo && age > this.#pageNumber - pageNumber
   }
 }

@@ -263,7 +263,7 @@ const operations: Operations = {
   ...streamOperations,
   type(store, { keys: [key] }) {
     const entry = store.get(key, false)
-    return entry && typeOf(entry.isTyped ? (store.get(key, true) ?? entry) : entry)
+    return entry && typeOf(entry.isTyped ? (store.get(key, true, false) ?? entry) : entry)
   },
   size: (store, request) => open(store, request).size,
   get(store, request) {

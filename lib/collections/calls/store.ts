@@ -73,9 +73,9 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
     if (this.#context.dataFormat < format) throw new CacheMiss(() => this.#context.prepareFormat(format))
   }
 
-  get(key: Uint8Array, wantsValue = true): Entry | undefined {
+  get(key: Uint8Array, wantsValue = true, isUse = wantsValue): Entry | undefined {
     this.units += 2
-    if (wantsValue) this.#space.usage?.touch(keyHash(key, 0, key.length))
+    if (isUse) this.#space.usage?.touch(keyHash(key, 0, key.length))
     return this.#heads.get(this.#space.id, key, wantsValue)
   }
 

@@ -56,7 +56,8 @@ export interface CollectionStore extends WorkCounter {
   expectWrites?(): void
   /** A field gets an expiry time. Its removal will take about this many units. */
   expectRemoval?(units: number): void
-  get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
+  /** `isUse`: whether a cache of the library counts the read. By default it does if the value is wanted. */
+  get(key: Uint8Array, wantsValue?: boolean, isUse?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
   /** The value of a member, if the host has fetched it and no write can have changed it. Otherwise null. */

@@ -88,9 +88,10 @@ function* pageOf(reader: LocalReader, planned: PlannedQuery, limit: number): Ste
 
 function* decodeAll(reader: LocalReader, matches: readonly Match[]): Steps<Decoded[]> {
   const entries: Decoded[] = []
-  for (const { document, distance } of matches) {
+  for (const { key, document, distance } of matches) {
     const entry =
       document.kind === 'value' ? reader.decoded(document) : yield* fetched(reader, () => reader.decoded(document))
+    reader.noteUse(key)
     // The overloads for nearest give users the longer type.
     entries.push(distance === undefined ? entry : (entry.concat(distance) as Decoded))
     if (reader.spend(1)) yield

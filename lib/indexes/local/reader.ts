@@ -3,12 +3,14 @@
 
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { encodedKeyHash } from '../../base/hash.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { RangeCheck } from '../../engine/write/checks.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Accessible } from '../../engine/write/transactions/access.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { entryOfPending, type FrozenWrites, type PendingWrites } from '../../engine/write/transactions/pending.ts'
@@ -66,6 +68,7 @@ export class LocalReader implements QueryReader {
   readonly #own: PendingWrites | undefined
   readonly #transaction: Scope['transaction']
   readonly #space: number
+  readonly #knownSpace: KnownSpace
   readonly #encodings: Encodings
   readonly #readsHashes: boolean
   /** A source of sub-entries that also shows those that the transaction has written. */
@@ -119,6 +122,7 @@ export class LocalReader implements QueryReader {
     this.#readsHashes = coverHashes(indexes)
     this.#transaction = scope.transaction
     this.#space = space.id
+    this.#knownSpace = space
     this.#ownsSnapshot = given === undefined
     this.#indexes = indexes.map((live) => ({ live, id: live.record.id }))
   }
@@ -271,6 +275,11 @@ export class LocalReader implements QueryReader {
     if (known !== undefined) return known
     const steps = decodeHash(this, document as HashDocument, this.#encodings)
     throw new CacheMiss(async () => hashes.set(document, await this.run(steps)))
+  }
+
+  /** Tells a cache that the caller gets the value of this key. */
+  noteUse(key: string): void {
+    this.#knownSpace.usage?.touch(encodedKeyHash(bytesOf(key)))
   }
 
   close(): void {

@@ -3,6 +3,7 @@
 import { checkSignal, unlessAborted } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { encodedKeyHash } from '../../base/hash.ts'
 import { checkOptions } from '../../base/known-options.ts'
 import type { Steps } from '../../base/source.ts'
 import {
@@ -69,9 +70,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     try {
       const value = options === undefined && this.#scope.transaction === undefined ? this.#getNow(key) : diskNeeded
       if (value !== diskNeeded) return this.#live.store.context.turn.answer(value as Found | undefined, 2)
-      return new IndexIterator<unknown, Found>(this.#scope, this.#live, { ...options, eq: key as IndexKey, limit: 1 })
-        .all()
-        .then(([entry]) => entry?.[1])
+      const first = { ...options, eq: key as IndexKey, limit: 1 }
+      return new IndexIterator<unknown, Found>(this.#scope, this.#live, first, true).all().then(([entry]) => entry?.[1])
     } catch (error) {
       return Promise.reject(error)
     }
@@ -89,6 +89,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const primary = isKeyedByTerm(live) ? this.#holderOf(term) : store.firstValue(live.record.id, term)
     if (primary === undefined || primary === diskNeeded) return primary
     const { valueEncoding } = this.#scope.encodings
+    live.space.usage?.touch(encodedKeyHash(primary as string | Buffer))
     // If the entry has expired between the two reads, an iterator finds the next one.
     return live.spaceReader.get(primary as string | Buffer, valueEncoding, -1, 0, tiers.noWait) ?? diskNeeded
   }
@@ -171,6 +172,8 @@ export class IndexIterator<Key, Value> {
   readonly #signal: AbortSignal | undefined
   /** The number of entries that a loop reads at once. In a transaction, reading ahead could cause conflicts. */
   readonly #loopEntries: number
+  /** Whether it serves `get`. A cache counts that as a use, but not an iteration. */
+  readonly #isLookup: boolean
   #left: number
   /** The entries that the current call has got so far. It asks for `#wanted` of them. */
   #answer: Pairs = []
@@ -179,12 +182,13 @@ export class IndexIterator<Key, Value> {
   #isClosed = false
 
   /** @internal */
-  constructor(scope: Scope, live: LiveIndex, options: AnyIndexOptions) {
+  constructor(scope: Scope, live: LiveIndex, options: AnyIndexOptions, isLookup = false) {
     checkOptions(`A read of the index '${live.record.name}'`, options, optionNames)
     const condition = new Condition(live, options)
     const encodings = encodingsOf(options, scope.encodings)
     this.#answers = this.#read(condition, options.reverse === true)
     this.#signal = options.signal
+    this.#isLookup = isLookup
     this.#loopEntries = scope.transaction === undefined ? 16 : 1
     this.#left = limitOf(options.limit)
     this.#reader = LocalReader.open(scope, [live], { snapshot: options.snapshot, signal: options.signal, encodings })
@@ -215,6 +219,7 @@ export class IndexIterator<Key, Value> {
               ? await reader.run(fetched(reader, () => documentWith(reader, condition, key, term)))
               : documentWith(reader, condition, key, term, ahead)
           if (document === undefined) continue
+          if (this.#isLookup) reader.noteUse(key)
           if (this.#add(document.kind === 'value' ? reader.decoded(document) : await decode(document)))
             yield this.#answer
           if (this.#left === 0) return this.#answer

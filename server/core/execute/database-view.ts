@@ -206,6 +206,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.#countLookup(key, value !== undefined)
   }
 
+  noteUse(key: Key): void {
+    this.caller.server.activity.usage.noteRead(key, this)
+  }
+
   #checkReadable(key: Key): void {
     if (!canAccessKey(this.caller.access, key, needs.any)) throw new NotGranted()
     this.#checkServed(key)

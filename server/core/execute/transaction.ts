@@ -119,7 +119,9 @@ export async function transact(
   const command: Command = {
     name: 'EXEC',
     arity: 1,
-    flags: commands.some(({ flags, run }) => run && flags.includes('script')) ? ['write', 'script'] : ['write'],
+    flags: commands.some(({ flags, run }) => run && flags.includes('script'))
+      ? ['write', 'script']
+      : ['write', 'no_touch'],
     group: 'transactions',
     summary: '',
     keysIn: () => requests.flatMap((request) => keysOf(request.command, request.args)),

@@ -53,7 +53,7 @@ export class Activity {
     this.#indexBuilds = new IndexBuilds(store, this.pause)
     this.quota = new Quota({ store, clock, statistics, pause: this.pause, notifications: this.notifications })
     this.importGuard = new ImportGuard(store)
-    this.usage = new KeyUsage(clock.monotonicMs, this.quota)
+    this.usage = new KeyUsage(clock.monotonicMs, this.quota, store.library)
   }
 
   /** The result of the last `summarize`. */

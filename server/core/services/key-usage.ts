@@ -2,7 +2,7 @@
 // serve only OBJECT IDLETIME, and a small table of times is enough.
 import { keyHash, tableHash } from '../../../lib/internal/base.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../../base/protocol/description.ts'
-import type { Entry } from '../store/store.ts'
+import type { Entry, Store } from '../store/store.ts'
 import { hashOf } from './eviction/eviction.ts'
 import type { AnsweredBurst, ObservedClient, ObservedKeyspace, ObservedRequest, Observer } from './observers.ts'
 import type { Quota } from './quota.ts'
@@ -18,6 +18,7 @@ const editedKeyBytesMax = 1_024
 export class KeyUsage implements Observer {
   readonly #nowMs: () => number
   readonly #quota: Quota
+  readonly #library: Store['library']
   readonly #startedMs: number
   /** All times are seconds since the start. */
   readonly #accessed = new Uint32Array(2 ** cellBits)
@@ -29,7 +30,8 @@ export class KeyUsage implements Observer {
   /** When they were executed last. */
   readonly #longRequests = new WeakMap<Arguments, number>()
 
-  constructor(nowMs: () => number, quota: Quota) {
+  constructor(nowMs: () => number, quota: Quota, library?: Store['library']) {
+    this.#library = library
     this.#nowMs = nowMs
     this.#quota = quota
     this.#startedMs = nowMs()
@@ -41,10 +43,20 @@ export class KeyUsage implements Observer {
   }
 
   executing({ command, args }: ObservedRequest, db: ObservedKeyspace): void {
-    if (db.isRepeated || command.touchedKeys === undefined || (db.caller.isNoTouch && command.name !== 'TOUCH')) return
-    if (this.#quota.eviction !== undefined && isSeenByEvictor(command)) return
-    if (command.touchedKeys === oneKey) this.#access(argument(args, 0), db)
+    if (db.isRepeated || !command.touchesKeys || (db.caller.isNoTouch && command.name !== 'TOUCH')) return
+    if (this.#quota.eviction !== undefined && overwrites.has(command.name)) return
+    if (command.keys === oneKey) this.#access(argument(args, 0), db)
     else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key, db)
+  }
+
+  /** Notes the read of a value whose key the command does not name, or that `executing` has left out. */
+  noteRead(key: Uint8Array, db: ObservedKeyspace): void {
+    if (!db.isRepeated && !db.caller.isNoTouch) this.#access(key, db)
+  }
+
+  /** On the database of a program, that includes the caches of the library. */
+  #evictorsOf(database: number): { touch(hash: number): void } | undefined {
+    return this.#library?.usageIn(database) ?? this.#quota.eviction
   }
 
   /** A long request takes up to three attempts, each of which would visit all its keys. */
@@ -56,21 +68,18 @@ export class KeyUsage implements Observer {
   }
 
   #access(key: Uint8Array, db: ObservedKeyspace): void {
-    const { eviction } = this.#quota
-    if (eviction !== undefined) eviction.touch(hashOf(key))
-    else this.#accessed[db.tableHashOf(key) >>> cellShift] = this.#now
+    this.#evictorsOf(db.database)?.touch(hashOf(key))
+    if (this.#quota.eviction === undefined) this.#accessed[db.tableHashOf(key) >>> cellShift] = this.#now
   }
 
   answeredBurst({ burst: { name, source, spans, from }, count }: AnsweredBurst, client: ObservedClient): void {
     if (client.isNoTouch) return
-    const { eviction } = this.#quota
-    if (eviction !== undefined) {
-      for (let at = 2 * from; name === 'GET' && at < 2 * (from + count); at += 2) {
-        const start = spans[at] as number
-        eviction.touch(keyHash(source, start, start + (spans[at + 1] as number)))
-      }
-      return
+    const evictors = name === 'GET' ? this.#evictorsOf(client.database) : undefined
+    for (let at = 2 * from; evictors !== undefined && at < 2 * (from + count); at += 2) {
+      const start = spans[at] as number
+      evictors.touch(keyHash(source, start, start + (spans[at + 1] as number)))
     }
+    if (this.#quota.eviction !== undefined) return
     if (count > 1 && !this.#isAsked) {
       this.#allAccessed = this.#now
       return
@@ -116,11 +125,8 @@ export class KeyUsage implements Observer {
   }
 }
 
-const overwrites = new Set(['SET', 'SETEX', 'PSETEX', 'MSET', 'RESTORE', 'DEL', 'UNLINK'])
-
-/** The evictor sees writes by itself, and the calls of a script one by one. */
-const isSeenByEvictor = ({ name, flags }: ObservedRequest['command']): boolean =>
-  overwrites.has(name) || flags.includes('script')
+/** These read no value, and the evictor sees their writes by itself. */
+const overwrites = new Set(['SET', 'SETEX', 'PSETEX', 'MSET', 'MSETEX', 'RESTORE', 'DEL', 'UNLINK', 'APPLY'])
 
 const cellOf = (bytes: Uint8Array, start: number, length: number): number =>
   tableHash(bytes, start, start + length) >>> cellShift

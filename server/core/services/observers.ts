@@ -3,14 +3,14 @@
 //
 // An observer that is not active costs a request nothing. Bursts of plain GET and SET take a fast path that creates no
 // requests. That path is on only if each active observer accounts for a burst in `answeredBurst`, or `ignores` the command.
-import type { CommandDescription, CommandRequest, KeyPositions } from '../../base/protocol/description.ts'
+import type { CommandDescription, CommandRequest } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
 import type { Entry, Key } from '../store/store.ts'
 
 export interface ObservedCommand extends CommandDescription {
-  /** The keys whose idle time it resets. */
-  readonly touchedKeys: KeyPositions | undefined
+  /** Whether it uses the keys that it names. The calls of a script do that for the script. */
+  readonly touchesKeys: boolean
 }
 
 export interface ObservedRequest extends CommandRequest {

@@ -39,6 +39,10 @@ export class LibraryWrites implements WriteListener {
     return spaceNames[this.#positions[database] as number] as string
   }
 
+  usageIn(database: number): ReturnType<SharedHandle['usageOf']> {
+    return this.handle.usageOf(this.spaceOf(database))
+  }
+
   get hasIndexesByFunction(): boolean {
     return this.handle.hasIndexesByFunction(spaceNames)
   }

@@ -290,6 +290,8 @@ export interface Library {
   readonly waiters: Waiters
   /** The name of a database's space at the end of the log. */
   spaceOf(database: number): string
+  /** Takes the hashes of the keys that clients read, for the server's evictor and for a cache of the program. */
+  usageIn(database: number): { touch(hash: number): void } | undefined
   /** Whether a long write or a repeated transaction of the program would begin again if the key changed. */
   isBlocked(spaceName: string, key: Key): boolean
   /** Runs a request on a new snapshot, and records what the program writes until the request has ended. */

@@ -1,5 +1,5 @@
 // Tests the evictor with a host and a clock of the test: its policies, its marks, and the signals for writers.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { encodedKeyHash } from '../../../lib/base/hash.ts'
 import { evictorOf } from '../../../lib/database/evictor-of.ts'
 import { Marks, TickHistory } from '../../../lib/eviction/recency.ts'
@@ -165,6 +165,36 @@ test('the estimate goes on while the host forbids eviction, and a failed removal
   expect([failures < 0, evictor.liveBytes]).toEqual([true, 100_000])
 })
 
+test('the tables of a small cache are small', async () => {
+  const db = await opened()
+  await db.space('first', { maxBytes: 1e6 }).put('key', 'value')
+  let bytes = 0
+  for (const type of ['Int32Array', 'Uint16Array', 'Uint8Array'] as const) {
+    const construct = (target: Uint8ArrayConstructor, args: unknown[], newTarget: () => void): Uint8Array => {
+      const array = Reflect.construct(target, args, newTarget)
+      if (typeof args[0] === 'number') bytes += array.byteLength
+      return array
+    }
+    vi.stubGlobal(type, new Proxy(globalThis[type] as Uint8ArrayConstructor, { construct }))
+  }
+  try {
+    db.space('second', { maxBytes: 1e9 })
+  } finally {
+    vi.unstubAllGlobals()
+  }
+  expect(bytes).toBeGreaterThan(0)
+  expect(bytes).toBeLessThan(2_000)
+})
+
+test('the reads during the initial scan are kept, although the number of keys is not known', async () => {
+  const db = await opened()
+  await putAll(db.space('cache'), keysFrom(0, 2000), 100)
+  const cache = db.space('cache', { maxBytes: 100_000 })
+  for (const key of keysFrom(0, 600)) cache.getSync(key)
+  await db.drain()
+  expect(await cache.count({ lt: keyAt(600) })).toBeGreaterThan(590)
+})
+
 test('marks outlast the growth of their table', () => {
   const marks = new Marks((mark) => mark)
   const hashes = keysFrom(0, 50_000).map(encodedKeyHash)
@@ -177,6 +207,7 @@ test('marks outlast the growth of their table', () => {
 
 test('a thinned tick history places a write within 1 % of its age', () => {
   const history = new TickHistory(0, 0)
+  history.grow(10_000)
   for (let tick = 2; tick <= 50_000; tick++) history.advance(tick ** 2, tick)
   for (const tick of [10, 20_000, 49_000, 49_990])
     expect(Math.abs(history.tickOfWrite(tick ** 2 + 1) - tick)).toBeLessThan((50_000 - tick) / 100)

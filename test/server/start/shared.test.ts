@@ -253,3 +253,18 @@ test('an eviction in slices spares a key that the program writes meanwhile', asy
   await written
   expect(await db.get('plain')).toBe('lasting')
 })
+
+test.each(['maxmemory', 'maxBytes'])('the reads of the program and of clients keep keys under %s', async (bound) => {
+  const db = await opened()
+  const redis = redisOf(await served({ db }), { db: 1 })
+  const space = db.space('redis-db1', bound === 'maxBytes' ? { maxBytes: 100_000 } : {})
+  if (bound === 'maxmemory') await redis.config('SET', 'maxmemory-policy', 'allkeys-lru', 'maxmemory', '100000')
+  for (let round = 0; round < 25; round++) {
+    await space.batch(
+      Array.from({ length: 10 }, (_, i) => ({ type: 'put', key: `${round}.${i}`, value: 'v'.repeat(1000) }))
+    )
+    await Promise.all([space.get('0.0'), redis.get('0.1'), redis.strlen('0.2'), redis.exists('0.3')])
+    await db.drain()
+  }
+  expect(await space.hasMany(['0.0', '0.1', '0.2', '0.3'])).toEqual([true, true, true, false])
+})

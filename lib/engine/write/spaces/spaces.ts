@@ -70,7 +70,11 @@ export interface KnownSpace {
   /** The writes that wait for a build. If there are any, each write has to go through `Spaces.write`. */
   blocked: Blocked | undefined
   /** In a cache: takes the hashes of the keys that are read. */
-  usage: { touch(hash: number): void } | undefined
+  usage: KeyUses | undefined
+}
+
+export interface KeyUses {
+  touch(hash: number): void
 }
 
 export interface SpacesContext {
@@ -87,6 +91,7 @@ export interface SpacesContext {
 }
 
 export class Spaces {
+  readonly #usages = new Map<string, KeyUses>()
   onDrop: ((name: string) => void) | undefined
   readonly blocked: BlockedWrites
   readonly #context: SpacesContext
@@ -183,7 +188,20 @@ export class Spaces {
   }
 
   #knownAs(name: string, id: number, state: KnownSpace['state'], replaces?: KnownSpace): KnownSpace {
-    return { owner: this, name, id, state, replaces, derived: undefined, blocked: undefined, usage: undefined }
+    const usage = this.#usages.get(name)
+    return { owner: this, name, id, state, replaces, derived: undefined, blocked: undefined, usage }
+  }
+
+  /** Sets the `usage` of the space with this name, also of a later one. */
+  setUsage(name: string, usage: KeyUses | undefined): void {
+    if (usage === undefined) this.#usages.delete(name)
+    else this.#usages.set(name, usage)
+    const space = this.#peek(name)
+    if (space !== undefined) space.usage = usage
+  }
+
+  usageOf(name: string): KeyUses | undefined {
+    return this.#usages.get(name)
   }
 
   setDerived(space: KnownSpace, derived: Derived | undefined): void {

@@ -74,7 +74,7 @@ export interface Part<Row extends Ranked = Ranked, Summary = unknown> {
 }
 
 /** A command with what follows from its definition (resolved.ts). */
-export interface ResolvedCommand extends Command, Pick<ObservedCommand, 'touchedKeys'> {
+export interface ResolvedCommand extends Command, Pick<ObservedCommand, 'touchesKeys'> {
   readonly subcommands?: ReadonlyMap<string, ResolvedCommand>
   readonly kind: RequestKind
   readonly isWrite: boolean

@@ -81,6 +81,8 @@ export interface Keyspace {
   postpone(collection: Collection<unknown>): boolean
   /** Does all that `readAny` does besides reading, for a value that was read from the workspace. */
   countRead(key: Key, value: Buffer | undefined): void
+  /** Counts the read of a value as a use of its key. The keys that a command names need no such call. */
+  noteUse(key: Key): void
   /** A paged string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
   whole(key: Key, entry: Entry): Entry
   /** Whether the command may use keys that are made from a pattern, although they need not have the slot of its key. */

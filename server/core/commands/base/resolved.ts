@@ -21,7 +21,8 @@ export function resolve(command: Command): ResolvedCommand {
     isFast: flags.includes('fast'),
     readsKey: command.keys === oneKey && command.isBlind !== true,
     memberAt: command.memberAt,
-    touchedKeys: flags.includes('no_touch') ? undefined : command.keys,
+    touchesKeys:
+      (command.keys ?? command.keysIn) !== undefined && !flags.includes('no_touch') && !flags.includes('script'),
     runInScript: isBarred ? undefined : (command.inScript ?? command.run),
     counter: counterOf(name),
     subcommands: command.subcommands && resolveAll(command.subcommands),

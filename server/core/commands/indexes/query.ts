@@ -119,6 +119,7 @@ function* readPage(
   for (const match of matches) {
     if (rows.length === limit || bytes >= queryLimits.pageBytes) break
     const row = yield* rowOf(db, match, clauses.hasValues)
+    if (clauses.hasValues) db.noteUse(bytesOf(row.key))
     if (clauses.hasCursors || !isWhole) row.cursor = cursorAfter(planned, row)
     rows.push(row)
     bytes += row.bytes

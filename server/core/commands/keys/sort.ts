@@ -104,20 +104,20 @@ class Pattern {
 
   /** Undefined unless it stands for a string. */
   stringKeyOf(element: Buffer): Buffer | undefined {
-    return this.#keyEnd === this.#bytes.length ? this.#keyOf(element) : undefined
+    return this.#keyEnd === this.#bytes.length ? this.keyOf(element) : undefined
   }
 
   lookUp(db: Keyspace, element: Buffer): Buffer | undefined {
     const bytes = this.#bytes
     if (bytes.length === 1 && bytes[0] === 0x23) return element
-    const key = this.#keyOf(element)
+    const key = this.keyOf(element)
     if (key === undefined) return undefined
     if (this.#keyEnd === bytes.length) return stringAt(db, key)
     const collection = collectionOf(db.collections, key, db.readAny(key))
     return collection instanceof StoredHash ? collection.get(bytes.subarray(this.#keyEnd + 2)) : undefined
   }
 
-  #keyOf(element: Buffer): Buffer | undefined {
+  keyOf(element: Buffer): Buffer | undefined {
     const at = this.#starAt
     const length = this.#keyEnd - 1 + element.length
     if (at < 0 || length > keyBytesMax) return undefined
@@ -221,6 +221,8 @@ function lookUpAll(
     for (; index < count && !db.isSliceOver; index++) {
       const known = valueAt(index)
       const value = known === null ? patternAt(index).lookUp(db, elementAt(index)) : known
+      const key = value && patternAt(index).keyOf(elementAt(index))
+      if (key !== undefined) db.noteUse(key)
       values.push(value)
       db.collections.spend(1)
     }

@@ -405,6 +405,7 @@ function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Fo
   const rows: Row[] = []
   for (const { rank, key, document } of matches) {
     const fields = content === undefined ? [] : yield* content.of(document)
+    if (content !== undefined) db.noteUse(bytesOf(key))
     const laterRank =
       laterOrder === undefined
         ? ''

@@ -45,7 +45,10 @@ export const set: Command = {
     const reply = gets ? valueOrMissing(before?.value) : ok
     if (condition !== undefined) {
       const matches = compared === undefined ? before !== undefined : hasValue(db, key, db.getAny(key), compared)
-      if (matches === (condition === 'NX' || condition === 'IFNE')) return gets ? reply : missing
+      if (matches === (condition === 'NX' || condition === 'IFNE')) {
+        if (gets) db.noteUse(key)
+        return gets ? reply : missing
+      }
     }
     if (expiry === undefined) db.put(key, argument(args, 1), keepsExpiry ? ownExpiryOf(db, key, before) : undefined)
     else setExpiring(db, key, argument(args, 1), timeOf(expiry, db.nowMs))

@@ -47,6 +47,7 @@ export class Eviction {
     this.evictor = store.databases.newEvictor({
       ...this.#effectiveBound,
       clock: context.clock,
+      seesReads: store.library !== undefined,
       mayEvict: () => {
         this.#isHeld ||= !this.#mayEvict
         return this.#mayEvict
