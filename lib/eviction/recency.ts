@@ -225,7 +225,7 @@ export function twice<Table extends Int32Array | Uint8Array>(table: Table, doubl
  */
 export class Marks {
   readonly #worthOf: (mark: number) => number
-  readonly #segments = [new Int32Array(firstSlots.least)]
+  readonly #segments: Int32Array[] = [new Int32Array(firstSlots.least)]
   /** The index of the first segment that still shares its memory with an earlier one. */
   #sharedFrom = 1
 
