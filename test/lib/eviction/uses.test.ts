@@ -113,7 +113,7 @@ async function expectUses(object: object, methods: Methods, hashes: Set<number>,
   expect(methodsOf(object).filter((name) => !classified.includes(name))).toEqual([])
   for (const [name, args] of calls) {
     hashes.clear()
-    const result = await Reflect.apply(Reflect.get(object, name), object, args)
+    const result = (await Reflect.apply(Reflect.get(object, name), object, args)) as AsyncIterable<unknown> | undefined
     if (result?.[Symbol.asyncIterator] !== undefined) for await (const _ of result);
     expect([...hashes], name).toEqual(name in uses ? [hash] : [])
   }
@@ -161,8 +161,9 @@ describe.each<[string, OpenOptions, OpenOptions | undefined]>([
     await cache.stream('stream').add({ a: 1 })
     for (const type of Object.keys(ofCollections) as (keyof typeof ofCollections)[]) {
       const check = (collection: object) => expectUses(collection, ofCollections[type], hashes, encodedKeyHash(type))
-      await check(cache[type](type))
-      await db.transaction((transaction) => check(transaction.space(cache)[type](type)))
+      const open = (place: Record<typeof type, (key: string) => object>) => place[type](type)
+      await check(open(cache))
+      await db.transaction((transaction) => check(open(transaction.space(cache))))
       hashes.clear()
       expect([await cache.type(type), hashes.size]).toEqual([type, 0])
     }
