@@ -59,6 +59,8 @@ export class LocalOrphanPass {
   readonly #pass: OrphanPass
   /** For how long the last step has occupied the event loop. */
   #spentMs = 0
+  /** The deletes of the last step. */
+  #written: Promise<void> | undefined
 
   constructor(context: CollectionsContext, host: Omit<PaceHost, 'after'>) {
     this.#context = context
@@ -84,19 +86,30 @@ export class LocalOrphanPass {
 
   /** Makes a step if one is due. Resolves to the pause before the next, which is `passMs` between two passes. */
   async step(passMs: number): Promise<number> {
-    if (this.#pass.isDue && !(await this.#pass.step())) return pauseMsMax
+    if (this.#pass.isDue && !(await this.#storedStep())) return pauseMsMax
     return this.#pass.isRunning ? Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor) : passMs
   }
 
   async runWhole(): Promise<void> {
-    do await this.#pass.step()
+    do await this.#storedStep()
     while (this.#pass.isRunning)
+  }
+
+  /** Unlike the steps for which writers wait, it waits until its deletes are stored, and rejects if they are not. */
+  async #storedStep(): Promise<boolean> {
+    const hasRun = await this.#pass.step()
+    await this.#written?.catch((error: unknown) => {
+      this.#pass.restart()
+      throw error
+    })
+    return hasRun
   }
 
   async #decide(from: Uint8Array | undefined): Promise<OrphanStep | undefined> {
     const context = this.#context
     const step = await decide(context, this.#mayRun, (workspace, mayBlock) => this.#delete(workspace, from, mayBlock))
     this.#spentMs = step?.spentMs ?? 0
+    this.#written = step?.written
     // The deletes only have to be applied. Their promise also waits for a sync, and with the writers for this pass.
     if (step?.written !== undefined) await Promise.race([step.written, context.writer.drain()])
     await context.turn.spend(ownersPerStep)

@@ -23,6 +23,11 @@ export class OrphanGc {
   #orphans: LocalOrphanPass | undefined
   #orphanDriver: PassDriver | undefined
   #fieldDriver: PassDriver | undefined
+  /**
+   * What earlier processes count as having written without a step. It follows from the size of the data, so that the
+   * data cannot grow without steps even if each process writes little.
+   */
+  #inheritedBytes: number | undefined
   #isEnded = false
   #removesFields = true
 
@@ -34,6 +39,7 @@ export class OrphanGc {
   start(): void {
     const context = this.#context
     if (this.#isEnded || context.dataFormat < 3 || context.applier !== undefined) return
+    this.#inheritedBytes ??= this.writtenBytes() === 0 ? this.size().dataBytes % unpacedBytes : 0
     context.writer.backpressure.keepUpWithOrphans = () => this.keepUp()
     this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
       // Creating it earlier would make each `open` load the code of collections.
@@ -61,7 +67,8 @@ export class OrphanGc {
   }
 
   readonly writtenBytes = (): number =>
-    this.#context.applier?.counts.payloadBytes ?? this.#context.writer.backpressure.writtenBytes
+    this.#context.applier?.counts.payloadBytes ??
+    this.#context.writer.backpressure.writtenBytes + (this.#inheritedBytes ?? 0)
 
   readonly size = (): DatabaseSize => {
     const { tree, writer } = this.#context

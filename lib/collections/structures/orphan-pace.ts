@@ -4,9 +4,12 @@
 //
 // Each step allows some further bytes. When they are written, the next step runs at once. If the steps fall behind by
 // more than the *slack*, writers wait.
+//
+// A process may end long before its first pass does. So that pass begins at an arbitrary owner, and the slack is small at
+// first. Many short processes then remove as much as one long process does.
 
 import { type Cancel, sleep, WakeSignal } from '../../base/clock.ts'
-import { isOwnerKey } from './sub-entries.ts'
+import { isOwnerKey, ownerKey } from './sub-entries.ts'
 
 export interface DatabaseSize {
   /** The size of the tables before compression, with the memtables. */
@@ -32,31 +35,36 @@ interface Visit {
 
 /** The bytes that may be written during a pass, as a share of the data. */
 const passShares = { withCache: 1 / 8, other: 1 / 4 } as const
-/** So much may be written during any pass, and before the first step. */
+/** So much may be written during any pass. The first step follows this many bytes, and has to make up for them. */
 const passBytesMin = 2 ** 20
+/** The most that a short pass allows if orphans are rare. Even a pass without owners has to skip the deleted ones. */
+const quietPassBytesMax = 16 * 2 ** 20
+/** Orphans are rare up to this share of the visited owners. */
+const rareShares = { withCache: 0, other: 1 / 32 } as const
 /**
- * The bytes that the visit of one owner allows. More than `most` would save no noticeable work. `withoutOrphans` is the
- * least while none are found, so that writes do not pay for collections that stay.
+ * The bytes that the visit of one owner allows. More than `most` would save no noticeable work. `quiet` is the
+ * least while orphans are rare, so that writes do not pay for collections that stay.
  */
-const visitBytes = { most: 64 * 2 ** 10, withoutOrphans: 16 * 2 ** 10 } as const
-/** As a share of the bytes of a pass. */
+const visitBytes = { most: 64 * 2 ** 10, quiet: 16 * 2 ** 10 } as const
+/** As a share of the bytes of a pass, and of all written bytes. */
 const slackShare = 1 / 4
 const delayMsMax = 1_000
 
 export class OrphanPace {
   readonly #host: PaceHost
-  /** Makes a step, and resolves to false if it was put off. */
-  readonly #step: () => Promise<boolean>
+  /** Makes a step, and resolves to false if it was put off. The very first step has to begin at `start`. */
+  readonly #step: (start?: Uint8Array) => Promise<boolean>
   readonly #caughtUp = new WakeSignal()
   /** The `writtenBytes` at which the next step is due. After a failure it is Infinity, until a step succeeds. */
   #dueBytes = passBytesMin
   #slackBytes = passBytesMin
-  #pass = { begunBytes: 0, owners: 0, orphans: 0 }
-  #lastPass = this.#pass
+  #pass = newPass(Number.NEGATIVE_INFINITY)
+  #lastPass = newPass(0)
+  #hasBegun = false
   #running: Promise<void> | undefined
   #writersWait: Promise<void> | undefined
 
-  constructor(host: PaceHost, step: () => Promise<boolean>) {
+  constructor(host: PaceHost, step: (start?: Uint8Array) => Promise<boolean>) {
     this.#host = host
     this.#step = step
   }
@@ -64,9 +72,10 @@ export class OrphanPace {
   /** Has to follow writes. Starts the steps that they have made due, and returns what the writers have to wait for. */
   keepUp(): Promise<void> | undefined {
     if (this.#lagBytes < 0 || !this.#host.mayRun()) return undefined
+    const start = this.#hasBegun ? undefined : this.#begin()
     // The steps begin in a microtask, because the caller may be within a write.
-    this.#running ??= Promise.resolve().then(() => this.#catchUp())
-    if (this.#lagBytes <= this.#slackBytes) return undefined
+    this.#running ??= Promise.resolve().then(() => this.#catchUp(start))
+    if (!this.#isBehind) return undefined
     this.#writersWait ??= sleep(this.#host, delayMsMax, this.#caughtUp).then(() => {
       this.#writersWait = undefined
     })
@@ -81,18 +90,22 @@ export class OrphanPace {
   noteStep({ next, owners, orphans }: Visit, beginsPass: boolean): void {
     const writtenBytes = this.#host.writtenBytes()
     if (this.#dueBytes === Number.POSITIVE_INFINITY) this.#dueBytes = writtenBytes
-    if (beginsPass) [this.#lastPass, this.#pass] = [this.#pass, { begunBytes: writtenBytes, owners: 0, orphans: 0 }]
+    this.#hasBegun = true
+    if (beginsPass) [this.#lastPass, this.#pass] = [this.#pass, newPass(writtenBytes)]
     const [pass, last] = [this.#pass, this.#lastPass]
     pass.owners += owners
     pass.orphans += orphans
     const { dataBytes, hasCache } = this.#host.size()
-    const passBytes = Math.max(passBytesMin, dataBytes * (hasCache ? passShares.withCache : passShares.other))
-    const fairBytes = passBytes / Math.max(1, last.owners, pass.owners / shareBefore(next))
-    const leastBytes = pass.orphans + last.orphans === 0 ? visitBytes.withoutOrphans : 0
-    const allowedBytes = owners * Math.min(Math.max(fairBytes, leastBytes), visitBytes.most)
+    const kind = hasCache ? 'withCache' : 'other'
+    const passBytes = Math.max(passBytesMin, dataBytes * passShares[kind])
+    const visitedShare = Math.max(shareBefore(next) - pass.startShare, 2 ** -24)
+    const fairBytes = passBytes / Math.max(1, last.owners, pass.owners / visitedShare)
+    const isQuiet = pass.orphans + last.orphans <= rareShares[kind] * (pass.owners + last.owners)
+    const allowedBytes = owners * Math.min(Math.max(fairBytes, isQuiet ? visitBytes.quiet : 0), visitBytes.most)
     // Steps that run ahead of the writes allow no more than one does.
     this.#dueBytes = Math.max(this.#dueBytes, Math.min(this.#dueBytes, writtenBytes) + allowedBytes)
-    if (next === undefined) this.#dueBytes = Math.max(this.#dueBytes, pass.begunBytes + passBytesMin)
+    const leastPassBytes = isQuiet && !hasCache ? Math.min(passBytes, quietPassBytesMax) : passBytesMin
+    if (next === undefined) this.#dueBytes = Math.max(this.#dueBytes, pass.begunBytes + leastPassBytes)
     this.#slackBytes = Math.max(passBytesMin, slackShare * passBytes)
   }
 
@@ -100,9 +113,23 @@ export class OrphanPace {
     return this.#host.writtenBytes() - this.#dueBytes
   }
 
-  async #catchUp(): Promise<void> {
+  get #isBehind(): boolean {
+    return this.#lagBytes > Math.min(this.#slackBytes, slackShare * this.#host.writtenBytes())
+  }
+
+  /** Returns the position of the first step. It differs whenever the size of the data does. */
+  #begin(): Uint8Array {
+    this.#hasBegun = true
+    this.#dueBytes -= passBytesMin
+    const hash = Math.imul(this.#host.size().dataBytes, 0x9e3779b1)
+    const start = ownerKey(Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8))
+    this.#pass.startShare = shareBefore(start)
+    return start
+  }
+
+  async #catchUp(start: Uint8Array | undefined): Promise<void> {
     try {
-      while (this.#lagBytes >= 0 && (await this.#step())) if (this.#lagBytes <= this.#slackBytes) this.#caughtUp.wake()
+      while (this.#lagBytes >= 0 && (await this.#step(start))) if (!this.#isBehind) this.#caughtUp.wake()
     } catch {
       // The timer of the pass repeats the step, and reports an error that lasts.
       this.#dueBytes = Number.POSITIVE_INFINITY
@@ -111,6 +138,8 @@ export class OrphanPace {
     this.#caughtUp.wake()
   }
 }
+
+const newPass = (begunBytes: number) => ({ begunBytes, startShare: 0, owners: 0, orphans: 0 })
 
 /** The share of all owners that precede a position of the pass. It follows from the position, because ids are random. */
 const shareBefore = (position: Uint8Array | undefined): number =>

@@ -104,6 +104,7 @@ export class OrphanPass {
   readonly pace: OrphanPace
   readonly #host: OrphanPassHost
   #stepping: Promise<boolean> | undefined
+  #hasStepped = false
   /** Where the running pass continues. */
   #next: Uint8Array | undefined
   /** The `logPosition` at the beginning of the last pass. */
@@ -113,7 +114,10 @@ export class OrphanPass {
 
   constructor(host: OrphanPassHost) {
     this.#host = host
-    this.pace = new OrphanPace(host, () => this.step())
+    this.pace = new OrphanPace(host, (start) => {
+      if (!this.#hasStepped) this.#next = start
+      return this.step()
+    })
   }
 
   get isRunning(): boolean {
@@ -137,6 +141,7 @@ export class OrphanPass {
   }
 
   async #step(): Promise<boolean> {
+    this.#hasStepped = true
     const position = this.#host.logPosition()
     try {
       const step = await this.#host.decide(this.#next)

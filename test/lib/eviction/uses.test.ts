@@ -88,6 +88,11 @@ const ofCollections = {
     'add delete deleteMany trim group follow'
   )
 }
+const ofGroup = ofCollection({ consumers: [], pending: [] }, 'create seek consumer acknowledge acknowledgeMany delete')
+const ofConsumer = ofCollection(
+  { read: [], readPending: [], claim: [['1-1']], claimIdle: [{ idleMs: 0 }] },
+  'follow delete'
+)
 
 function methodsOf(object: object): string[] {
   const prototype = Object.getPrototypeOf(object)
@@ -133,7 +138,7 @@ describe.each<[string, OpenOptions, OpenOptions | undefined]>([
     const owner = await opened(ofOwner)
     cacheIn(owner)
     const db = ofOther === undefined ? owner : await opened(ofOther, owner.path)
-    return { db, cache: cacheIn(db), hashes: recorded(db, 'cache') }
+    return { owner, db, cache: cacheIn(db), hashes: recorded(db, 'cache') }
   }
 
   test('the methods of spaces, indexes and transactions', async () => {
@@ -153,7 +158,7 @@ describe.each<[string, OpenOptions, OpenOptions | undefined]>([
   })
 
   test('the methods of collections', async () => {
-    const { db, cache, hashes } = await start()
+    const { owner, db, cache, hashes } = await start()
     await cache.hash('hash').set('a', 1)
     await cache.list('list').push('a')
     await cache.set('set').add('a')
@@ -167,7 +172,20 @@ describe.each<[string, OpenOptions, OpenOptions | undefined]>([
       hashes.clear()
       expect([await cache.type(type), hashes.size]).toEqual([type, 0])
     }
+    const group = cache.stream('stream').group('group')
+    await group.create()
+    await expectUses(group, ofGroup, hashes, encodedKeyHash('stream'))
+    // These calls write, so the owner runs them.
+    await expectUses(group.consumer('consumer'), ofConsumer, recorded(owner, 'cache'), encodedKeyHash('stream'))
   })
+})
+
+test('the methods of a database', async () => {
+  const db = await opened()
+  const uncalled = `space spaces dropSpace snapshot refresh resume transaction flush drain checkpoint backup flushArchive
+    backupToArchive stats describe on off close discard skipUnbuiltIndexes randomBytes source runDecision writeBatch
+    indexEntries prepareBatch prepareFormat pauseOrphanGcWhile leaveExpiredFieldsIn ${methodsOf(db.space('other')).join(' ')}`
+  await expectUses(db, { uses: {}, others: {}, uncalled }, new Set())
 })
 
 test('builds and copies use no key', async () => {
