@@ -35,7 +35,7 @@ test.each([
   const machine = new Machine(1)
   atEnd(() => machine.release())
   for (let run = 0; run < runs; run++) {
-    const db = await machine.run(machine.open())
+    const db = await machine.run(machine.open({}))
     const keys = keysFrom(run * count, (run + 1) * count)
     await machine.run(Promise.all(keys.map((key) => db.hash(key).set('body', 'x'.repeat(12_000)))))
     await machine.run(Promise.all(keysFrom(run * count - 200, (run + 1) * count - 200).map((key) => db.del(key))))

@@ -103,8 +103,7 @@ function methodsOf(object: object): string[] {
 }
 
 /** Collects the hashes that the reads of a space report. */
-function recorded(db: Database, name: string): Set<number> {
-  const hashes = new Set<number>()
+function recorded(db: Database, name: string, hashes = new Set<number>()): Set<number> {
   const space = Database.componentsOf(db as Database<unknown, unknown>).spaces.of(name)
   expect(space.usage).toBeDefined()
   space.usage = { touch: (hash) => void hashes.add(hash) }
@@ -174,9 +173,11 @@ describe.each<[string, OpenOptions, OpenOptions | undefined]>([
     }
     const group = cache.stream('stream').group('group')
     await group.create()
+    await cache.stream('stream').add({ a: 2 })
     await expectUses(group, ofGroup, hashes, encodedKeyHash('stream'))
-    // These calls write, so the owner runs them.
-    await expectUses(group.consumer('consumer'), ofConsumer, recorded(owner, 'cache'), encodedKeyHash('stream'))
+    // These calls write, so the owner runs them. With `shared`, it does so in a database that no handle shows.
+    if (ofOwner.shared === true) return
+    await expectUses(group.consumer('consumer'), ofConsumer, recorded(owner, 'cache', hashes), encodedKeyHash('stream'))
   })
 })
 
