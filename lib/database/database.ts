@@ -263,7 +263,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Whether the database accepts writes:
    * - 'ok': all writes are accepted.
    * - 'slowed': writes resolve later, because flushes and compactions do not keep up.
-   * - 'stopped': puts are refused, because the disk is full or nearly full.
+   * - 'stopped': puts are refused, because the disk is full or nearly full; or all writes, for lack of file descriptors.
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {
@@ -276,16 +276,17 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.components.health.reserveRoomBytes
   }
 
-  /** The error of puts while the disk is full. @internal */
+  /** The error of puts while the disk is full, or descriptors are lacking. @internal */
   get putRefusal(): Error | undefined {
     return this.components.health.refusal
   }
 
   /**
-   * Checks the free disk space at once, and accepts puts again if there is enough. Without this call the database does
-   * so within seconds. Rejects with the reason if writes are still refused.
+   * Checks the free disk space at once, and accepts puts again if there is enough. Likewise after a lack of file
+   * descriptors. Without this call the database does so within seconds. Rejects with the reason if writes are still
+   * refused.
    *
-   * @throws VarveError: VARVE_DISK_FULL, VARVE_POISONED
+   * @throws VarveError: VARVE_DISK_FULL, VARVE_IO_ERROR, VARVE_POISONED
    */
   async resume(): Promise<void> {
     this.components.checkOwner()
