@@ -4,6 +4,7 @@ import { toVarveError } from '../../base/errors.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
+import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
 import { LocalOrphanPass, LocalRemovalPass } from './local-passes.ts'
@@ -11,6 +12,8 @@ import { LocalOrphanPass, LocalRemovalPass } from './local-passes.ts'
 /** The pause between two passes over the orphans. */
 const passMs = 10_000
 const retryMs = 10_000
+/** Writes ask for no step before this, so that a short program does not load the code of collections. */
+const unpacedBytes = 2 ** 20
 
 export class OrphanGc {
   /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
@@ -18,8 +21,14 @@ export class OrphanGc {
   /** @see Database.leaveExpiredFieldsIn */
   servedSpaces: readonly string[] = []
   readonly #context: CollectionsContext
+  #orphans: LocalOrphanPass | undefined
   #orphanDriver: PassDriver | undefined
   #fieldDriver: PassDriver | undefined
+  /**
+   * What earlier processes count as having written without a step. It follows from the size of the data, so that the
+   * data cannot grow without steps even if each process writes little.
+   */
+  #inheritedBytes: number | undefined
   #isEnded = false
   #removesFields = true
 
@@ -31,23 +40,42 @@ export class OrphanGc {
   start(): void {
     const context = this.#context
     if (this.#isEnded || context.dataFormat < 3 || context.applier !== undefined) return
-    let orphans: LocalOrphanPass | undefined
-    this.#orphanDriver ??= this.#drive('sweeping collections', passMs, {
-      get idleUntilMs() {
-        return orphans?.idleUntilMs
-      },
-      step: () => {
-        // Creating it earlier would make each `open` load the code of collections.
-        orphans ??= this.#createOrphanPass()
-        return orphans.step(passMs)
-      }
+    this.#inheritedBytes ??= this.writtenBytes() === 0 ? this.size().dataBytes % unpacedBytes : 0
+    context.writer.backpressure.keepUpWithOrphans = () => this.keepUp()
+    this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
+      // Creating it earlier would make each `open` load the code of collections.
+      this.#orphans ??= this.#createOrphanPass()
+      return this.#orphans
     })
     if (!this.#removesFields || context.dataFormat < 4 || this.#fieldDriver !== undefined) return
     const pass = new LocalRemovalPass(context, {
       mayRun: () => this.#removesFields,
       isServed: (name) => this.servedSpaces.includes(name)
     })
-    this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, pass)
+    this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass)
+  }
+
+  /** @see OrphanPace.keepUp */
+  keepUp(): Promise<void> | undefined {
+    if (this.#isEnded || this.#orphanDriver === undefined || this.writtenBytes() < unpacedBytes) return undefined
+    try {
+      this.#orphans ??= this.#createOrphanPass()
+    } catch {
+      // The code cannot be loaded. That must not fail a write, and the driver reports it.
+      return undefined
+    }
+    return this.#orphans.keepUp()
+  }
+
+  readonly writtenBytes = (): number =>
+    this.#context.applier?.counts.payloadBytes ??
+    this.#context.writer.backpressure.writtenBytes + (this.#inheritedBytes ?? 0)
+
+  readonly size = (): DatabaseSize => {
+    const { tree, writer } = this.#context
+    let dataBytes = tree.unflushedBytes()
+    for (const level of tree.version.levels) for (const table of level) dataBytes += table.plainBytes ?? table.fileBytes
+    return { dataBytes, hasCache: writer.observers.meter !== undefined }
   }
 
   end(): void {
@@ -68,15 +96,21 @@ export class OrphanGc {
   }
 
   #createOrphanPass(): LocalOrphanPass {
-    return new LocalOrphanPass(this.#context, () => this.isPaused?.() !== true)
+    const { writtenBytes, size } = this
+    return new LocalOrphanPass(this.#context, { mayRun: () => this.isPaused?.() !== true, writtenBytes, size })
   }
 
-  #drive(what: string, firstMs: number, pass: Pick<LocalRemovalPass, 'step' | 'idleUntilMs'>): PassDriver {
+  #drive(what: string, firstMs: number, passOf: () => LocalOrphanPass | LocalRemovalPass): PassDriver {
     const context = this.#context
+    let pass: LocalOrphanPass | LocalRemovalPass | undefined
     const driver = new PassDriver(timers, {
-      step: async () => (context.writer.failure === undefined ? pass.step() : undefined),
+      step: async () => {
+        if (context.writer.failure !== undefined) return undefined
+        pass = passOf()
+        return pass.step(firstMs)
+      },
       rest: (wake) => {
-        const { idleUntilMs } = pass
+        const idleUntilMs = pass?.idleUntilMs
         return idleUntilMs === undefined
           ? undefined
           : rest(context.restClock, idleUntilMs, context.log.changes, wake, firstMs)

@@ -53,7 +53,7 @@ export class Activity {
     this.#indexBuilds = new IndexBuilds(store, this.pause)
     this.quota = new Quota({ store, clock, statistics, pause: this.pause, notifications: this.notifications })
     this.importGuard = new ImportGuard(store)
-    this.usage = new KeyUsage(clock.monotonicMs, this.quota)
+    this.usage = new KeyUsage(clock.monotonicMs, this.quota, store.library)
   }
 
   /** The result of the last `summarize`. */
@@ -65,6 +65,12 @@ export class Activity {
   async summarize(): Promise<void> {
     this.expiringHashes = await this.#store.databases.expiringHashes().catch(() => [])
     this.#summaries = await this.#store.databases.summaries().catch(() => [])
+  }
+
+  /** What the reply to a write has to wait for; undefined while eviction and the removal of dead collections keep up. */
+  backpressure(): Promise<void> | undefined {
+    const orphans = this.#store.keepUpWithOrphans?.()
+    return this.quota.eviction?.backpressure()?.then(() => orphans) ?? orphans
   }
 
   /** Has to be called about once a second. */
