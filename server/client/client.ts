@@ -81,7 +81,7 @@ import {
   wordsOfBatch
 } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
-import { entriesIn, type PageEntry } from './pages.ts'
+import { entriesIn, type PageEntry, type RangeIterator, rangeIterator } from './pages.ts'
 import { type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
 
@@ -435,23 +435,31 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
    * Iterates over the entries of a range in key order. It reads page by page, so this is not one snapshot, but no key
    * appears twice.
    */
-  async *iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+  iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
-  ): AsyncGenerator<[KeyIn<K, Key>, ValueIn<V, Value>], void, undefined> {
-    for await (const [key, value] of this.#range(options, true))
-      yield [this.#keyOf(key, options), this.#value(value, options)]
+  ): RangeIterator<[KeyIn<K, Key>, ValueIn<V, Value>]> {
+    return rangeIterator(
+      () => this.#range(options, true),
+      ([key, value]) => [this.#keyOf(key, options), this.#value(value, options)]
+    )
   }
 
-  async *keys<K extends KeyEncoding = KeyEncoding>(
+  keys<K extends KeyEncoding = KeyEncoding>(
     options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {}
-  ): AsyncGenerator<KeyIn<K, Key>, void, undefined> {
-    for await (const [key] of this.#range(options, false)) yield this.#keyOf(key, options)
+  ): RangeIterator<KeyIn<K, Key>> {
+    return rangeIterator(
+      () => this.#range(options, false),
+      ([key]) => this.#keyOf(key, options)
+    )
   }
 
-  async *values<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+  values<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
-  ): AsyncGenerator<ValueIn<V, Value>, void, undefined> {
-    for await (const [, value] of this.#range(options, true)) yield this.#value(value, options)
+  ): RangeIterator<ValueIn<V, Value>> {
+    return rangeIterator(
+      () => this.#range(options, true),
+      ([, value]) => this.#value(value, options)
+    )
   }
 
   /** Returns the first entry of a range, or undefined. */

@@ -1,7 +1,7 @@
 // Reads a range page by page and requests the next page while the current one is being used. The pages are not one
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
 
-import { keyAfter, noBytes } from '../../lib/internal/base.ts'
+import { keyAfter, noBytes, type ToArray, toArray } from '../../lib/internal/base.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import type { Range } from '../core/store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
@@ -71,6 +71,22 @@ export async function* entriesIn(
     asked?.catch(() => {})
     yield* entries
   }
+}
+
+/** An iterator over the entries, keys or values of a range. */
+export type RangeIterator<Item> = AsyncGenerator<Item, void, undefined> & ToArray<Item>
+
+/** `begin` is called by the first `next`, which therefore reports invalid options. @internal */
+export const rangeIterator = <Item>(
+  begin: () => AsyncIterable<PageEntry>,
+  decode: (entry: PageEntry) => Item
+): RangeIterator<Item> => Object.assign(decoded(begin, decode), { toArray: toArray<Item> })
+
+async function* decoded<Item>(
+  begin: () => AsyncIterable<PageEntry>,
+  decode: (entry: PageEntry) => Item
+): AsyncGenerator<Item, void, undefined> {
+  for await (const entry of begin()) yield decode(entry)
 }
 
 export const pageEntriesMax = 1_000

@@ -1,5 +1,6 @@
 // Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
 // It holds no state of the collection, so making one reads nothing.
+import { type ToArray, toArray } from '../../base/to-array.ts'
 import type {
   Answers,
   BoundKey,
@@ -19,7 +20,7 @@ import type {
 } from './backend.ts'
 
 /** Iterates over a collection in pages. A loop closes it, also at `break`; otherwise call `return`. */
-export interface CollectionIterator<Element> extends AsyncIterableIterator<Element> {
+export interface CollectionIterator<Element> extends AsyncIterableIterator<Element>, ToArray<Element> {
   return(): Promise<IteratorResult<Element>>
 }
 
@@ -129,6 +130,7 @@ export class Handle {
     const cursor = backend.iterate({ name: 'range', type: this.#type, keys: this.#keys, items, flags }, options)
     const generator = elementsAt(cursor, decode, this.#width)
     return {
+      toArray,
       next: () => generator.next(),
       // A generator that has not begun does not run its `finally`.
       return: () => generator.return().finally(() => cursor.close()),

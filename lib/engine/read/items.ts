@@ -34,6 +34,11 @@ export class Iterator<Key, Value, Item> {
     return this.#entries.all(this)
   }
 
+  /** The same as `all`. */
+  toArray(): Promise<Item[]> {
+    return this.all()
+  }
+
   /** Moves to the first key at or after `key`, or in reverse to the last key at or before it. */
   seek(key: Input<Key>): void {
     this.#entries.seek(key)

@@ -47,6 +47,11 @@ export class IndexIterator<Key, Value> {
     return entries
   }
 
+  /** The same as `all`. */
+  toArray(): Promise<[Key, Value][]> {
+    return this.all()
+  }
+
   /** Closes the iterator after all earlier calls have been answered. */
   async close(): Promise<void> {
     this.#isClosed = true

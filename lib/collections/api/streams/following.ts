@@ -1,5 +1,6 @@
 // The iterations of streams that have no end, and wait for new entries.
 import { onAbort } from '../../../base/abort.ts'
+import { toArray } from '../../../base/to-array.ts'
 import type { CollectionIterator } from '../handle.ts'
 import type { StreamEntry, StreamHandle } from './handle.ts'
 import type { Row } from './requests.ts'
@@ -36,6 +37,7 @@ export function following<Fields>(
     }
   })()
   return {
+    toArray,
     next: () => generator.next(),
     return() {
       isReturned = true

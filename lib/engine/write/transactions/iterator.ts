@@ -186,6 +186,11 @@ export class TransactionIterator<Item> {
     })
   }
 
+  /** The same as `all`. */
+  toArray(): Promise<Item[]> {
+    return this.all()
+  }
+
   async #gather(count: number): Promise<Item[]> {
     const items: Item[] = []
     while (items.length < count) {
