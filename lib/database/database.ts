@@ -179,7 +179,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** While `isBuilding` returns true, sub-entries without a head stay. A later call replaces the function. @internal */
   pauseOrphanGcWhile(isBuilding: () => boolean): void {
-    this.components.orphanGc.isPaused = isBuilding
+    this.components.orphanGc.isServerBuilding = isBuilding
   }
 
   /** A server removes the expired fields of hashes in these spaces, because it has to report them. @internal */

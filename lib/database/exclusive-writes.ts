@@ -1,4 +1,4 @@
-// Changes entries and collections that nothing else writes meanwhile, for a repair or an import. The writes
+// Changes entries and collections that nothing else writes meanwhile, for a repair, an import or a copy. The writes
 // go straight into a batch. A workspace holds those that may be read before the batch is stored.
 import native from '#native'
 import { bytesOf, textOf } from '../base/key-text.ts'
@@ -8,13 +8,13 @@ import type { CollectionsContext } from '../collections/calls/context.ts'
 import { finish } from '../collections/calls/running.ts'
 import { LocalStore, sourceOf } from '../collections/calls/store.ts'
 import { isMemberKey } from '../collections/structures/sub-entries.ts'
+import type { Components } from '../components/components.ts'
 import { Loader } from '../engine/load/loader.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { Workspace } from '../engine/write/workspace/workspace.ts'
 import { addWrite } from '../engine/write/workspace/write-set.ts'
-import { Database } from './database.ts'
 
 /** Stores its writes at each flush, so that a collection may be larger than the memory. */
 class FlushingStore extends LocalStore {
@@ -65,15 +65,17 @@ class FlushingStore extends LocalStore {
   }
 
   override *flush(): Steps<void> {
-    yield new CacheMiss(() => this.#writer.commit())
+    if (this.#writer.storesParts) yield new CacheMiss(() => this.#writer.commit())
   }
 }
 
-/** REQUIRES: all earlier writes have resolved. @internal */
+/** REQUIRES: all earlier writes have resolved. The removal of fields has ended, or the collections are new. @internal */
 export class ExclusiveWriter {
   /** A caller that does not read what it has written saves time with false. */
   readsHeads = true
   readsMembers = true
+  /** With false, a collection that is being built stays in one batch. */
+  storesParts = true
   /** The writes since the last commit. */
   batch: Batch = begunBatch(0)
   /** Whether the batch has a range tombstone, which a bulk load does not take. */
@@ -85,7 +87,7 @@ export class ExclusiveWriter {
   #loadedBytes = 0
   /** The bulk load has writes that may be read, and that the workspace does not have. */
   #lacksLoaded = false
-  readonly #components: ReturnType<typeof Database.componentsOf>
+  readonly #components: Components
   readonly #checkGoesOn: (() => void) | undefined
   readonly #workspace: Workspace
   readonly #stores = new Map<string, LocalStore>()
@@ -97,9 +99,8 @@ export class ExclusiveWriter {
   #unreturnedBytes = 0
 
   /** `checkGoesOn` throws to end the work. */
-  constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
-    this.#components = Database.componentsOf(database)
-    this.#components.orphanGc.endFieldGc()
+  constructor(components: Components, checkGoesOn?: () => void) {
+    this.#components = components
     this.#loader = new Loader(this.#components)
     this.#checkGoesOn = checkGoesOn
     const stored = (): StoredSource => {
@@ -245,12 +246,12 @@ function begunBatch(lastBytes: number): Batch {
 
 /** Runs and commits the steps. @see ExclusiveWriter @internal */
 export async function writeExclusively<Result>(
-  database: Database<unknown, unknown>,
+  components: Components,
   spaceName: string,
   begin: (store: LocalStore) => Steps<Result>,
   checkGoesOn?: () => void
 ): Promise<Result> {
-  const writer = new ExclusiveWriter(database, checkGoesOn)
+  const writer = new ExclusiveWriter(components, checkGoesOn)
   try {
     const store = writer.storeOf(spaceName)
     const result = await writer.run(store, begin(store))

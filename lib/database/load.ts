@@ -9,7 +9,7 @@ import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
 import { type Encodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../bytes/encodings.ts'
 import type { Components } from '../components/components.ts'
 import { Loader } from '../engine/load/loader.ts'
-import { expiresAtOf } from '../engine/write/expiry.ts'
+import { type ExpiryOptions, expiresAtOf } from '../engine/write/expiry.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { entryOptions, type LoadOptions } from './space-options.ts'
 
@@ -23,6 +23,8 @@ export class EntryLoad {
   readonly #space: KnownSpace
   readonly #encodings: Encodings
   readonly #expiresAtMs: number
+  /** The time of the call. */
+  readonly #start: () => number
   readonly #signal: AbortSignal | undefined
   readonly #loader: Loader
   #batch = new Batch()
@@ -33,7 +35,9 @@ export class EntryLoad {
     this.#components = components
     this.#space = space
     this.#encodings = encodingsOf(options, encodings)
-    this.#expiresAtMs = expiresAtOf(options, components.time.now)
+    const startMs = components.time.now()
+    this.#start = () => startMs
+    this.#expiresAtMs = expiresAtOf(options, this.#start)
     this.#signal = options.signal
     this.#loader = new Loader(components, () => this.#check())
   }
@@ -75,11 +79,16 @@ export class EntryLoad {
     const batch = this.#batch
     const { keyEncoding, valueEncoding } = this.#encodings
     const { id, state } = this.#space
-    batch.put(id, encodeKey(keyEncoding, entry[0]), encodeValue(valueEncoding, entry[1]), this.#expiresAtMs)
+    batch.put(id, encodeKey(keyEncoding, entry[0]), encodeValue(valueEncoding, entry[1]), this.#expiryOf(entry[2]))
     this.#count++
     // Outside of the owner, the id of a new space may change while the iterable is awaited.
     const isProvisional = state !== 'stored' && this.#components.recovered.lock === undefined
     return isProvisional || batch.operations >= batchMax.operations || batch.payloadBytes >= batchMax.bytes
+  }
+
+  // Other third items are ignored, such as the distance in the result of a query.
+  #expiryOf(own: ExpiryOptions | undefined): number {
+    return own?.ttl === undefined && own?.expiresAt === undefined ? this.#expiresAtMs : expiresAtOf(own, this.#start)
   }
 
   async #submit(): Promise<void> {

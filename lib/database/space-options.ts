@@ -34,7 +34,7 @@ export interface PutOptions<AskedKey extends KeyEncoding = never, AskedValue ext
   extends WriteOptions<AskedKey, AskedValue>,
     ExpiryOptions {}
 
-/** Options of `load`. The expiry applies to all entries, and `ttl` counts from the call. */
+/** Options of `load`. The expiry applies to the entries without one of their own, and `ttl` counts from the call. */
 export interface LoadOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>
   extends CallEncodings<AskedKey, AskedValue>,
     ExpiryOptions {
@@ -43,7 +43,14 @@ export interface LoadOptions<AskedKey extends KeyEncoding = never, AskedValue ex
 }
 
 /** What `load` takes: an array, a Map, a generator, a stream of objects, or an iterator of a database. */
-export type LoadEntries<Key, Value> = Iterable<readonly [Key, Value]> | AsyncIterable<readonly [Key, Value]>
+export type LoadEntries<Key, Value> = Iterable<LoadEntry<Key, Value>> | AsyncIterable<LoadEntry<Key, Value>>
+
+/** An entry of `load`. Its own expiry replaces that of the call. */
+export type LoadEntry<Key, Value> = readonly [
+  key: Key,
+  value: Value,
+  expiry?: { readonly [Name in keyof ExpiryOptions]: ExpiryOptions[Name] | undefined } | undefined
+]
 
 /** Options of a read of given keys. */
 export interface ReadOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>

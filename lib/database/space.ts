@@ -60,6 +60,7 @@ import { limits } from '../options/options.ts'
 import { EntryLoad } from './load.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
+import { loadSpace } from './space-copy.ts'
 import {
   batchOptions,
   type ClearOptions,
@@ -80,6 +81,12 @@ import {
   type WriteOptions,
   writeOptions
 } from './space-options.ts'
+
+/** A space or database, whatever its encodings and indexes are. */
+interface AnySpace {
+  readonly [carried]: readonly [unknown, unknown]
+  readonly name: string
+}
 
 /**
  * One key space, returned by `db.space(name)`. The database itself is its default space. `Indexes` has the type of the
@@ -586,14 +593,21 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * counts. Resolves to the number of given entries when they are on disk. It is not atomic: until then, and after a
    * failure, any part of them may be stored.
    *
+   * Given another space, also of another database, it copies all keys as they are at the call: values, collections and
+   * expiries. The only option is then `signal`.
+   *
    * @example
    * await db.load(new Map([['ada', '1815'], ['alan', '1912']]))
+   * await db.space('copy').load(db)
    */
   async load<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    entries: LoadEntries<Input<KeyOf<AskedKey, Key>>, Input<ValueOf<AskedValue, Value>>>,
+    entries: LoadEntries<Input<KeyOf<AskedKey, Key>>, Input<ValueOf<AskedValue, Value>>> | AnySpace,
     options: LoadOptions<AskedKey, AskedValue> = {}
   ): Promise<number> {
-    return new EntryLoad(this.components, this.knownSpace, this.encodings, options).run(entries)
+    const { components, knownSpace: space } = this
+    if (entries instanceof Space)
+      return loadSpace({ components: entries.components, space: entries.knownSpace }, { components, space }, options)
+    return new EntryLoad(components, space, this.encodings, options).run(entries as Iterable<unknown>)
   }
 
   /** Removes all keys of a range with one small write, however many keys there are. At least one bound is required. */

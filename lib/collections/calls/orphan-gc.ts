@@ -12,8 +12,10 @@ const passMs = 10_000
 const retryMs = 10_000
 
 export class OrphanGc {
-  /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
-  isPaused: (() => boolean) | undefined
+  /** @see Database.pauseOrphanGcWhile */
+  isServerBuilding: (() => boolean) | undefined
+  /** The number of copies of spaces that are storing a collection in several batches. */
+  copies = 0
   /** @see Database.leaveExpiredFieldsIn */
   servedSpaces: readonly string[] = []
   readonly #context: CollectionsContext
@@ -44,6 +46,11 @@ export class OrphanGc {
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass.step())
   }
 
+  /** Whether sub-entries without a head may belong to a collection that is being built. */
+  isPaused(): boolean {
+    return this.copies > 0 || this.isServerBuilding?.() === true
+  }
+
   end(): void {
     this.#isEnded = true
     this.#orphanDriver?.end()
@@ -62,7 +69,7 @@ export class OrphanGc {
   }
 
   #createOrphanPass(): LocalOrphanPass {
-    return new LocalOrphanPass(this.#context, () => this.isPaused?.() !== true)
+    return new LocalOrphanPass(this.#context, () => !this.isPaused())
   }
 
   #drive(what: string, firstMs: number, step: () => Promise<number>): PassDriver {

@@ -84,13 +84,22 @@ export function putMoved(store: CollectionStore, key: Uint8Array, { value, expir
 
 /** Copies a collection with its expiry time, in place of whatever the key holds. Returns whether the key existed. */
 export function* copyTo(source: Collection<unknown>, store: CollectionStore, key: Uint8Array): Steps<boolean> {
+  return yield* saveOver(yield* unsavedCopyOf(source, store, key))
+}
+
+/** Builds a copy with a new id, which the caller has to save. It does not read the key. */
+export function* unsavedCopyOf(
+  source: Collection<unknown>,
+  store: CollectionStore,
+  key: Uint8Array
+): Steps<Collection<unknown>> {
   const target: Collection<unknown> = new classes[source.type](store, key, undefined)
   target.isCompact = source.isCompact
   announce(store, source.size)
   yield* target.copyFrom(source)
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact
-  return yield* saveOver(target)
+  return target
 }
 
 /** `copyTo` for a paged string. */

@@ -138,6 +138,6 @@ class Mending {
   }
 
   #write<Result>(spaceName: string, begin: (store: LocalStore) => Steps<Result>): Promise<Result> {
-    return writeExclusively(this.#database, spaceName, begin, this.#checkGoesOn)
+    return writeExclusively(Database.componentsOf(this.#database), spaceName, begin, this.#checkGoesOn)
   }
 }

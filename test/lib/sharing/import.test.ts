@@ -1,13 +1,13 @@
 // The writer of an import, on a shared database.
 import { expect, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
-import { ExclusiveWriter } from '../../../lib/database/exclusive-writes.ts'
+import { exclusiveWriterOf } from '../../../lib/database/exclusive-writer-of.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 
 test('it leaves the flush of frozen memtables to the owner', async () => {
   await using db = await open(scratch(), { shared: true })
-  const writer = new ExclusiveWriter(db as Database<unknown, unknown>)
+  const writer = exclusiveWriterOf(db as Database<unknown, unknown>)
   writer.storeOf('').putHead(Buffer.from('key'), Buffer.from('value'), undefined, 0)
   const { tree, scheduler } = Database.componentsOf(db as Database<unknown, unknown>)
   const unflushed = { memtable: tree.memtable, upTo: { ...tree.version.flushed, index: 100 }, fullBytes: 0 }

@@ -16,7 +16,7 @@ import {
   type StreamElement
 } from '../../../../lib/internal/collections.ts'
 import type { Mark } from '../../../../lib/internal/store.ts'
-import { ExclusiveWriter, type LocalStore } from '../../../../lib/internal/tools.ts'
+import { type ExclusiveWriter, exclusiveWriterOf, type LocalStore } from '../../../../lib/internal/tools.ts'
 import type { Part } from '../../../cli/connection/collections.ts'
 import { Databases } from '../../../core/store/databases.ts'
 import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'
@@ -60,7 +60,7 @@ export class DirectoryTarget implements Target {
 
   constructor(database: Database<Buffer, Buffer>, { space, db }: Place) {
     this.#database = database
-    this.#writer = new ExclusiveWriter(database as Database<unknown, unknown>)
+    this.#writer = exclusiveWriterOf(database as Database<unknown, unknown>)
     this.#isShared = database.stats().shared !== undefined
     this.#writer.readsHeads = false
     this.#databases = new Databases(database, () => false)
