@@ -2,6 +2,7 @@
 // opened at the first use. Adapters with the same path share that database, and the last one closes it.
 
 import { resolve } from 'node:path'
+import { threadState } from '../base/thread-state.ts'
 import { refuseUrl } from '../base/urls.ts'
 import { type Database, type OpenOptions, open, VarveError } from '../index.ts'
 import { maxBytesOf } from '../options/values.ts'
@@ -27,18 +28,14 @@ export interface SourceOptions {
   readonly maxBytes?: number
 }
 
+/** Other versions of varve use these objects too, so the fields must stay. */
 interface Shared {
   readonly database: Promise<Database>
   users: number
   closed?: Promise<void>
 }
 
-// All copies of this module in a thread, such as the imported and the required one, use one map. Copies of other
-// versions do so too, so `Shared` must keep its fields.
-const registry = globalThis as { [name: symbol]: Map<string, Shared> | undefined }
-const registryName = Symbol.for('varve.adapters')
-const byPath = registry[registryName] ?? new Map<string, Shared>()
-registry[registryName] = byPath
+const byPath = threadState('adapters', () => new Map<string, Shared>())
 
 function acquire(path: string, options: OpenOptions | undefined): Shared {
   let shared = byPath.get(path)

@@ -23,7 +23,7 @@ export function closeComponents(components: Components): Promise<void> {
 }
 
 async function closeOnce(components: Components): Promise<void> {
-  const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = components
+  const { recovered, writer, scheduler, idleMaintenance, health } = components
   components.beginClosing()
   await Promise.allSettled(components.copies)
   await components.spaceCompressions.store()
@@ -47,14 +47,19 @@ async function closeOnce(components: Components): Promise<void> {
   await Promise.all(components.pins.live().map((pinned) => pinned.release()))
   components.pins.close()
   if (recovered.manifest !== undefined) failure = await closeFiles(components, recovered.manifest)
-  components.cacheSize.end()
-  components.tree.close()
+  if (components.mode.leaveTree?.() !== true) release(components)
+  if (components.temporary !== undefined) await components.temporary.remove()
+  failure ??= writer.failure
+  if (wasHealthy && failure !== undefined) throw failure
+}
+
+function release({ cacheSize, tree, engine, recovered, environment }: Components): void {
+  cacheSize.end()
+  tree.close()
   native.release(engine)
   if (recovered.lock !== undefined) native.release(recovered.lock)
   recovered.disk.release()
   native.release(environment.executor)
-  failure ??= writer.failure
-  if (wasHealthy && failure !== undefined) throw failure
 }
 
 // Returns the first error.

@@ -98,6 +98,8 @@ export class Components {
   closed: Promise<void> | undefined
   /** In an owner: stops serving other threads or processes when the database closes. */
   stopServing: (() => Promise<void>) | undefined
+  /** The directory of a temporary database. Closing removes it. */
+  temporary: { remove(): Promise<void> } | undefined
   readonly #picker: Picker
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
@@ -123,7 +125,7 @@ export class Components {
     this.recovered = recovered
     this.engine = recovered.engine
     this.mode = createMode(this)
-    const { factories, access, admin } = this.mode
+    const { factories, access, admin, treeOf } = this.mode
     this.access = access
     this.admin = admin
     this.#nextNumber = recovered.nextNumber
@@ -131,16 +133,19 @@ export class Components {
     const { memtableBytes, tableBytes } = settings
     // The memory of an attached thread belongs to the owner.
     this.cacheSize =
+      treeOf?.cacheSize ??
       (settings.attach && !settings.shared ? undefined : budgetOf(settings)?.join(this)) ??
       new CacheSize(this.engine, settings)
     const memtableSize = new MemtableSize(settings, () => this.health.freeBytes)
-    this.tree = new LsmTree(
-      { engine: this.engine, directory, memtableBytes, tableBytes, memtableSize, cacheSize: this.cacheSize },
-      recovered.version,
-      recovered.tables,
-      recovered.memtable,
-      recovered.damaged
-    )
+    this.tree =
+      treeOf?.tree ??
+      new LsmTree(
+        { engine: this.engine, directory, memtableBytes, tableBytes, memtableSize, cacheSize: this.cacheSize },
+        recovered.version,
+        recovered.tables,
+        recovered.memtable,
+        recovered.damaged
+      )
     this.#picker = new LeveledPicker({ memtableBytes, tableBytes })
     // It is not known yet whether the other members of a cluster read format 2.
     this.layout = new Layout(settings, recovered.role === 'standalone', options?.spaces)

@@ -15,6 +15,8 @@ import type { History } from '../changes/history.ts'
 import type { ChangeSource } from '../changes/source.ts'
 import type { CollectionCalls } from '../collections/calls/calls.ts'
 import type { Pins, PinsOptions, Point } from '../engine/read/pins.ts'
+import type { CacheSizing } from '../engine/tree/cache-size.ts'
+import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import type { Conditional, ConditionalContext, SpaceKey } from '../engine/write/conditional.ts'
 import type { KnownSpace, Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
 import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
@@ -30,6 +32,10 @@ export interface OpenMode {
   readonly admin: Admin
   /** Keeps the declared indexes where another process may have to build them. */
   readonly declarations?: Declarations
+  /** Is set if another open of this thread has created the engine, and this one reads the same tree. */
+  readonly treeOf?: { readonly tree: LsmTree; readonly cacheSize: CacheSizing } | undefined
+  /** Runs at the end of closing. Returns true if other opens still use the tree, the engine, the disk and the threads. */
+  readonly leaveTree?: () => boolean
   /** Completes the opening. Afterwards the names of the spaces and the records of the indexes are known. */
   load(): Promise<void>
   /** Only a database that does not follow its writer at each read has this. */

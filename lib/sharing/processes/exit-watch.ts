@@ -3,6 +3,7 @@
 // Node.js reports that by `beforeExit`, but not while the syncs and compactions for other processes keep the event loop
 // busy. That case is inferred from the active resources. A wrong guess costs a takeover, so it is made only once.
 
+import { threadState } from '../../base/thread-state.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 
 /** Counts that rise with the messages of this process, and with the writes of all. */
@@ -16,10 +17,13 @@ const checkMs = 1_000
 const streams = ['PipeWrap', 'TTYWrap']
 
 /** All databases share one listener of the process. */
-const exits = new Set<() => void>()
-function beforeExit(): void {
-  for (const call of exits) call()
-}
+const { exits, beforeExit } = threadState('exits', () => {
+  const calls = new Set<() => void>()
+  const callAll = (): void => {
+    for (const call of calls) call()
+  }
+  return { exits: calls, beforeExit: callAll }
+})
 
 const hasOtherWork = (): boolean =>
   process.connected === true || process.getActiveResourcesInfo?.().every((name) => streams.includes(name)) !== true

@@ -8,6 +8,7 @@
 // 3. The owner removes a table or segment only when the manifest no longer needs it. So after an error the mirror reads
 //    the manifest again, and reports the error only if it recurs while the manifest stays the same.
 // 4. The owner does not know the snapshots and iterators of the mirror. They keep the view in which they began.
+// 5. Several opens may read one mirror (mirrors.ts). Any of them moves it for all.
 
 import native from '#native'
 import { noBytes, noop } from '../../base/empty.ts'
@@ -30,8 +31,14 @@ export interface MirrorContext {
   readonly recovered: { readonly disk: Disk }
   readonly engine: native.Engine
   readonly tree: LsmTree
+}
+
+/** An open database that reads the mirror. */
+export interface MirrorUser {
   readonly pins: Pins
   readonly time: Time
+  /** The mirror sets it when the names of spaces or the records of indexes may have changed. */
+  hasNewSystem: boolean
 }
 
 /** Yields where the event loop may continue. */
@@ -43,8 +50,7 @@ const stepBytes = 64 << 10
 const sameErrorsMax = 3
 
 export class Mirror {
-  /** Is set when the names of spaces or the records of indexes may have changed. */
-  hasNewSystem = true
+  readonly #users = new Set<MirrorUser>()
   readonly #context: MirrorContext
   readonly #disk: Disk
   readonly #manifests = new ManifestTail()
@@ -62,10 +68,31 @@ export class Mirror {
   /** Reads may have seen the entries up to this index. */
   #shownIndex = 0
   #steps: Steps | undefined
+  #preparing: Promise<void> | undefined
 
   constructor(context: MirrorContext) {
     this.#context = context
     this.#disk = context.recovered.disk
+  }
+
+  join(user: MirrorUser): void {
+    this.#users.add(user)
+    user.time.reach(Math.max(this.#context.tree.version.flushed.timeMs, this.#applied[1] as number))
+  }
+
+  /** The last user closes the mirror. Returns whether there are others. */
+  leave(user: MirrorUser): boolean {
+    this.#users.delete(user)
+    if (this.#users.size === 0) this.#close()
+    return this.#users.size > 0
+  }
+
+  #reach(timeMs: number): void {
+    for (const { time } of this.#users) time.reach(timeMs)
+  }
+
+  #noteNewSystem(): void {
+    for (const user of this.#users) user.hasNewSystem = true
   }
 
   get #index(): number {
@@ -106,7 +133,10 @@ export class Mirror {
   /** If the next step would apply a long record, a thread does that work. The step blocks unless this has resolved. */
   prepareStep(): Promise<void> | undefined {
     if (!this.#isBeforeLong || this.#tail === undefined) return undefined
-    return outcome(native.applyLongRecordJob(this.#context.engine, this.#tail))
+    this.#preparing ??= outcome(native.applyLongRecordJob(this.#context.engine, this.#tail)).finally(() => {
+      this.#preparing = undefined
+    })
+    return this.#preparing
   }
 
   #readPosition(): PositionFile {
@@ -125,7 +155,7 @@ export class Mirror {
         return yield* this.#applyLog(index)
       } catch (error) {
         this.#stamp = undefined
-        this.hasNewSystem = true
+        this.#noteNewSystem()
         this.#closeTail()
         errors = failed === this.#manifest ? errors + 1 : 1
         failed = this.#manifest
@@ -166,12 +196,12 @@ export class Mirror {
   }
 
   #install(version: Version, tables: ReadonlyMap<number, OpenedTable>): void {
-    const { engine, tree, pins, time } = this.#context
+    const { engine, tree } = this.#context
     const { flushed } = version
     const view = new KeptView(native.holdView(engine), noop)
-    for (const pinned of pins.live()) pinned.keep(view)
+    for (const { pins } of this.#users) for (const pinned of pins.live()) pinned.keep(view)
     view.endIfFree()
-    time.reach(flushed.timeMs)
+    this.#reach(flushed.timeMs)
     const isContinued = this.#isContinuedBy(version)
     const ends = [tree.version.flushed, ...tree.frozen.map(({ upTo }) => upTo)]
     if (isContinued && ends.some(({ index }) => index === flushed.index)) {
@@ -184,7 +214,7 @@ export class Mirror {
     native.resetWal(engine, flushed, noBytes)
     this.#shownIndex = isContinued ? Math.max(this.#shownIndex, this.#index) : 0
     this.#applied[0] = flushed.index
-    this.hasNewSystem = true
+    this.#noteNewSystem()
     this.#closeTail()
   }
 
@@ -208,7 +238,7 @@ export class Mirror {
   }
 
   *#applyLog(index: number): Steps {
-    const { engine, directory, time } = this.#context
+    const { engine, directory } = this.#context
     for (let openedAt = -1; this.#index < index; ) {
       if (this.#tail === undefined && openedAt < this.#index) {
         openedAt = this.#index
@@ -220,8 +250,8 @@ export class Mirror {
         throw new VarveError('VARVE_CORRUPTION', text, { file: directory })
       }
       const news = attempt(() => native.applyTail(engine, tail, index, stepBytes, this.#applied))
-      time.reach(this.#applied[1] as number)
-      if (news & newSystem) this.hasNewSystem = true
+      this.#reach(this.#applied[1] as number)
+      if (news & newSystem) this.#noteNewSystem()
       this.#isBeforeLong = (news & beforeLong) !== 0
       if (news & ended) this.#closeTail()
       if (this.#index < index) yield
@@ -258,7 +288,7 @@ export class Mirror {
     this.#position = undefined
   }
 
-  close(): void {
+  #close(): void {
     this.#steps = undefined
     this.closePosition()
     this.#closeTail()

@@ -6,6 +6,7 @@ import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Ownership } from '../../base/events.ts'
+import { checkPermission } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
 import { Components } from '../../components/components.ts'
@@ -13,7 +14,7 @@ import { createEngine } from '../../components/memory-budget.ts'
 import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
 import { enter } from '../../components/recovery.ts'
 import type { Stats } from '../../components/stats.ts'
-import { Disk } from '../../disk/fs.ts'
+import { Disk, type Stat } from '../../disk/fs.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
 import type { Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
@@ -26,7 +27,8 @@ import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
 import type { IndexClaim, News, SentIndex, Task, TaskCall } from './messages.ts'
-import { Mirror } from './mirror.ts'
+import { Mirror, type MirrorUser } from './mirror.ts'
+import { findMirror, mirrors, type SharedMirror } from './mirrors.ts'
 import { Outbox } from './outbox.ts'
 import { type Candidacy, OwnerElection } from './owner-election.ts'
 import { RemoteAdmin } from './remote-admin.ts'
@@ -38,15 +40,29 @@ const sliceMs = 3
 
 export async function openSharingProcess(path: string, settings: Settings, candidacy: Candidacy): Promise<Components> {
   const environment = realEnvironment(settings)
-  const createMode = (components: Components): OpenMode => new SharingProcess(components, candidacy).mode
   let components: Components | undefined
   try {
     const outside = new Disk(environment.fs, environment.executor)
     const directory = outside.absolute(path)
+    checkPermission('write', directory)
     await refuseOtherStore(outside, directory)
     const disk = await enter(outside, directory, settings)
-    const empty = emptyState(disk, createEngine(disk, settings))
-    components = new Components(directory, { ...settings, attach: true }, environment, empty, createMode)
+    const place = await disk.stat(directory).catch((error: unknown) => {
+      disk.release()
+      throw error
+    })
+    const found = findMirror(directory, place, settings.given)
+    components = new Components(
+      directory,
+      { ...settings, attach: true },
+      found?.environment ?? environment,
+      found?.recovered ?? emptyState(disk, createEngine(disk, settings)),
+      (made) => new SharingProcess(made, candidacy, place, found).mode
+    )
+    if (found !== undefined) {
+      disk.release()
+      native.release(environment.executor)
+    }
     await components.mode.load()
     return components
   } catch (error) {
@@ -56,7 +72,8 @@ export async function openSharingProcess(path: string, settings: Settings, candi
   }
 }
 
-class SharingProcess implements AccessRules {
+class SharingProcess implements AccessRules, MirrorUser {
+  hasNewSystem = true
   readonly mode: OpenMode
   readonly outbox: Outbox
   readonly declarations: DeclaredIndexes
@@ -71,8 +88,9 @@ class SharingProcess implements AccessRules {
   #followMs: number = followMs.busy
   #ownership: Ownership = { isOwner: false, ownerPid: 0 }
   #hasMirror = true
+  #shared: SharedMirror | undefined
 
-  constructor(components: Components, candidacy: Candidacy) {
+  constructor(components: Components, candidacy: Candidacy, place: Stat, found: SharedMirror | undefined) {
     const { directory, settings } = components
     this.#components = components
     this.outbox = new Outbox({
@@ -89,7 +107,8 @@ class SharingProcess implements AccessRules {
       onReplies: (timeMs) => components.time.reach(timeMs)
     })
     this.#source = new RemoteSource(this.#link, components)
-    this.#mirror = new Mirror(components)
+    this.#mirror = found?.mirror ?? new Mirror(components)
+    this.#shared = found
     this.declarations = new DeclaredIndexes(components, this)
     this.#election = new OwnerElection(components, this, candidacy)
     this.#admin = new RemoteAdmin(components, this)
@@ -104,12 +123,27 @@ class SharingProcess implements AccessRules {
       access: this,
       admin: this.#admin,
       declarations: this.declarations,
-      load: () => this.#load(),
-      close: () => this.#close()
+      treeOf: found,
+      load: () => this.#load(place),
+      close: () => this.#close(),
+      leaveTree: () => this.#leaveMirror()
     }
   }
 
-  async #load(): Promise<void> {
+  get pins(): Components['pins'] {
+    return this.#components.pins
+  }
+
+  get time(): Components['time'] {
+    return this.#components.time
+  }
+
+  async #load(place: Stat): Promise<void> {
+    const { directory, environment, recovered, tree, cacheSize, settings } = this.#components
+    const [mirror, options] = [this.#mirror, settings.given]
+    this.#shared ??= { directory, environment, recovered, tree, cacheSize, mirror, place, options }
+    mirrors.add(this.#shared)
+    mirror.join(this)
     await this.#election.start()
     await this.#source.greet()
     await this.#followInSlices()
@@ -120,8 +154,13 @@ class SharingProcess implements AccessRules {
     return this.#election.close().finally(() => {
       this.#hasMirror = false
       this.#alarm.end()
-      this.#mirror.close()
     })
+  }
+
+  #leaveMirror(): boolean {
+    const hasOthers = this.#mirror.leave(this)
+    if (!hasOthers) mirrors.delete(this.#shared as SharedMirror)
+    return hasOthers
   }
 
   /** The components that have the files, while this process is the owner. */
@@ -177,8 +216,9 @@ class SharingProcess implements AccessRules {
 
   /** Resolves to whether the mirror was behind. */
   async #followInSlices(): Promise<boolean> {
-    if (!this.#mirror.begin()) return false
-    for (let sinceMs = timers.monotonicMs(); this.#mirror.step(); ) {
+    // Another open may have moved the mirror.
+    if (!this.#mirror.begin() && !this.hasNewSystem) return false
+    for (let sinceMs = timers.monotonicMs(); this.#hasMirror && this.#mirror.step(); ) {
       const prepared = this.#mirror.prepareStep()
       if (prepared === undefined && timers.monotonicMs() - sinceMs < sliceMs) continue
       await (prepared ?? new Promise<void>((resolve) => timers.nextTurn(resolve)))
@@ -196,11 +236,11 @@ class SharingProcess implements AccessRules {
   }
 
   #followSystem(): void {
-    if (!this.#mirror.hasNewSystem) return
+    if (!this.hasNewSystem) return
     this.#components.spaces.follow()
     IndexedSpace.follow(this.#components)
     this.declarations.follow()
-    this.#mirror.hasNewSystem = false
+    this.hasNewSystem = false
   }
 
   /** Lets the mirror catch up. It also works while the database closes, for the calls that have begun before. */

@@ -11,8 +11,11 @@ export type Options = OpenOptions<'utf8', 'utf8'>
 export const codeOf = async (call: () => unknown): Promise<string> => (await failureOf(call)).code
 export const isOwner = (db: Database): boolean | undefined => db.stats().shared?.isOwner
 
+let joined = 0
+
+/** Like a process, each has a mirror of its own, because the sizes of their caches differ. */
 export async function join(path: string, options: Options = {}): Promise<Database> {
-  const db = await open(path, { shared: true, ...options })
+  const db = await open(path, { shared: true, blockCacheBytes: 2 ** 26 + joined++, ...options })
   onTestFinished(() => db.close())
   return db
 }

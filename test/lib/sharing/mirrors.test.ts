@@ -1,0 +1,56 @@
+// Several opens of a shared directory in one thread, as hot reloads leave them.
+import { createRequire } from 'node:module'
+import { expect, test } from 'vitest'
+import { Database } from '../../../lib/database/database.ts'
+import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
+import { codeOf } from '../support/sharers.ts'
+
+const engineOf = (db: object) => Database.componentsOf(db as Database<unknown, unknown>).engine
+
+test('they share one engine unless their options for it differ', async () => {
+  const path = scratch()
+  await using first = await open(path, { shared: true })
+  await using second = await open(path, { shared: true, durability: 'os', events: { stall: () => {} } })
+  await using small = await open(path, { shared: true, blockCacheBytes: 1 << 20 })
+  await using elsewhere = await open(scratch(), { shared: true })
+  expect([second, small, elsewhere].map((db) => engineOf(db) === engineOf(first))).toEqual([true, false, false])
+})
+
+test('each has its own encodings, snapshots and close', async () => {
+  const path = scratch()
+  await using first = await open(path, { shared: true })
+  await first.space('users').put('ada', '1')
+  await using second = await open(path, { shared: true, valueEncoding: 'json' })
+  const [users, snapshot] = [second.space('users'), second.snapshot()]
+  await first.space('users').put('ada', '2')
+  await first.compact()
+  await Promise.all([first.close(), first.close()])
+  expect(await codeOf(() => first.get('a'))).toBe('VARVE_CLOSED')
+  await users.increment('ada')
+  await second.flush()
+  expect([await users.get('ada', { snapshot }), await users.get('ada')]).toEqual([1, 3])
+  await second.close()
+  await using later = await open(path, { shared: true })
+  expect([await later.space('users').get('ada'), engineOf(later) === engineOf(second)]).toEqual(['3', false])
+})
+
+test('a module that is evaluated again shares them too', async () => {
+  const require = createRequire(import.meta.url)
+  const cached = { ...require.cache }
+  const reloaded = (): typeof open => {
+    for (const name of Object.keys(require.cache))
+      if (/dist.(lib|bundles)|native.index|varve\.node/.test(name)) delete require.cache[name]
+    return require('../../../dist/lib/index.cjs').open
+  }
+  const [path, opens] = [scratch(), [reloaded(), reloaded()] as const]
+  Object.assign(require.cache, cached)
+  expect(opens[0]).not.toBe(opens[1])
+  await using first = await opens[0](path, { shared: true })
+  const listeners = process.listenerCount('beforeExit')
+  await using second = await opens[1](path, { shared: true })
+  expect([engineOf(second) === engineOf(first), process.listenerCount('beforeExit')]).toEqual([true, listeners])
+  await first.list('jobs').push('a')
+  await first.close()
+  expect(await second.list('jobs').shift()).toBe('a')
+})
