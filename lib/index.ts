@@ -73,7 +73,7 @@ export type { MemberEncoding } from './collections/calls/collections.ts'
 export { createMemoryBudget } from './components/memory-budget.ts'
 export type { Stats } from './components/stats.ts'
 export type { Database } from './database/database.ts'
-export { open } from './database/open.ts'
+export { open, type TemporaryOptions } from './database/open.ts'
 export type { Space } from './database/space.ts'
 export type {
   ClearOptions,
@@ -83,6 +83,7 @@ export type {
   Entry,
   FirstOptions,
   LoadEntries,
+  LoadEntry,
   LoadOptions,
   PutOptions,
   ReadIntoOptions,

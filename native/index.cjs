@@ -11,6 +11,17 @@ const { join, resolve } = require('node:path')
 
 const root = join(__dirname, '..')
 const tried = []
+/** The flags that Node's permission model has missed during the attempts. */
+const missingFlags = new Set()
+
+// Under the permission model, existsSync throws for a path that the process may not read.
+function exists(path) {
+  try {
+    return existsSync(path)
+  } catch {
+    return false
+  }
+}
 
 function attempt(what, load) {
   try {
@@ -21,6 +32,8 @@ function attempt(what, load) {
 }
 
 function failed(what, error) {
+  if (process.permission !== undefined && error.code === 'ERR_DLOPEN_DISABLED') missingFlags.add('--allow-addons')
+  if (error.code === 'ERR_ACCESS_DENIED') missingFlags.add(`--allow-fs-read=${error.resource || root}`)
   tried.push(`${what}: ${String(error.message).split('\n', 1)[0]}`)
   return undefined
 }
@@ -32,7 +45,21 @@ function isMusl() {
   try {
     return /\/(ld-musl-.*|libc\.musl-.*|libc\.so)$/m.test(readFileSync('/proc/self/maps', 'latin1'))
   } catch {
-    return existsSync('/etc/alpine-release')
+    return !reportsGlibc()
+  }
+}
+
+// The report needs no permission, but takes some milliseconds. Its part about the network would look up host names.
+function reportsGlibc() {
+  const { report } = process
+  const { excludeNetwork } = report
+  report.excludeNetwork = true
+  try {
+    return report.getReport().header.glibcVersionRuntime !== undefined
+  } catch {
+    return !exists('/etc/alpine-release')
+  } finally {
+    report.excludeNetwork = excludeNetwork
   }
 }
 
@@ -44,11 +71,11 @@ function chosenBinding() {
 function localBuild() {
   for (const directory of [root, __dirname]) {
     const build = join(directory, 'build')
-    if (!existsSync(build)) continue
+    if (!exists(build)) continue
     // The usual place is tried first, because node-gyp-build takes a few milliseconds to load.
     const usual = join(build, 'Release', 'varve.node')
     const binding = attempt(`a local build in ${build}`, () =>
-      require(existsSync(usual) ? usual : require('node-gyp-build').resolve(directory))
+      require(exists(usual) ? usual : require('node-gyp-build').resolve(directory))
     )
     if (binding) return binding
   }
@@ -92,15 +119,17 @@ function helpPage(target) {
     '',
     'What to do:'
   ]
-  if (process.env.VARVE_NATIVE_BINDING) {
+  if (missingFlags.size > 0) {
+    lines.push(`  - Node's permission model refuses the addon. Start Node.js with ${[...missingFlags].join(' ')}.`)
+  } else if (process.env.VARVE_NATIVE_BINDING) {
     lines.push('  - VARVE_NATIVE_BINDING must name a .node file built from this version of varve; else unset it.')
   } else {
     lines.push(
-      existsSync(join(root, 'scripts', 'setup.mjs'))
+      exists(join(root, 'scripts', 'setup.mjs'))
         ? '  - In a clone: run "npm run build" (it needs python3, make and a C++20 compiler).'
         : `  - Build it here: npx node-gyp rebuild --directory="${__dirname}" (it needs python3, make and a C++20 compiler).`,
       '  - Copied from another machine or image? Install again on this one: node_modules is not portable across platforms.',
-      '  - Bundling? Mark "varve" as external, or let the bundler copy .node files (esbuild: --loader:.node=copy).'
+      '  - Bundling? Mark "varve" as external (esbuild: --external:varve), or copy .node files beside a CommonJS bundle (esbuild: --format=cjs --loader:.node=copy).'
     )
   }
   return lines.join('\n')
@@ -109,13 +138,18 @@ function helpPage(target) {
 function load() {
   const isChosen = Boolean(process.env.VARVE_NATIVE_BINDING)
   const built = isChosen ? chosenBinding() : localBuild()
-  if (built) return built
+  if (built) return kept(built)
   const target = `${process.platform}-${process.arch}${isMusl() ? '-musl' : ''}`
   const prebuilt = isChosen ? undefined : prebuild(target)
-  if (prebuilt) return prebuilt
+  if (prebuilt) return kept(prebuilt)
   const error = new Error(helpPage(target))
   error.code = 'VARVE_NATIVE_UNAVAILABLE'
   return unavailable(error)
+}
+
+function kept(addon) {
+  globalThis[addonName] = addon
+  return addon
 }
 
 // Returns an object whose properties throw `error`, except for those that module loaders read.
@@ -131,4 +165,7 @@ function unavailable(error) {
   )
 }
 
-module.exports = load()
+// A hot reload may clear require.cache. A second instance of the addon could not use the databases of the first.
+const addonName = Symbol.for(`varve.addon of ${__dirname} ${process.env.VARVE_NATIVE_BINDING ?? ''}`)
+
+module.exports = globalThis[addonName] ?? load()

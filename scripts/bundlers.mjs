@@ -56,6 +56,12 @@ export async function GET() {
 }
 `
 
+const standalone = `require('varve').open({ temporary: true }).then(async (db) => {
+  console.log(await db.list('jobs').push('first'))
+  await db.close()
+})
+`
+
 const tools = {
   esbuild: bundler(
     ['esbuild@0.28'],
@@ -71,6 +77,20 @@ const tools = {
     ],
     'out.mjs'
   ),
+  // The alternative that the error of a missing addon recommends. The bundle runs without node_modules.
+  'esbuild-copy': {
+    packages: ['esbuild@0.28'],
+    files: { 'app.cjs': standalone },
+    check: (project, tool, node) => {
+      const loader = readFileSync(inRoot('native', 'index.cjs'), 'utf8')
+      const flags = /\(esbuild: (--format[^)]+)\)/.exec(loader)[1].split(' ')
+      const bundling = ['app.cjs', '--bundle', '--platform=node', '--outfile=out/app.cjs', ...flags]
+      runIn(project, node, [tool('esbuild/bin/esbuild'), ...bundling])
+      rmSync(join(project, 'node_modules'), { recursive: true })
+      const printed = runIn(project, node, ['out/app.cjs'])
+      if (printed !== '1\n') throw new CheckError(`the bundle printed ${printed}`)
+    }
+  },
   webpack: bundler(
     ['webpack@5', 'webpack-cli@6'],
     {

@@ -77,6 +77,16 @@ test('a server has loaded all features of the library before it starts', async (
   expect(files).toEqual(expect.arrayContaining(features.map((name) => `${name}.cjs`)))
 })
 
+test('a bundler can leave out the optional packages, because they are required in try blocks', () => {
+  const peers = Object.keys(require('../package.json').peerDependencies)
+  const folder = join(root, 'dist/bundles')
+  const requiring = readdirSync(folder)
+    .filter((name) => name.endsWith('.cjs'))
+    .flatMap((name) => readFileSync(join(folder, name), 'latin1').split('\n'))
+    .filter((line) => peers.some((peer) => line.includes(`require("${peer}")`)))
+  expect(requiring).toEqual([expect.stringMatching(/try \{ abstract_level = require/)])
+})
+
 test('all bundles load, and have the modules that others ask them for', () => {
   const { load } = require('../dist/bundles/loader.cjs')
   const folder = join(root, 'dist', 'bundles')

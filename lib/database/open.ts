@@ -2,6 +2,8 @@
 // the options.
 
 import native from '#native'
+import { noop } from '../base/empty.ts'
+import { invalid } from '../base/errors.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
 import { startArchiver } from '../components/archiving.ts'
@@ -23,9 +25,33 @@ import { sharedName } from '../sharing/rpc/messages.ts'
 import { openAttachedThread } from '../sharing/threads/attached-thread.ts'
 import { ThreadOwner } from '../sharing/threads/owner.ts'
 import { Database } from './database.ts'
+import { directoryForDatabase } from './temporary-directory.ts'
 
 const openLogs = new OpenLogs()
 
+/** The options of `open` for a database without a path. */
+export interface TemporaryOptions<
+  AskedKey extends KeyEncoding = KeyEncoding,
+  AskedValue extends ValueEncoding = ValueEncoding
+> extends Omit<OpenOptions<AskedKey, AskedValue>, 'readOnly' | 'lock' | 'attach' | 'createIfMissing'> {
+  /** Keeps the data in a new temporary directory, which `close` removes. After a crash, a later such open does. */
+  readonly temporary: true
+}
+
+/**
+ * Creates a database in a temporary directory, for example for a test.
+ *
+ * @example
+ * import { open } from 'varve'
+ * await using db = await open({ temporary: true })
+ */
+export function open<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  options: TemporaryOptions<AskedKey, AskedValue>
+): Promise<Database<KeyOf<AskedKey, string>, ValueOf<AskedValue, string>>>
+/** Creates a database in a temporary directory, with explicit types of keys and values. */
+export function open<Key, Value>(
+  options: Omit<TemporaryOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>
+): Promise<Database<Key, Value>>
 /**
  * Opens the database in a directory, and creates the directory and the database if they are missing.
  *
@@ -48,11 +74,39 @@ export function open<Key, Value>(
   path: string,
   ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
-export async function open(path: string, options?: OpenOptions): Promise<Database<unknown, unknown>> {
+export async function open(
+  path: string | TemporaryOptions,
+  options?: OpenOptions
+): Promise<Database<unknown, unknown>> {
+  if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
+  checkPath('open', path)
+  if (Object.hasOwn(options ?? {}, 'temporary')) throw invalid(temporaryUsage)
   if (options?.shared === true) return openShared(path, options, false)
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)
   return new Database<unknown, unknown>(components)
+}
+
+const temporaryUsage =
+  'A temporary database has no path. Call open({ temporary: true }), with all options in that object.'
+
+async function openTemporary(
+  { temporary: _, ...options }: TemporaryOptions,
+  further: unknown
+): Promise<Database<unknown, unknown>> {
+  if (further !== undefined) throw invalid(temporaryUsage)
+  const { readOnly, attach, createIfMissing } = settingsOf(options)
+  if (readOnly || attach || !createIfMissing)
+    throw invalid('A temporary database is new, so it takes neither readOnly nor attach nor createIfMissing: false.')
+  const directory = await directoryForDatabase()
+  try {
+    const database = await open(directory.path, options)
+    Database.componentsOf(database).temporary = directory
+    return database
+  } catch (error) {
+    await directory.remove().catch(noop)
+    throw error
+  }
 }
 
 /**

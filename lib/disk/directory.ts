@@ -4,6 +4,7 @@ import { hostname } from 'node:os'
 import native from '#native'
 import { sleep } from '../base/clock.ts'
 import { invalid, lockAdvice, VarveError } from '../base/errors.ts'
+import { checkPermission } from '../base/permissions.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
@@ -13,9 +14,14 @@ import type { Disk } from './fs.ts'
  * outermost first.
  */
 export async function makeDirectories(disk: Disk, directory: string): Promise<string[]> {
+  checkPermission('write', directory)
+  return makeWithParents(disk, directory)
+}
+
+async function makeWithParents(disk: Disk, directory: string): Promise<string[]> {
   const parent = parentOf(directory)
   const made =
-    parent !== directory && (await disk.statIfThere(parent)) === undefined ? await makeDirectories(disk, parent) : []
+    parent !== directory && (await disk.statIfThere(parent)) === undefined ? await makeWithParents(disk, parent) : []
   await disk.makeDirectory(directory)
   await disk.syncDirectory(parent)
   return [...made, directory]
@@ -36,6 +42,7 @@ export async function lockDirectory(
   exclusive: boolean,
   timeoutMs = 0
 ): Promise<native.Lock> {
+  if (exclusive) checkPermission('write', directory)
   const owner = `process ${process.pid} on ${hostname()}`
   const endMs = timers.monotonicMs() + timeoutMs
   for (;;) {
@@ -55,6 +62,8 @@ function locked(directory: string, cause: VarveError): VarveError {
   const text = `${directory} is open already, by ${holder}. Close it there first.${lockAdvice}`
   return new VarveError('VARVE_LOCKED', text, { cause, file: directory })
 }
+
+export const releaseLock = (lock: native.Lock): void => native.release(lock)
 
 /**
  * Removes LOCK and releases it. On POSIX systems the file is removed first, because another process could lock it as

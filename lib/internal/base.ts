@@ -38,6 +38,7 @@ export {
 export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
+export { permissionFault } from '../base/permissions.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'
@@ -60,4 +61,5 @@ export {
   type Visited
 } from '../base/source.ts'
 export type { Spans } from '../base/spans.ts'
+export { type ToArray, toArray } from '../base/to-array.ts'
 export { isUrl, urlFault } from '../base/urls.ts'

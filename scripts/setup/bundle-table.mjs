@@ -46,6 +46,9 @@ export const eagerImports = {
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
 export const lazyPackages = ['aws4fetch', 'commander', 'json-p3', 'yaml']
 
+/** Optional peer dependencies that a bundle imports. A user's bundler visits all bundles, and must not insist on these. */
+export const optionalPackages = ['abstract-level']
+
 /** The first line that matches the path without `.ts` names the bundle. */
 const rules = [
   // The functions that lib/index.ts exports, and the parts that every open database has.
@@ -64,9 +67,14 @@ const rules = [
   ['write-sets', /^lib\/engine\/write\/workspace\/(entry-run|key-index|member-run|run-table|write-set)$/],
   ['json', /^lib\/json\//],
   ['typed', /^lib\/collections\/api\//],
-  ['collections', /^lib\/(collections\/|repair\/collections\/|database\/exclusive-writes$)/],
+  [
+    'collections',
+    /^lib\/(collections\/|repair\/collections\/|database\/(exclusive-writer-of|exclusive-writes|space-copy)$)/
+  ],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
+  // The command line uses this without the addon, too.
+  ['temporary', /^lib\/database\/temporary-directory$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
   // The client checks declarations without the addon.
   ['declarations', /^lib\/indexes\/model\/(declaration|vector)$/],

@@ -8,7 +8,15 @@ import { isBuiltin } from 'node:module'
 import { posix, relative } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { inRoot, root } from '../support/project.mjs'
-import { bundleOf, completeBundles, eagerImports, entries, isInternalEntry, lazyPackages } from './bundle-table.mjs'
+import {
+  bundleOf,
+  completeBundles,
+  eagerImports,
+  entries,
+  isInternalEntry,
+  lazyPackages,
+  optionalPackages
+} from './bundle-table.mjs'
 import { rewritten } from './rewrites.mjs'
 import { SetupError } from './run.mjs'
 
@@ -81,6 +89,9 @@ function withLazyImports(code) {
   const deferred = (line, name, id) => {
     // Fake timers replace the functions of this module, and must not affect a server that was imported before.
     if (id === 'node:timers/promises') return `const ${name} = { ...require("${id}") };`
+    // Bundlers leave a `require` in a try block to the run time if its package is missing.
+    if (optionalPackages.includes(id))
+      return `let ${name}; try { ${name} = require("${id}"); } catch (error) { throw error; }`
     // A default or namespace import reads all names at once.
     if (code.includes(`\n${name} = __toESM(`)) return line
     const isLazy = isSource(id) || isBuiltin(id) || lazyPackages.includes(id)

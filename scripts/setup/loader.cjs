@@ -14,6 +14,10 @@ const completed = new Set()
 const toComplete = []
 
 function fileOf(name) {
+  if (typeof __dirname !== 'string')
+    throw new Error(
+      'varve cannot run inside a bundle that is an ES module. Mark it as external (esbuild: --external:varve).'
+    )
   const [hash, read] = files[name]
   let file
   try {
@@ -21,7 +25,10 @@ function fileOf(name) {
     if (name === 'database' || running.has('database')) file = require('./code-cache.cjs')(name)
     file ??= read()
   } catch (cause) {
-    const advice = 'The package must stay installed while the process runs, and a file descriptor must be free.'
+    const advice =
+      cause.code === 'ERR_ACCESS_DENIED'
+        ? `Start Node.js with --allow-fs-read=${__dirname}.`
+        : 'The package must stay installed while the process runs, and a file descriptor must be free.'
     throw new Error(`varve could not load its bundle '${name}' from ${__dirname}. ${advice}`, { cause })
   }
   if (file.hash === hash) return file

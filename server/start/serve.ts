@@ -1,11 +1,8 @@
 // serve: a server inside a program. It leaves the process alone: its signals, its output, its flags and its end.
 
-import { mkdtemp, rm } from 'node:fs/promises'
 import type { Socket } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { invalid, sleep, VarveError } from '../../lib/internal/base.ts'
-import { keepAliveTimers } from '../../lib/internal/store.ts'
+import { directoryForDatabase, keepAliveTimers, type TemporaryDirectory } from '../../lib/internal/store.ts'
 import type { Effective } from '../base/config/load.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import type { Address } from '../base/net/connection.ts'
@@ -51,9 +48,9 @@ export async function serve(options: ServeOptions): Promise<EmbeddedServer> {
   const log = logToLogger(effective.config.logging.level, logger)
   for (const note of effective.notes) log.info(note)
   warnOfReadableSecrets(effective, undefined, log)
-  const temporary = options.temporary === true ? await mkdtemp(join(tmpdir(), 'varve-')) : undefined
+  const temporary = options.temporary === true ? await directoryForDatabase() : undefined
   const { config } = effective
-  const storage = { ...config.storage, dataDir: temporary ?? db?.path ?? config.storage.dataDir }
+  const storage = { ...config.storage, dataDir: temporary?.path ?? db?.path ?? config.storage.dataDir }
   const server = new EmbeddedServer({ ...effective, config: { ...config, storage } }, log, db, temporary)
   try {
     await untilAborted(server.started, signal)
@@ -89,7 +86,7 @@ export class EmbeddedServer {
   #closed: Promise<void> | undefined
 
   /** @internal */
-  constructor(effective: Effective, log: Log, db: unknown, temporary: string | undefined) {
+  constructor(effective: Effective, log: Log, db: unknown, temporary: TemporaryDirectory | undefined) {
     const { tls, auth, http } = effective.config
     const { user, password } = auth
     this.#http = http
@@ -112,9 +109,7 @@ export class EmbeddedServer {
       { effective, log, db, trustsDirectory: (db ?? temporary) !== undefined },
       onStart,
       onFailure
-    ).finally(async () => {
-      if (temporary !== undefined) await rm(temporary, { recursive: true, force: true })
-    })
+    ).finally(() => temporary?.remove())
     this.#ended.catch(onFailure)
   }
 

@@ -30,7 +30,8 @@ export const bans: readonly Ban[] = [
     what: 'node:fs in the engine',
     pattern: /['"](node:)?fs(\/promises)?['"]/g,
     files: /^lib\//,
-    except: localSocket,
+    // The addon knows neither the owners nor the modes of files, which a temporary directory needs.
+    except: new RegExp(`${localSocket.source}|^lib/database/temporary-directory\\.ts$`),
     instead: 'lib/disk/fs.ts, the one door to the disk',
     look: 'text'
   },

@@ -12,6 +12,7 @@ import { rename, unlink, writeFile } from 'node:fs/promises'
 import { createConnection, createServer } from 'node:net'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
+import { permissionFault } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { join, socketName } from '../../disk/files.ts'
 import { Channel } from './channel.ts'
@@ -156,6 +157,7 @@ function explained(cause: unknown, directory: string, verb: 'created' | 'used'):
     return new VarveError('VARVE_DISK_FULL', `${text} Free some space on its disk.`, { cause, file })
   }
   const advice =
+    permissionFault(cause, 'that', directory) ??
     'The option shared needs the right to write the directory, and a local file system that supports sockets.'
   return new VarveError('VARVE_IO_ERROR', `${text} ${advice}`, { cause, file })
 }

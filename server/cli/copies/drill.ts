@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { type BucketOptions, backups, open, type Restored, restore, type Verification } from '../../../lib/index.ts'
 import { databaseExit } from '../local/database-errors.ts'
-import { TemporaryDirectory } from '../local/temporary-directory.ts'
+import { type CommandDirectory, commandDirectory } from '../local/temporary-directory.ts'
 import { collectionText } from '../terminal/damaged-collections.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { plural, print, printJson, sizeText } from '../terminal/output.ts'
@@ -62,7 +62,7 @@ async function checkedCopies(
   // The duration of the restore does not make the state older.
   const nowMs = Date.now()
   const set = flags.unsharded ? undefined : await setAt(place, bucket)
-  const { path, remove } = temporaryIn(flags.tempDir ?? tmpdir())
+  const { path, remove } = await temporaryIn(flags.tempDir ?? tmpdir())
   try {
     const copies = set === undefined ? [await restoreOne(place, path, bucket)] : await restoreSet(set, path, {}, bucket)
     for (const copy of copies) await check(copy, verify)
@@ -72,10 +72,10 @@ async function checkedCopies(
   }
 }
 
-function temporaryIn(parent: string): TemporaryDirectory {
+async function temporaryIn(parent: string): Promise<CommandDirectory> {
   try {
     mkdirSync(parent, { recursive: true })
-    return new TemporaryDirectory(parent, 'verify')
+    return await commandDirectory(parent)
   } catch (error) {
     throw exit(exitCodes.usage, `${parent} cannot be written (${codeOf(error)}). Name a directory with --temp-dir.`)
   }

@@ -1,5 +1,6 @@
 // Lua: the scripts, functions and interpreters of one server.
 import { setImmediate } from 'node:timers/promises'
+import { permissionFault } from '../../../lib/internal/base.ts'
 import { errorReply, ok, type Reply } from '../../base/protocol/reply.ts'
 import type { Store } from '../store/store.ts'
 import { codeOf, type Script, ScriptCache } from './cache.ts'
@@ -168,7 +169,12 @@ export class Lua {
 
   #newThread(): LuaThread {
     if (this.#isClosed) throw new Error('The server is stopping.')
-    return new LuaThread(this.limits.heap)
+    try {
+      return new LuaThread(this.limits.heap)
+    } catch (error) {
+      const fault = permissionFault(error, 'the thread that long scripts need')
+      throw fault === undefined ? error : new Error(fault)
+    }
   }
 
   /** Returns the compiler's error, if there is one. */

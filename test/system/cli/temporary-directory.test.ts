@@ -11,8 +11,8 @@ test('a temporary directory is removed although a file is added after it was lis
       if (String(path).endsWith('first')) fs.writeFileSync(path + '-late', '')
       unlinkSync(path)
     }
-    import('./dist/server/cli/local/temporary-directory.js').then(({ TemporaryDirectory }) => {
-      fs.writeFileSync(new TemporaryDirectory(process.argv[1]).path + '/first', '')
+    import('./dist/server/cli/local/temporary-directory.js').then(async ({ commandDirectory }) => {
+      fs.writeFileSync((await commandDirectory(process.argv[1])).path + '/first', '')
     })`
   expect(await runNode(['-e', program, parent.path])).toMatchObject({ code: 0, stderr: '' })
   expect(readdirSync(parent.path)).toEqual([])

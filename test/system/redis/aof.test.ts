@@ -145,7 +145,7 @@ test('a signal removes the scratch database', async () => {
     env: { ...process.env, TMPDIR }
   })
   const ended = once(tracked(child), 'exit')
-  while (child.exitCode === null && readdirSync(TMPDIR, { recursive: true }).length < 3) await sleep(10)
+  while (child.exitCode === null && readdirSync(TMPDIR, { recursive: true }).length < 5) await sleep(10)
   child.kill('SIGTERM')
   expect([(await ended)[0], readdirSync(TMPDIR)]).toEqual([143, []])
 })

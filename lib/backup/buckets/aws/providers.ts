@@ -3,6 +3,7 @@
 
 import { exec } from 'node:child_process'
 import { invalid } from '../../../base/errors.ts'
+import { permissionFault } from '../../../base/permissions.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { type BucketCredentials, parseCredentials, parseEndpoint } from '../../../options/bucket.ts'
 import { bucketError } from '../store.ts'
@@ -167,6 +168,9 @@ export async function fromProcess({ signal }: Context, source: string, command: 
       if (error === null) resolve(stdout)
       else reject(noCredentials(source, `its credential_process ended with ${error.signal ?? error.code}`))
     }).stdin?.end()
+  }).catch((error: unknown) => {
+    const fault = permissionFault(error, 'its credential_process')
+    throw fault === undefined ? error : noCredentials(source, fault.slice(0, -1))
   })
   return fromJson(source, output)
 }

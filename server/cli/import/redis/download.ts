@@ -3,7 +3,7 @@
 import { accessSync, closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
-import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
+import { type CommandDirectory, commandDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say, sizeText } from '../../../cli/terminal/output.ts'
 
@@ -14,13 +14,13 @@ const memoryFileSystems = [0x01021994, 0x858458f6]
 const advice = 'TMPDIR names another directory for it.'
 
 /** In TMPDIR, else in the system's temporary directory, or in /var/tmp if that is in memory. */
-export function downloadDirectory(): TemporaryDirectory {
+export async function downloadDirectory(): Promise<CommandDirectory> {
   const chosen = process.env['TMPDIR']
   const usual = chosen || tmpdir()
   const onDisk = (chosen ? [usual] : [usual, '/var/tmp']).find(isWritableDisk)
-  let directory: TemporaryDirectory
+  let directory: CommandDirectory
   try {
-    directory = new TemporaryDirectory(onDisk ?? usual)
+    directory = await commandDirectory(onDisk ?? usual)
   } catch (error) {
     throw exit(exitCodes.failed, `The download cannot be stored in ${usual}: ${messageOf(error)}. ${advice}`)
   }

@@ -52,8 +52,9 @@ export class OpenFile implements Bytes {
     throw exit(exitCodes.failed, `${this.#name} became shorter while it was read. Import a copy of it.`)
   }
 
-  /** Begins `checksumOf` on another thread. */
+  /** Begins `checksumOf` on another thread, if the permission model allows one. */
   sumAhead(end: number): void {
+    if (process.permission?.has('worker') === false) return
     const workerData = { descriptor: this.#descriptor, end }
     const thread = new Worker(createRequire(import.meta.url).resolve('#checksum-thread'), { workerData })
     this.#ahead = { end, thread, checksum: once(thread, 'message') }

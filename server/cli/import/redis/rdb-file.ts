@@ -41,7 +41,7 @@ export async function openRdb(path: string, options: RdbOptions): Promise<RdbFil
 
 /** Copies stdin or a pipe to a temporary file, because an import reads it twice. */
 export async function openRdbPipe(pipe: AsyncIterable<Buffer>, options: RdbOptions): Promise<Input> {
-  const directory = downloadDirectory()
+  const directory = await downloadDirectory()
   try {
     const path = join(directory.path, 'dump.rdb')
     await copy(pipe, path)

@@ -2,7 +2,7 @@
 import { accessSync, constants, copyFileSync, linkSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
+import { type CommandDirectory, commandDirectory } from '../../../cli/local/temporary-directory.ts'
 import { exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import type { Report } from '../report.ts'
 import { loadPackage } from './packages.ts'
@@ -25,7 +25,7 @@ const packages = { LevelDB: ['classic-level', 'level', 'leveldown'], RocksDB: ['
 
 export async function openLevel(store: 'LevelDB' | 'RocksDB', path: string, report: Report): Promise<StoreReader> {
   const { name, module } = loadPackage(store, packages[store])
-  const copy = new LevelCopy()
+  const copy = new LevelCopy(await commandDirectory())
   let level: Level | undefined
   const close = async (): Promise<void> => {
     try {
@@ -130,8 +130,13 @@ const logPattern = /^(\d+)\.log$/
  * compact it, so an import opens a copy. Tables never change, so the copy only links to them.
  */
 class LevelCopy {
-  readonly #directory = new TemporaryDirectory()
-  readonly path = this.#directory.path
+  readonly #directory: CommandDirectory
+  readonly path: string
+
+  constructor(directory: CommandDirectory) {
+    this.#directory = directory
+    this.path = directory.path
+  }
 
   /** `directory` must be absolute. */
   fill(directory: string): void {

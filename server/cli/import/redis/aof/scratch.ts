@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { type Database, open } from '../../../../../lib/index.ts'
 import type { Arguments, CommandRequest } from '../../../../base/protocol/description.ts'
 import type { Reply } from '../../../../base/protocol/reply.ts'
-import { TemporaryDirectory } from '../../../../cli/local/temporary-directory.ts'
+import { type CommandDirectory, commandDirectory } from '../../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../../../../cli/terminal/exit.ts'
 import { Caller } from '../../../../core/commands/base/caller.ts'
 import type { AdmittedRequest, Command } from '../../../../core/commands/base/command.ts'
@@ -58,14 +58,14 @@ const scriptMs = 60_000
 export class Scratch {
   /** Has to be set before the first mark is stored. Until then, commands need not look for one. */
   hasMarks = false
-  readonly #directory: TemporaryDirectory
+  readonly #directory: CommandDirectory
   readonly #store: DatabaseStore
   readonly #server: Server
   readonly #caller: Caller
   #stopped: Promise<void> | undefined
   #result: Database<Buffer, Buffer> | undefined
 
-  private constructor(directory: TemporaryDirectory, store: DatabaseStore, nowMs: number) {
+  private constructor(directory: CommandDirectory, store: DatabaseStore, nowMs: number) {
     this.#directory = directory
     this.#store = store
     const commands = this.#guardedAll(scratchCommands)
@@ -75,9 +75,9 @@ export class Scratch {
 
   /** `nowMs` is the time for commands that need one, such as EXPIRE and XCLAIM. `fill` writes the first keys. */
   static async open(nowMs: number, fill: (database: Database<Buffer, Buffer>) => Promise<void>): Promise<Scratch> {
-    let directory: TemporaryDirectory | undefined
+    let directory: CommandDirectory | undefined
     try {
-      directory = new TemporaryDirectory()
+      directory = await commandDirectory()
       const options = { ...common, durability: 'os' } as const
       const database = await open(directory.path, { ...options, ...asBytes })
       await fill(database).finally(() => database.close())

@@ -51,7 +51,7 @@ export async function follow(url: string, flags: Flags): Promise<void> {
   if (source.database !== undefined)
     throw exit(exitCodes.usage, `--follow imports all databases: leave /${source.database} out of the URL.`)
   const run = async (server: Target, connect: (target: Target) => Promise<Wire>): Promise<void> => {
-    const [{ path: directory, remove }, display] = [downloadDirectory(), new Display(flags.json === true)]
+    const [{ path: directory, remove }, display] = [await downloadDirectory(), new Display(flags.json === true)]
     // The temporary directory turns Ctrl-C and the other signals into an exit.
     process.once('exit', display.interrupted)
     try {

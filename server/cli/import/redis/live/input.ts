@@ -38,7 +38,7 @@ export async function openServer(url: string, options: ServerOptions, target: Ta
   const reading = { ...options, sourceDb }
   const nodes = await nodesOf({ ...source, database: sourceDb }, options.singleNode)
   if (target !== undefined) await checkTarget(target, nodes, reading)
-  const directory = downloadDirectory()
+  const directory = await downloadDirectory()
   const files: Input[] = []
   const close = async (): Promise<void> => {
     await Promise.all(files.map((file) => file.close()))

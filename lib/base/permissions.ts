@@ -1,0 +1,33 @@
+// Node's permission model (--permission). Node.js checks only its own modules, so the addon could use any file. varve
+// therefore asks the model about each directory that it is given, before the addon uses it.
+
+import { VarveError } from './errors.ts'
+
+const flags: Readonly<Record<string, string>> = {
+  FileSystemRead: '--allow-fs-read',
+  FileSystemWrite: '--allow-fs-write',
+  ChildProcess: '--allow-child-process',
+  WorkerThreads: '--allow-worker',
+  Net: '--allow-net'
+}
+
+const refusal = (what: string, flag: string): string =>
+  `Node's permission model does not allow ${what}. Start Node.js with ${flag}.`
+
+/** Throws VARVE_IO_ERROR if the model is on, and does not allow this access. */
+export function checkPermission(access: 'read' | 'write', path: string): void {
+  if (process.permission?.has(`fs.${access}`, path) !== false) return
+  const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}=${path}`)
+  throw new VarveError('VARVE_IO_ERROR', text, { file: path })
+}
+
+/**
+ * If the model has caused this error of Node.js: a message that names the missing flag. `what` is the refused action,
+ * and `directory` contains its files.
+ */
+export function permissionFault(error: unknown, what: string, directory?: string): string | undefined {
+  const { code, permission = '' } = (error ?? {}) as { readonly code?: unknown; readonly permission?: string }
+  const flag = code === 'ERR_ACCESS_DENIED' ? flags[permission] : undefined
+  if (flag === undefined) return undefined
+  return refusal(what, permission.startsWith('FileSystem') ? `${flag}="${directory}/*"` : flag)
+}

@@ -1,0 +1,107 @@
+// The installed package under Node's permission model.
+import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeAll, expect, test } from 'vitest'
+import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
+import { isLinux } from '../../support/skip.ts'
+import { runNode } from '../../support/varve.ts'
+import { root } from '../../tidy/files.ts'
+
+const app = scratch()
+const model = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission'
+const sockets = process.allowedNodeEnvironmentFlags.has('--allow-net') ? ['--allow-net'] : []
+const both = (path: string): string[] => [`--allow-fs-read=${path}`, `--allow-fs-write=${path}`]
+
+beforeAll(() => {
+  const installed = join(app, 'node_modules/varve')
+  const parts = ['package.json', 'dist/lib/index.js', 'dist/server/start/index.js', 'dist/bundles', 'native/index.cjs']
+  for (const part of [...parts, 'dist/server/core/lua'])
+    cpSync(join(root, part), join(installed, part), { recursive: true })
+  const prebuild = `prebuilds/${process.platform}-${process.arch}/${isLinux ? 'varve.glibc.node' : 'varve.node'}`
+  cpSync(join(root, 'build/Release/varve.node'), join(installed, prebuild))
+  for (const name of ['pino-std-serializers', 'safe-stable-stringify'])
+    cpSync(join(root, 'node_modules', name), join(app, 'node_modules', name), { recursive: true })
+})
+
+/** Runs the calls one after the other, and returns the result or the message of each. */
+async function outcomes(flags: readonly string[], calls: readonly string[], env = {}): Promise<string[]> {
+  const functions = calls.map((call) => `async (varve) => ${call}`)
+  writeFileSync(
+    join(app, 'main.mjs'),
+    `const outcomes = []
+    for (const call of [${functions}]) outcomes.push(await import('varve').then(call).then(String, (error) => error.message))
+    console.log(JSON.stringify(outcomes))`
+  )
+  const { stdout, stderr } = await runNode(['--no-warnings', model, `--allow-fs-read=${app}`, ...flags, 'main.mjs'], {
+    cwd: app,
+    env
+  })
+  expect(stderr).toBe('')
+  return JSON.parse(stdout)
+}
+
+const q = JSON.stringify
+const using = (opening: string, call: string): string =>
+  `{ const db = await ${opening}; try { return await ${call} } finally { await db.close() } }`
+
+test('the features need only the rights to their directories', async () => {
+  const [base, temporary] = [scratch(), scratch()]
+  const [data, backups, restored] = ['data', 'backups', 'restored'].map((name) => q(join(base, name)))
+  const calls = [
+    using(`varve.open(${data})`, `db.hash('h').set('a', '1').then(() => db.backup(${backups})).then(({ id }) => id)`),
+    `varve.restore(${backups}, ${restored}).then(() => varve.verify(${restored})).then(({ ok }) => ok)`,
+    using(`varve.open(${restored}, { shared: true })`, `db.increment('n')`),
+    using('varve.open({ temporary: true })', `db.increment('n')`),
+    using(
+      `(await import('varve/server')).serve({ path: ${data} })`,
+      `db.client().then((client) => client.hash('h').get('a'))`
+    ),
+    `varve.destroy(${data})`
+  ]
+  const flags = ['--allow-addons', ...sockets, ...both(base), ...both(temporary)]
+  const env = { TMPDIR: temporary, TEMP: temporary }
+  expect(await outcomes(flags, calls, env)).toEqual(['1', 'true', '1', '1', '1', 'undefined'])
+  expect(readdirSync(temporary)).toEqual([])
+})
+
+test('without the right to load addons, the error names its flag', async () => {
+  expect(await outcomes([], ['0'])).toEqual([expect.stringMatching(/Start Node.js with --allow-addons\.$/)])
+})
+
+test('the addon uses no directory that the model forbids, and errors name the flag', async () => {
+  const [own, readable, hidden] = [scratch(), scratch(), scratch()]
+  await (await open(readable)).close()
+  mkdirSync(join(readable, 'empty'))
+  const before = readdirSync(readable, { recursive: true })
+  const inOwn = (call: string): string => using(`varve.open(${q(own)})`, call)
+  const [empty, bucket] = [q(join(readable, 'empty')), q(`file://${join(readable, 'empty')}`)]
+  const refused = {
+    [`--allow-fs-read=${hidden}`]: [`varve.open(${q(hidden)})`, `varve.backups(${q(hidden)})`],
+    [`--allow-fs-write=${readable}`]: [
+      `varve.open(${q(readable)})`,
+      `varve.open(${q(readable)}, { shared: true })`,
+      `varve.open(${q(join(readable, 'new'))})`,
+      `varve.repair(${q(readable)})`,
+      `varve.destroy(${q(readable)})`,
+      'varve.open({ temporary: true })',
+      inOwn(`db.checkpoint(${empty})`),
+      inOwn(`db.backup(${empty})`),
+      inOwn(`db.backup(${bucket})`)
+    ],
+    '--allow-worker': [
+      using(
+        `(await import('varve/server')).serve({ path: ${q(own)} })`,
+        `db.client().then((client) => client.call(['EVAL', 'for i = 1, 1e9 do end', 0]))`
+      )
+    ]
+  }
+  const reading = using(`varve.open(${q(readable)}, { readOnly: true })`, `db.has('a')`)
+  const flags = ['--allow-addons', ...both(own), `--allow-fs-read=${readable}`]
+  const env = { TMPDIR: readable, TEMP: readable }
+  expect(await outcomes(flags, [reading, ...Object.values(refused).flat()], env)).toEqual([
+    'false',
+    ...Object.entries(refused).flatMap(([flag, calls]) => calls.map(() => expect.stringContaining(`with ${flag}`)))
+  ])
+  expect([readdirSync(readable, { recursive: true }), readdirSync(hidden)]).toEqual([before, []])
+})
