@@ -51,7 +51,7 @@ export class TemporaryDirectory {
     try {
       root = await mkdtemp(join(absolute, prefix))
       directory = new TemporaryDirectory(root, await lock(root).catch(unlockedWithoutAddon))
-      await mkdir(directory.path)
+      await mkdir(directory.path, 0o700)
       return directory
     } catch (error) {
       if (root !== undefined) (directory ?? new TemporaryDirectory(root, noop)).removeNow()

@@ -15,7 +15,8 @@ let joined = 0
 
 /** Like a process, each has a mirror of its own, because the sizes of their caches differ. */
 export async function join(path: string, options: Options = {}): Promise<Database> {
-  const db = await open(path, { shared: true, blockCacheBytes: 2 ** 26 + joined++, ...options })
+  const cache = options.memoryBudget === undefined && { blockCacheBytes: 2 ** 26 + joined++ }
+  const db = await open(path, { shared: true, ...cache, ...options })
   onTestFinished(() => db.close())
   return db
 }

@@ -111,11 +111,11 @@ describe('as a replica', () => {
     const modes: number[] = []
     const PSYNC = () => {
       const paths = readdirSync(temporary, { recursive: true }).map((name) => join(temporary, String(name)))
-      modes.push(...paths.map(modeOf))
+      modes.push(...paths.filter((path) => !path.endsWith('LOCK')).map(modeOf))
       return undefined
     }
     expect((await importMock({ on: { PSYNC } })).code).toBe(0)
-    expect(modes).toEqual([0o700, 0o600])
+    expect(modes).toEqual([0o700, 0o700, 0o600])
   })
 })
 
