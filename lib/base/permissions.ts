@@ -26,7 +26,8 @@ export function checkPermission(access: 'read' | 'write', path: string): void {
  * and `directory` contains its files.
  */
 export function permissionFault(error: unknown, what: string, directory?: string): string | undefined {
-  const { code, permission = '' } = (error ?? {}) as { readonly code?: unknown; readonly permission?: string }
+  // The errors of sockets name no permission.
+  const { code, permission = 'Net' } = (error ?? {}) as { readonly code?: unknown; readonly permission?: string }
   const flag = code === 'ERR_ACCESS_DENIED' ? flags[permission] : undefined
   if (flag === undefined) return undefined
   return refusal(what, permission.startsWith('FileSystem') ? `${flag}="${directory}/*"` : flag)
