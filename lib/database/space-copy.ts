@@ -32,7 +32,8 @@ const pageLimits = { entriesMax: 256, bytesMax: 128 << 10 } as const
 /** @internal */
 export async function loadSpace(from: Place, to: Place, options: Pick<LoadOptions, 'signal'>): Promise<number> {
   checkOptions('The load of a space', options, ['signal'])
-  if (from.space === to.space) throw invalid('A space cannot be loaded into itself.')
+  if (from.components.directory === to.components.directory && from.space.name === to.space.name)
+    throw invalid('A space cannot be loaded into itself.')
   const bytes = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, to.components.settings)
   const load = new EntryLoad(to.components, to.space, bytes, options)
   const copy = new SpaceCopy(from, to, options.signal)
@@ -55,10 +56,11 @@ class SpaceCopy {
   constructor({ components, space }: Place, to: Place, signal: AbortSignal | undefined) {
     components.checkOpen()
     checkNotDropped(space)
-    this.#fromId = space.id
     this.#to = to
     this.#signal = signal
     this.#source = sourceOf(components, components.snapshot(loadSpace))
+    // Outside of the owner, taking the snapshot may give the space its stored id.
+    this.#fromId = space.id
     this.#store = new LocalStore(components, space, new Workspace(this.#source))
   }
 

@@ -42,7 +42,7 @@ export interface LoadOptions<AskedKey extends KeyEncoding = never, AskedValue ex
   readonly signal?: AbortSignal
 }
 
-/** What `load` takes: an array, a Map, a generator, a stream of objects, or an iterator of a database. */
+/** What `load` takes: an array, a Map, a generator, or a stream of objects. An iterator of a database has no expiries. */
 export type LoadEntries<Key, Value> = Iterable<LoadEntry<Key, Value>> | AsyncIterable<LoadEntry<Key, Value>>
 
 /** An entry of `load`. Its own expiry replaces that of the call. */

@@ -121,6 +121,24 @@ describe('load of a space', () => {
     expect(await db.set('set').size()).toBe(10_000)
   })
 
+  test('refuses the same space of another open', async () => {
+    await using first = await open(scratch(), { shared: true })
+    await using second = await open(first.path, { shared: true })
+    await first.space('users').put('ada', '1')
+    expect((await failureOf(() => second.space('users').load(first.space('users')))).message).toMatch(/into itself/)
+    expect(await second.space('copy').load(first.space('users'))).toBe(1)
+  })
+
+  test('copies a large batch that is still being applied, and no later write', async () => {
+    await using db = await open(scratch())
+    await using other = await open(scratch())
+    const value = 'v'.repeat(1 << 20)
+    const written = db.batch(names(8).map((key) => ({ type: 'put', key, value })))
+    const copied = other.load(db)
+    await Promise.all([written, db.put('later', '1')])
+    expect([await copied, await other.keys().toArray()]).toEqual([8, names(8)])
+  })
+
   test('ends at its signal and at close, and refuses what it cannot do', async () => {
     await using db = await open(scratch())
     await using other = await open(scratch())
