@@ -4,7 +4,8 @@
 //   varve-temporary-XXXXXX/LOCK    locked while the directory is in use; a lock also works across containers
 //   varve-temporary-XXXXXX/data/   created after the lock is taken, and removed before LOCK
 //
-// So `data` beside a free LOCK is abandoned. A directory without `data` may be just beginning.
+// So `data` beside a free LOCK is abandoned, unless it is a database that another process has locked. A directory
+// without `data` may be just beginning.
 
 import { rmSync } from 'node:fs'
 import { lstat, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
@@ -75,7 +76,14 @@ export class TemporaryDirectory {
     const isCandidate = names.includes(dataName)
       ? names.includes(lockName)
       : names.every((name) => name === lockName) && systemClock() - stat.mtimeMs > beginningMsMax
-    if (isCandidate) await new TemporaryDirectory(root, await lock(root)).remove()
+    if (!isCandidate) return
+    const directory = new TemporaryDirectory(root, await lock(root))
+    try {
+      await checkUnlocked(directory.path)
+      await directory.remove()
+    } finally {
+      directory.#release()
+    }
   }
 
   /** Idempotent. */
@@ -91,11 +99,15 @@ export class TemporaryDirectory {
       removeAll(this.path)
     } finally {
       // Windows refuses to remove a locked file.
-      this.#unlock()
-      this.#unlock = noop
-      inUse.delete(this.#root)
+      this.#release()
     }
     removeAll(this.#root)
+  }
+
+  #release(): void {
+    this.#unlock()
+    this.#unlock = noop
+    inUse.delete(this.#root)
   }
 }
 
@@ -103,6 +115,14 @@ export class TemporaryDirectory {
 async function lock(root: string): Promise<() => void> {
   const held = await withDisk((disk) => lockDirectory(disk, root, true))
   return () => releaseLock(held)
+}
+
+/** Rejects if `data` is a database that is open. */
+async function checkUnlocked(data: string): Promise<void> {
+  const [directory, file] = await Promise.all([data, join(data, lockName)].map((path) => lstat(path).catch(noop)))
+  if (directory?.isDirectory() !== true || file?.isFile() !== true) return
+  const unlock = await lock(data)
+  unlock()
 }
 
 // The command line can import into a server without the addon. No sweep touches its directory, which has no LOCK.

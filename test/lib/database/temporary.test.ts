@@ -62,6 +62,25 @@ test('a later open removes that of a killed process, and not that of a running o
   expect(readdirSync(parent)).toEqual([])
 })
 
+test('a sweep leaves a database that another process goes on using after the death of its creator', async () => {
+  const root = abandoned(join(parent, 'varve-temporary-taken'))
+  await using heir = await open(join(root, 'data'), { shared: true })
+  await sweep()
+  expect(readdirSync(join(root, 'data'))).toContain('CURRENT')
+  await heir.close()
+  await sweep()
+  expect(readdirSync(parent)).toEqual([])
+})
+
+test('a sweep removes a link in place of the data, and leaves its target as it is', async () => {
+  const [root, elsewhere] = [join(parent, 'varve-temporary-linked'), abandoned(scratch())]
+  mkdirSync(root)
+  writeFileSync(join(root, 'LOCK'), '')
+  symlinkSync(elsewhere, join(root, 'data'), 'junction')
+  await sweep()
+  expect([readdirSync(parent), statSync(join(elsewhere, 'LOCK')).size]).toEqual([[], 0])
+})
+
 test('a sweep follows no link, and leaves a directory that is beginning or has no lock', async () => {
   const named = (name: string): string => join(parent, `varve-temporary-${name}`)
   const elsewhere = abandoned(scratch())
