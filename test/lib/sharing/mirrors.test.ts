@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import { expect, test } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
-import { open } from '../../../lib/index.ts'
+import { createMemoryBudget, open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { codeOf } from '../support/sharers.ts'
 
@@ -15,6 +15,23 @@ test('they share one engine unless their options for it differ', async () => {
   await using small = await open(path, { shared: true, blockCacheBytes: 1 << 20 })
   await using elsewhere = await open(scratch(), { shared: true })
   expect([second, small, elsewhere].map((db) => engineOf(db) === engineOf(first))).toEqual([true, false, false])
+})
+
+test('an open uses its own memory budget, even if another one has the same size', async () => {
+  const [path, one, other] = [scratch(), createMemoryBudget(), createMemoryBudget()]
+  await using first = await open(path, { shared: true, memoryBudget: one })
+  await using second = await open(path, { shared: true, memoryBudget: one })
+  await using third = await open(path, { shared: true, memoryBudget: other })
+  expect([second, third].map((db) => engineOf(db) === engineOf(first))).toEqual([true, false])
+})
+
+test('each has its own clock', async () => {
+  const path = scratch()
+  await using early = await open(path, { shared: true, clock: () => 1_000 })
+  await early.put('session', 'ada', { ttl: 500 })
+  await using late = await open(path, { shared: true, clock: () => 2_000 })
+  expect(engineOf(late)).toBe(engineOf(early))
+  expect([await late.get('session'), await early.get('session')]).toEqual([undefined, 'ada'])
 })
 
 test('each has its own encodings, snapshots and close', async () => {
