@@ -1,7 +1,8 @@
-// Node's permission model (--permission). Node.js checks only its own modules, so the addon could use any file. varve
-// therefore asks the model about each directory that it is given, before the addon uses it.
+// Node's permission model (--permission). Node.js checks only its own modules, so the addon can use any file. Programs of
+// released versions may rely on that, so a forbidden directory causes a warning, and an error only if node:fs needs it.
 
 import { VarveError } from './errors.ts'
+import { warnOfOption } from './known-options.ts'
 
 const flags: Readonly<Record<string, string>> = {
   FileSystemRead: '--allow-fs-read',
@@ -14,9 +15,21 @@ const flags: Readonly<Record<string, string>> = {
 const refusal = (what: string, flag: string): string =>
   `Node's permission model does not allow ${what}. Start Node.js with ${flag}.`
 
-/** Throws VARVE_IO_ERROR if the model is on, and does not allow this access. */
-export function checkPermission(access: 'read' | 'write', path: string): void {
-  if (process.permission?.has(`fs.${access}`, path) !== false) return
+type Access = 'read' | 'write'
+
+const isForbidden = (access: Access, path: string): boolean => process.permission?.has(`fs.${access}`, path) === false
+
+/** For a directory that the addon is about to use. */
+export function warnIfForbidden(access: Access, path: string): void {
+  if (!isForbidden(access, path)) return
+  const flag = `--allow-fs-${access}=${path}`
+  const rest = `Node's permission model, which does not allow it to ${access} ${path}. Start Node.js with ${flag}`
+  warnOfOption('the addon', flag, () => rest)
+}
+
+/** For a directory that node:fs is about to use. Throws VARVE_IO_ERROR if the model forbids the access. */
+export function checkPermission(access: Access, path: string): void {
+  if (!isForbidden(access, path)) return
   const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}=${path}`)
   throw new VarveError('VARVE_IO_ERROR', text, { file: path })
 }

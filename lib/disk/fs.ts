@@ -3,7 +3,7 @@
 import { constants } from 'node:os'
 import native from '#native'
 import { nativeCode, toVarveError, VarveError } from '../base/errors.ts'
-import { checkPermission } from '../base/permissions.ts'
+import { warnIfForbidden } from '../base/permissions.ts'
 import { refuseUrl } from '../base/urls.ts'
 import { outcome } from './jobs.ts'
 
@@ -19,13 +19,13 @@ export class Disk {
   }
 
   /**
-   * Returns an absolute path, which stays valid if the process changes its working directory. Refuses a URL, and a path
-   * that the permission model does not let the process read.
+   * Returns an absolute path, which stays valid if the process changes its working directory. Refuses a URL, and warns of
+   * a path that the permission model does not let the process read.
    */
   absolute(path: string): string {
     refuseUrl(path)
     const absolute = attempt(() => native.makeAbsolute(this.fs, path))
-    checkPermission('read', absolute)
+    warnIfForbidden('read', absolute)
     return absolute
   }
 

@@ -5,7 +5,7 @@
 
 import { dirname, join } from 'node:path'
 import { nativeCode, VarveError } from '../../base/errors.ts'
-import { checkPermission } from '../../base/permissions.ts'
+import { warnIfForbidden } from '../../base/permissions.ts'
 import { makeDirectories } from '../../disk/directory.ts'
 import { type Disk, isLinkRefused, isNotFound } from '../../disk/fs.ts'
 import type { Environment } from '../../options/options.ts'
@@ -93,7 +93,7 @@ export class FileStore implements ObjectStore {
   }
 
   async delete(name: string): Promise<void> {
-    checkPermission('write', this.#root)
+    warnIfForbidden('write', this.#root)
     const path = join(this.#root, name)
     try {
       await this.#disk.unlink(path)
@@ -116,7 +116,7 @@ export class FileStore implements ObjectStore {
     { signal }: Call,
     publish: (from: string, to: string) => Promise<Result>
   ): Promise<Result> {
-    checkPermission('write', this.#root)
+    warnIfForbidden('write', this.#root)
     const disk = this.#disk
     const path = join(this.#root, name)
     const upload = join(this.#root, uploadsName, Buffer.from(this.#random(12)).toString('hex'))

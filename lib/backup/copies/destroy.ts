@@ -1,7 +1,7 @@
 // Removes the files of a closed database.
 
 import { VarveError } from '../../base/errors.ts'
-import { checkPermission } from '../../base/permissions.ts'
+import { warnIfForbidden } from '../../base/permissions.ts'
 import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
 import { clusterFileName, isAttemptName, isSocketName, join, parseName, positionName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
@@ -21,7 +21,7 @@ export async function destroy(directory: string): Promise<void> {
   checkPath('destroy', directory)
   await withDisk(async (disk) => {
     const path = disk.absolute(directory)
-    checkPermission('write', path)
+    warnIfForbidden('write', path)
     await refuseOtherStore(disk, path)
     if ((await disk.statIfThere(path)) === undefined) return
     if (filesOf(await disk.list(path)).length > 0) await removeFiles(disk, path)

@@ -6,7 +6,7 @@ import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Ownership } from '../../base/events.ts'
-import { checkPermission } from '../../base/permissions.ts'
+import { warnIfForbidden } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
 import { Components } from '../../components/components.ts'
@@ -44,7 +44,7 @@ export async function openSharingProcess(path: string, settings: Settings, candi
   try {
     const outside = new Disk(environment.fs, environment.executor)
     const directory = outside.absolute(path)
-    checkPermission('write', directory)
+    warnIfForbidden('write', directory)
     await refuseOtherStore(outside, directory)
     const disk = await enter(outside, directory, settings)
     const place = await disk.stat(directory).catch((error: unknown) => {

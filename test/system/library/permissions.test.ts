@@ -1,5 +1,5 @@
 // The installed package under Node's permission model.
-import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
@@ -69,39 +69,40 @@ test('without the right to load addons, the error names its flag', async () => {
   expect(await outcomes([], ['0'])).toEqual([expect.stringMatching(/Start Node.js with --allow-addons\.$/)])
 })
 
-test('the addon uses no directory that the model forbids, and errors name the flag', async () => {
-  const [own, readable, hidden] = [scratch(), scratch(), scratch()]
-  await (await open(readable)).close()
-  mkdirSync(join(readable, 'empty'))
-  const before = readdirSync(readable, { recursive: true })
-  const inOwn = (call: string): string => using(`varve.open(${q(own)})`, call)
-  const [empty, bucket] = [q(join(readable, 'empty')), q(`file://${join(readable, 'empty')}`)]
-  const refused = {
-    [`--allow-fs-read=${hidden}`]: [`varve.open(${q(hidden)})`, `varve.backups(${q(hidden)})`],
-    [`--allow-fs-write=${readable}`]: [
-      `varve.open(${q(readable)})`,
-      `varve.open(${q(readable)}, { shared: true })`,
-      `varve.open(${q(join(readable, 'new'))})`,
-      `varve.repair(${q(readable)})`,
-      `varve.destroy(${q(readable)})`,
-      'varve.open({ temporary: true })',
-      inOwn(`db.checkpoint(${empty})`),
-      inOwn(`db.backup(${empty})`),
-      inOwn(`db.backup(${bucket})`)
-    ],
-    '--allow-worker': [
-      using(
-        `(await import('varve/server')).serve({ path: ${q(own)} })`,
-        `db.client().then((client) => client.call(['EVAL', 'for i = 1, 1e9 do end', 0]))`
-      )
-    ]
-  }
-  const reading = using(`varve.open(${q(readable)}, { readOnly: true })`, `db.has('a')`)
-  const flags = ['--allow-addons', ...both(own), `--allow-fs-read=${readable}`]
-  const env = { TMPDIR: readable, TEMP: readable }
-  expect(await outcomes(flags, [reading, ...Object.values(refused).flat()], env)).toEqual([
-    'false',
-    ...Object.entries(refused).flatMap(([flag, calls]) => calls.map(() => expect.stringContaining(`with ${flag}`)))
-  ])
-  expect([readdirSync(readable, { recursive: true }), readdirSync(hidden)]).toEqual([before, []])
+test('errors name the flag for what Node.js refuses', async () => {
+  const [own, readable] = [scratch(), scratch()]
+  const calls = [
+    'varve.open({ temporary: true })',
+    `varve.open(${q(join(readable, 'shared'))}, { shared: true })`,
+    using(
+      `(await import('varve/server')).serve({ path: ${q(own)} })`,
+      `db.client().then((client) => client.call(['EVAL', 'for i = 1, 1e9 do end', 0]))`
+    )
+  ]
+  const flags = ['--allow-addons', ...sockets, ...both(own), `--allow-fs-read=${readable}`]
+  expect(await outcomes(flags, calls, { TMPDIR: readable, TEMP: readable })).toEqual(
+    ['--allow-fs-write=', '--allow-fs-write=', '--allow-worker'].map((flag) => expect.stringContaining(`with ${flag}`))
+  )
+})
+
+test('a directory that the model forbids works as in 0.4.0, and one warning names each flag', async () => {
+  const [readable, hidden] = [scratch(), scratch()]
+  const [read, data, copy, bucket] = ['read', 'data', 'copy', 'bucket'].map((name) => join(readable, name))
+  await (await open(read as string)).close()
+  const calls = [
+    `{ globalThis.warnings = []; process.on('warning', ({ message }) => warnings.push(message)) }`,
+    using(`varve.open(${q(read)}, { readOnly: true })`, `db.has('a')`),
+    using(`varve.open(${q(hidden)})`, `db.increment('n')`),
+    using(`varve.open(${q(data)})`, `db.checkpoint(${q(copy)}).then(() => db.increment('n'))`),
+    using(`varve.open(${q(data)})`, `db.backup(${q(`file://${bucket}`)}).then(() => db.increment('n'))`),
+    `warnings.flatMap((text) => /Start Node.js with (.*)\\.$/.exec(text)?.[1] ?? []).join('\\n')`
+  ]
+  const results = await outcomes(['--allow-addons', `--allow-fs-read=${readable}`], calls)
+  expect(results.slice(1, -1)).toEqual(['false', '1', '1', '2'])
+  const named = (results.at(-1) as string).split('\n')
+  const expected = [
+    `--allow-fs-read=${hidden}`,
+    ...[hidden, data, copy, bucket].map((path) => `--allow-fs-write=${path}`)
+  ]
+  expect(named.filter((flag) => expected.includes(flag) || flag.endsWith(`=${read}`))).toEqual(expected)
 })
