@@ -180,7 +180,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** While `isBuilding` returns true, sub-entries without a head stay. A later call replaces the function. @internal */
   pauseOrphanGcWhile(isBuilding: () => boolean): void {
-    this.components.orphanGc.isPaused = isBuilding
+    this.components.orphanGc.isServerBuilding = isBuilding
   }
 
   /** For a server, whose writers wait for the removal of orphans too. @internal */

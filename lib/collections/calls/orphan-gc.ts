@@ -16,8 +16,10 @@ const retryMs = 10_000
 const unpacedBytes = 2 ** 20
 
 export class OrphanGc {
-  /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
-  isPaused: (() => boolean) | undefined
+  /** @see Database.pauseOrphanGcWhile */
+  isServerBuilding: (() => boolean) | undefined
+  /** The number of copies of spaces that are storing a collection in several batches. */
+  copies = 0
   /** @see Database.leaveExpiredFieldsIn */
   servedSpaces: readonly string[] = []
   readonly #context: CollectionsContext
@@ -78,6 +80,11 @@ export class OrphanGc {
     return { dataBytes, hasCache: writer.observers.meter !== undefined }
   }
 
+  /** Whether sub-entries without a head may belong to a collection that is being built. */
+  isPaused(): boolean {
+    return this.copies > 0 || this.isServerBuilding?.() === true
+  }
+
   end(): void {
     this.#isEnded = true
     this.#orphanDriver?.end()
@@ -97,7 +104,7 @@ export class OrphanGc {
 
   #createOrphanPass(): LocalOrphanPass {
     const { writtenBytes, size } = this
-    return new LocalOrphanPass(this.#context, { mayRun: () => this.isPaused?.() !== true, writtenBytes, size })
+    return new LocalOrphanPass(this.#context, { mayRun: () => !this.isPaused(), writtenBytes, size })
   }
 
   #drive(what: string, firstMs: number, passOf: () => LocalOrphanPass | LocalRemovalPass): PassDriver {

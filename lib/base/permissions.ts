@@ -1,0 +1,47 @@
+// Node's permission model (--permission). Node.js checks only its own modules, so the addon can use any file. Programs of
+// released versions may rely on that, so a forbidden directory causes a warning, and an error only if node:fs needs it.
+
+import { VarveError } from './errors.ts'
+import { warnOfOption } from './known-options.ts'
+
+const flags: Readonly<Record<string, string>> = {
+  FileSystemRead: '--allow-fs-read',
+  FileSystemWrite: '--allow-fs-write',
+  ChildProcess: '--allow-child-process',
+  WorkerThreads: '--allow-worker',
+  Net: '--allow-net'
+}
+
+const refusal = (what: string, flag: string): string =>
+  `Node's permission model does not allow ${what}. Start Node.js with ${flag}.`
+
+type Access = 'read' | 'write'
+
+const isForbidden = (access: Access, path: string): boolean => process.permission?.has(`fs.${access}`, path) === false
+
+/** For a directory that the addon is about to use. */
+export function warnIfForbidden(access: Access, path: string): void {
+  if (!isForbidden(access, path)) return
+  const flag = `--allow-fs-${access}=${path}`
+  const rest = `Node's permission model, which does not allow it to ${access} ${path}. Start Node.js with ${flag}`
+  warnOfOption('the addon', flag, () => rest)
+}
+
+/** For a directory that node:fs is about to use. Throws VARVE_IO_ERROR if the model forbids the access. */
+export function checkPermission(access: Access, path: string): void {
+  if (!isForbidden(access, path)) return
+  const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}=${path}`)
+  throw new VarveError('VARVE_IO_ERROR', text, { file: path })
+}
+
+/**
+ * If the model has caused this error of Node.js: a message that names the missing flag. `what` is the refused action,
+ * and `directory` contains its files.
+ */
+export function permissionFault(error: unknown, what: string, directory?: string): string | undefined {
+  // The errors of sockets name no permission.
+  const { code, permission = 'Net' } = (error ?? {}) as { readonly code?: unknown; readonly permission?: string }
+  const flag = code === 'ERR_ACCESS_DENIED' ? flags[permission] : undefined
+  if (flag === undefined) return undefined
+  return refusal(what, permission.startsWith('FileSystem') ? `${flag}="${directory}/*"` : flag)
+}
