@@ -37,9 +37,12 @@ export async function loadSpace(from: Place, to: Place, options: Pick<LoadOption
   const bytes = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, to.components.settings)
   const load = new EntryLoad(to.components, to.space, bytes, options)
   const copy = new SpaceCopy(from, to, options.signal)
+  const entries = copy.run()
   try {
-    return (await load.run(copy.run())) + copy.collections
+    return (await load.run(entries)) + copy.collections
   } finally {
+    // An aborted load does not wait for its source, but this one writes. It ends at its next check.
+    await entries.return(undefined)
     copy.close()
   }
 }

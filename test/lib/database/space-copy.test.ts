@@ -1,6 +1,8 @@
 // load with an expiry for each entry, and load of a whole space.
-import { describe, expect, test, vi } from 'vitest'
+import { setImmediate as turn } from 'node:timers/promises'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
+import { ExclusiveWriter } from '../../../lib/database/exclusive-writes.ts'
 import { open, type Space, verify } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { failureOf } from '../support/databases.ts'
@@ -153,5 +155,29 @@ describe('load of a space', () => {
     const closed = codeOf(() => other.load(db))
     await other.close()
     expect([await closed, db.stats().snapshots.count]).toEqual(['VARVE_CLOSED', 0])
+  })
+
+  test.each([
+    ['its signal', 'VARVE_ABORTED'],
+    ['the close of the target', 'VARVE_CLOSED'],
+    ['the close of the source', 'VARVE_CLOSED']
+  ])('has stopped writing when it rejects after %s within a collection', async (cause, code) => {
+    await using db = await open(scratch())
+    await using other = await open(scratch())
+    await db.list('list').pushMany(names(20_000).map((name) => name.padEnd(200)))
+    const ending = new AbortController()
+    const { commit } = ExclusiveWriter.prototype
+    let running = 0
+    const spy = vi.spyOn(ExclusiveWriter.prototype, 'commit')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementationOnce(async function (this: ExclusiveWriter) {
+      running++
+      const written = commit.call(this)
+      if (cause === 'its signal') ending.abort()
+      else void (cause.endsWith('target') ? other : db).close()
+      await written.finally(turn).finally(() => running--)
+    })
+    const failure = await failureOf(() => other.load(db, { signal: ending.signal }))
+    expect([failure.code, running, other.components.orphanGc.copies]).toEqual([code, 0, 0])
   })
 })
