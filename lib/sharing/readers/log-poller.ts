@@ -21,7 +21,7 @@ const trustedMs = 10_000
 export class LogPoller {
   readonly #history: History
   readonly #refresh: () => Promise<void>
-  readonly #watches: boolean
+  #watches: boolean
   #endWatch: Cancel | undefined
   #reportedMs = 0
   #files = ''
@@ -44,8 +44,10 @@ export class LogPoller {
     await this.#history.sleep(Math.max(this.#pauseMs, watchedMs))
     try {
       context.checkOpen()
-      if (this.#watches && this.#quietMs >= resolutionMs)
+      if (this.#watches && this.#quietMs >= resolutionMs) {
         this.#endWatch ??= afterChange(context.directory, context.closing.signal, this.#noteReport)
+        this.#watches = this.#endWatch !== undefined
+      }
       this.#pauseMs = await this.poll()
     } catch (error) {
       // Closing does not wait for a feed, and releases the directory.

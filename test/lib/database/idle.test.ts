@@ -1,10 +1,13 @@
 // An idle database sleeps, wakes for writes and due dates, and leaves no timer at `close`. Timers are counted in
 // virtual time. A slow disk can only lower the counts.
-import { readdirSync, rmSync, utimesSync } from 'node:fs'
+import fs, { readdirSync, rmSync, utimesSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Bases } from '../../../lib/backup/archive/writer/bases.ts'
+import { Uploader } from '../../../lib/backup/archive/writer/uploader.ts'
 import { timers } from '../../../lib/base/timers.ts'
 import { type Database, open } from '../../../lib/index.ts'
 import { EngineTime } from '../../../server/cli/simulation/production/engine-time.ts'
@@ -142,6 +145,52 @@ test.runIf(skipUnless('inotify', isLinux, 'only Linux has it'))(
     expect(time.timerCount).toBe(0)
   }
 )
+
+test.runIf(skipUnless('inotify', isLinux, 'only Linux has it'))('a reader on NFS goes on polling', async () => {
+  const { time, pauses, opened } = virtualTime()
+  const path = scratch()
+  await (await open(path, { historyBytes: 1 << 20 })).close()
+  const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue({ type: 0x6969 } as never)
+  const watch = vi.spyOn(fs, 'watch')
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    statfs.mockRestore()
+    watch.mockRestore()
+    syncBuiltinESMExports()
+  })
+  const reader = await opened(path, { readOnly: true })
+  reader.changes({ follow: true }).next().catch(ignore)
+  const hasDecided = (): boolean => {
+    if (statfs.mock.calls.length + watch.mock.calls.length > 0) return true
+    time.passToNextTimer()
+    return false
+  }
+  await expect.poll(hasDecided, { interval: 1 }).toBe(true)
+  expect(watch).not.toHaveBeenCalled()
+  pauses.length = 0
+  await expect.poll(() => pauses.includes(50) || (time.passToNextTimer() && false), { interval: 1 }).toBe(true)
+})
+
+test('an archiver does not rest while a caller waits for an audit that has to be repeated', async () => {
+  const [path, options] = [scratch(), { archive: { url: pathToFileURL(scratch()).href } }]
+  const first = await open(path, options)
+  await first.put('a', '1')
+  await first.close()
+  // A base or a pruning would prevent the rest, too.
+  const tend = vi.spyOn(Bases.prototype, 'tend').mockResolvedValue()
+  await using db = await open(path, options)
+  await db.flushArchive()
+  const { monotonicMs } = timers
+  const clock = vi.spyOn(timers, 'monotonicMs').mockImplementation(() => monotonicMs.call(timers) + minuteMs)
+  const audit = vi.spyOn(Uploader.prototype, 'audit').mockResolvedValueOnce(false)
+  // A rest listens for the next write.
+  const listen = vi.spyOn(db.components.log.changes, 'listen')
+  onTestFinished(() => {
+    for (const spy of [tend, clock, audit]) spy.mockRestore()
+  })
+  await db.flushArchive()
+  expect([audit.mock.calls.length > 1, listen.mock.calls.length]).toEqual([true, 0])
+})
 
 test('no timer is left by a close that follows the calls at once', async () => {
   const { time, close, opened } = virtualTime()

@@ -245,7 +245,7 @@ export class Archiver {
     const [{ intervalMs }, { end }, beganMs] = [settings, local, timers.monotonicMs()]
     const rounds = Math.floor(quietPauseMs(quietMs, 0, restMsMax) / intervalMs)
     if (rounds === 0 || this.#isWoken || local.isMember || bases.isBusy || this.#error !== undefined) return
-    if (!this.#isRestorable(end.index)) return
+    if (this.#waiters.size > 0 || !this.#isRestorable(end.index)) return
     const stopListening = local.changes.listen(() => {
       stopListening()
       uploader.measureLagMs(end)
