@@ -81,8 +81,8 @@ import {
   wordsOfBatch
 } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
-import { entriesIn, type PageEntry, type RangeIterator, rangeIterator } from './pages.ts'
-import { type RangeOptions, rangeOf } from './ranges.ts'
+import { entriesIn, type PageEntry, rangeIterator } from './pages.ts'
+import { type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
 
 /** An entry with its metadata. */

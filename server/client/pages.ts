@@ -1,13 +1,14 @@
 // Reads a range page by page and requests the next page while the current one is being used. The pages are not one
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
 
-import { keyAfter, noBytes, type ToArray, toArray } from '../../lib/internal/base.ts'
+import { keyAfter, noBytes, toArray } from '../../lib/internal/base.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import type { Range } from '../core/store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import type { Send } from './decide.ts'
 import { ClientError } from './errors.ts'
+import type { RangeIterator } from './ranges.ts'
 import { boundsOf } from './ranges.ts'
 
 export interface Pages extends CallOptions {
@@ -72,9 +73,6 @@ export async function* entriesIn(
     yield* entries
   }
 }
-
-/** An iterator over the entries, keys or values of a range. */
-export type RangeIterator<Item> = AsyncGenerator<Item, void, undefined> & ToArray<Item>
 
 /** `begin` is called by the first `next`, which therefore reports invalid options. @internal */
 export const rangeIterator = <Item>(

@@ -1,6 +1,6 @@
 // Converts range options to byte bounds: inclusive start, exclusive end.
 
-import { intersection, isEmpty, keyAfter, noBytes, rangeOfPrefix } from '../../lib/internal/base.ts'
+import { intersection, isEmpty, keyAfter, noBytes, rangeOfPrefix, type ToArray } from '../../lib/internal/base.ts'
 import type { Range } from '../core/store/store.ts'
 import { type Input, type KeyEncoding, keyBytes } from './encoding.ts'
 import { invalid } from './errors.ts'
@@ -47,3 +47,6 @@ export const boundsOf = ({ gte, lt }: Range): readonly [from: Uint8Array, to: Ui
   gte ?? noBytes,
   lt ?? noBytes
 ]
+
+/** An iterator over the entries, keys or values of a range. */
+export type RangeIterator<Item> = AsyncGenerator<Item, void, undefined> & ToArray<Item>
