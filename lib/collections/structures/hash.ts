@@ -114,7 +114,12 @@ export class StoredHash extends Table<HashField> {
   /** Returns whether the field is new. Without `expiry` it does not expire, and a time that has passed removes it. */
   set(field: Uint8Array, value: Uint8Array, expiry?: number | 'keep'): boolean {
     if (this.#expiring === undefined && typeof expiry !== 'number') return super.put(field, value)
-    if (expiry !== 'keep' && this.#hasPassed(expiry)) return !this.remove(field)
+    if (expiry !== 'keep' && this.#hasPassed(expiry)) {
+      const isNew = !this.remove(field)
+      // Redis stores the field before it removes it.
+      this.isCompact &&= this.staysCompact(field, value, this.size + 1)
+      return isNew
+    }
     const isStored = super.has(field)
     const before = isStored ? this.times?.timeOf(field) : undefined
     const isHidden = this.#hasPassed(before)

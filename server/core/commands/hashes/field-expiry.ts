@@ -256,6 +256,8 @@ const hsetex: Command = {
     const added = yield* hash.changeInSlices(count, (i) =>
       hash.set(argument(fields, 2 * i), argument(fields, 2 * i + 1), hasKeyword ? 'keep' : atMs)
     )
+    // Redis goes by the number of fields in the request, even if they repeat.
+    hash.isCompact &&= count <= db.collections.thresholds.hashEntries
     // A time that has passed leaves missing fields as they are, but has the same events.
     hash.isChanged = true
     yield* saveInSlices(db, hash, 'hset', atMs === undefined ? undefined : eventOf(db, atMs))

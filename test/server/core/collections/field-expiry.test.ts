@@ -30,6 +30,30 @@ async function expectEvents(subscriber: Ask, names: string): Promise<void> {
 const fieldsOf = (count: number): string =>
   `FIELDS ${count} ${Array.from({ length: count }, (_, i) => `f${i} v`).join(' ')}`
 
+test('HSETEX changes the encoding as in Redis, also by fields that it does not keep', async () => {
+  const { ask } = await started()
+  await ask('CONFIG SET hash-max-listpack-entries 2 hash-max-listpack-value 3')
+  const encodings = {
+    'EX 0 FIELDS 1 b 123': '$8 listpack',
+    'EX 0 FIELDS 2 b 1 c 1': '$8 listpack',
+    'EX 0 FIELDS 1 b 1234': '$9 hashtable',
+    'EX 0 FIELDS 1 long 1': '$9 hashtable',
+    'FXX EX 0 FIELDS 1 b 1234': '$8 listpack',
+    'FIELDS 2 b 1 b 2': '$8 listpack',
+    'FIELDS 3 b 1 b 2 b 3': '$9 hashtable'
+  }
+  for (const [words, encoding] of Object.entries(encodings)) {
+    for (const request of ['DEL h', 'HSET h a 1', `HSETEX h ${words}`]) await ask(request)
+    expect([await ask('OBJECT ENCODING h'), await ask('HGET h a')], words).toEqual([encoding, '$1 1'])
+  }
+  await expectDialogue(
+    ask,
+    `HSET full a 1 b 1 → :2
+    HSETEX full EX 0 FIELDS 1 c 1 → :1
+    OBJECT ENCODING full → $9 hashtable`
+  )
+})
+
 test('the replies and events of the commands', async () => {
   const { ask, connect } = await started('KA')
   const subscriber = await connect()
