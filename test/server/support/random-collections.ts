@@ -84,6 +84,14 @@ const thresholds = {
   'zset-max-listpack-value': 64
 }
 
+/** For the commands that add members: the threshold for their number, and the words for each. */
+const additions: Readonly<Record<string, readonly [threshold: string, width: number]>> = {
+  HSET: ['hash-max-listpack-entries', 2],
+  HMSET: ['hash-max-listpack-entries', 2],
+  SADD: ['set-max-intset-entries', 1],
+  ZADD: ['zset-max-listpack-entries', 2]
+}
+
 /** The arguments of one round. */
 export class Round {
   readonly random: Random
@@ -93,6 +101,7 @@ export class Round {
   readonly #scores: number
   readonly #lexScore: string
   #days = 0
+  #thresholds = new Map(Object.entries(thresholds))
 
   constructor(random: Random, shape: Shape) {
     this.random = random
@@ -105,10 +114,8 @@ export class Round {
   /** Empties the server, sets the thresholds and creates the collections. */
   opening(): Words[] {
     const isLowered = this.size < 20 && this.oneIn(3)
-    const settings = Object.entries(thresholds).flatMap(([name, usual]) => [
-      name,
-      String(isLowered ? this.random.below(8) : usual)
-    ])
+    if (isLowered) this.#thresholds = new Map(Object.keys(thresholds).map((name) => [name, this.random.below(8)]))
+    const settings = [...this.#thresholds].flat().map(String)
     const filled = Object.entries(keysOf).flatMap(([kind, keys]) => keys.map((key) => this.filled(kind as Kind, key)))
     return [['FLUSHALL'], ['CONFIG', 'SET', ...settings], ['SET', 'text', '1'], ...filled]
   }
@@ -125,6 +132,22 @@ export class Round {
     if (kind === 'hash') return ['HSET', key, ...members.flatMap((member) => [member, String(this.random.below(99))])]
     const score = (): string => (kind === 'lex' ? this.#lexScore : this.ordinaryScore())
     return ['ZADD', key, ...members.flatMap((member) => [score(), member])]
+  }
+
+  /**
+   * Redis 8.8 gives up a compact encoding when a request names too many members, even if they repeat or XX skips them.
+   * Redis 7.0 and varve count the stored members. So such a request is cut after its first member.
+   */
+  withoutSurplus(words: Words): Words {
+    const [name = ''] = words
+    const [threshold, width] = additions[name] ?? []
+    if (threshold === undefined || width === undefined) return words
+    let first = 2
+    while (name === 'ZADD' && /^(NX|XX|GT|LT|CH|INCR)$/i.test(words[first] ?? '')) first++
+    const members = words.slice(first + Number(name === 'ZADD')).filter((_, i) => i % width === 0)
+    const addedMin = words.slice(2, first).some((flag) => /XX/i.test(flag)) ? 0 : new Set(members).size
+    const max = this.#thresholds.get(threshold) as number
+    return members.length > max && addedMin <= max ? words.slice(0, first + width) : words
   }
 
   lexAdded = (): Words => ['ZADD', ...keysOf.lex, ...this.some(3, () => [this.#lexScore, this.member()])]
@@ -434,7 +457,7 @@ export const wholeOf = (name: string, key: string): Words =>
 /** A command, with those before and after it that collection-replies.ts needs to judge its reply. */
 export function someCommands(r: Round): Words[] {
   if (r.oneIn(60)) return [r.pick(onStrings)(r)]
-  if (r.oneIn(50)) return [r.lexAdded()]
+  if (r.oneIn(50)) return [r.withoutSurplus(r.lexAdded())]
   if (r.oneIn(40)) {
     const kind = r.pick(Object.keys(keysOf) as Kind[])
     const key = r.pick(keysOf[kind])
@@ -442,7 +465,7 @@ export function someCommands(r: Round): Words[] {
   }
   const name = r.pick(names)
   const made = [name, ...(makers[name]?.[1](r) ?? [])]
-  const words = made.includes('BY') ? made : mutated(r, made)
+  const words = made.includes('BY') ? made : r.withoutSurplus(mutated(r, made))
   const key = words[1] ?? 'missing'
   const encoding = ['OBJECT', 'ENCODING', key]
   if (/^(HGETALL|HKEYS|HVALS|SMEMBERS)$/.test(name)) return [encoding, words]
