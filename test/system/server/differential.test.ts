@@ -17,7 +17,7 @@ import { redis8 } from '../redis/support/products.ts'
 import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
 import { bulkRequests } from './bulk-requests.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
-import { areAlike, GeoRound } from './geo-rounds.ts'
+import { GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
 import { bulkCommands, comparable, isRefusedOnlyByRedis, StreamRound, withConsumer } from './stream-rounds.ts'
 
@@ -266,8 +266,7 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
   /** Plays rounds in RESP2 and RESP3, with some commands in scripts, and compares replies and notifications. */
   async function playRounds(
     count: number,
-    roundOf: (random: Random, i: number) => { start(): string[][]; next(): string[][] },
-    isAllowed?: (words: string[], theirs: string, ours: string) => boolean
+    roundOf: (random: Random, i: number) => Pick<GeoRound, 'start' | 'next'> & Partial<Pick<GeoRound, 'areAlike'>>
   ): Promise<void> {
     const random = randomOf(seed)
     const [pair, listeners] = [await connectBoth(), await connectBoth()]
@@ -287,7 +286,7 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
       const replies = await askBoth(pair, requests)
       for (const [at, words] of commands.entries()) {
         const [theirs = '', ours = ''] = replies.map((all) => respelled(words, all[at] as string))
-        if (differencesOf(words, [], theirs, ours) !== undefined || isAllowed?.(words, theirs, ours) === true) continue
+        if (differencesOf(words, [], theirs, ours) !== undefined || round.areAlike?.(words, theirs, ours)) continue
         const last = commands.slice(Math.max(0, at - 1), at + 1).map((each) => shown(each.join(' ')))
         expect(ours, `seed ${seed}, round ${i}: ${last.join('; ')}`).toBe(theirs)
       }
@@ -304,7 +303,21 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
     ]
     const roundOf = (random: Random, i: number) =>
       new GeoRound(random, sizes[i % 3] as number, degrees[i % 5] as number)
-    return playRounds(geoRoundsMin, roundOf, areAlike)
+    return playRounds(geoRoundsMin, roundOf)
+  })
+
+  test('may round a distance in the middle between two texts differently, but no further', async () => {
+    const pair = await connectBoth()
+    const fill = requestOf('ZADD', 'apart', '1800171038013365', 'a', '2916385341000690', 'b')
+    const words = ['GEODIST', 'apart', 'a', 'b']
+    const [[, theirs = ''], [, ours = '']] = await askBoth(pair, [fill, requestOf(...words)])
+    const round = new GeoRound(randomOf(seed), 1, 1)
+    expect(round.areAlike(words, theirs, ours)).toBe(true)
+    const isAllowed = (digit: number, other: number): boolean =>
+      round.areAlike(words, `$6\r\n1.000${digit}\r\n`, `$6\r\n1.000${other}\r\n`)
+    expect(isAllowed(1, 3)).toBe(false)
+    expect([1, 2, 3].every((digit) => isAllowed(digit, digit + 1))).toBe(false)
+    for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
   })
 
   test('answer random commands for HyperLogLogs alike, and store the same bytes', () => {

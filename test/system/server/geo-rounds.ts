@@ -51,11 +51,17 @@ const oddScores = [
   '-inf'
 ]
 
+/** A round with more such distances shows a fault in the formula or in the rounding. */
+const roundedApartMax = 2
+/** A distance in a reply, with its four decimal places. */
+const distanceText = /^\$\d+\r\n(\d+\.\d{4})(?=\r)/gm
+
 export class GeoRound {
   readonly #random: Random
   readonly #center: readonly [number, number]
   readonly #degrees: number
   readonly #size: number
+  readonly #roundedApart = new Set<string>()
 
   /** The members lie within `degrees` of a place, which is often at a limit of the map. */
   constructor(random: Random, size: number, degrees: number) {
@@ -88,6 +94,27 @@ export class GeoRound {
     if (mayHaveMirrors(words) && !words.includes('WITHCOORD')) return this.next()
     if (!words.includes('stored')) return [words]
     return [words, ['ZRANGE', 'stored', '0', '-1', 'WITHSCORES'], ['OBJECT', 'ENCODING', 'stored']]
+  }
+
+  /** Whether two replies differ only by the rounding of the trigonometric functions, or in the order of ties. */
+  areAlike(words: Words, theirs: string, ours: string): boolean {
+    if (words[1] === 'stored' && words[0]?.startsWith('Z') === true) return areClose(theirs, ours)
+    if (words[0] === 'GEODIST' || words.includes('WITHDIST')) ours = this.#roundedAs(theirs, ours)
+    if (mayHaveMirrors(words)) return withoutMirrors(theirs) === withoutMirrors(ours)
+    return isCut(words) ? withoutTies(theirs) === withoutTies(ours) : theirs === ours
+  }
+
+  /**
+   * The sine, cosine and arc sine of V8 and of the C library can differ in the last bit. If a distance lies that close to
+   * the middle between two texts, each server writes another. This gives such a distance the text of Redis.
+   */
+  #roundedAs(theirs: string, ours: string): string {
+    const others = theirs.matchAll(distanceText)
+    return ours.replace(distanceText, (own, digits: string) => {
+      const [other = own, otherDigits = digits] = others.next().value ?? []
+      if (Math.round(Math.abs(Number(digits) - Number(otherDigits)) * 10_000) !== 1) return own
+      return this.#roundedApart.add(digits).size <= roundedApartMax ? other : own
+    })
   }
 
   #times = <Item>(count: number, make: () => Item): Item[] => Array.from({ length: count }, make)
@@ -151,20 +178,21 @@ const isCut = (words: Words): boolean => words.includes('COUNT') && !words.inclu
 
 /** Members can lie equally far east and west of another. The rounding of the C library then decides their order. */
 const mayHaveMirrors = (words: Words): boolean =>
-  /MEMBER.* (ASC|DESC)\b/i.test(words.join(' ')) && !isCut(words) && !words.includes('stored')
+  /MEMBER.* (ASC|DESC)\b/i.test(words.join(' ')) && !isCut(words) && !words.some((word) => word.includes('STORE'))
 
-/** Whether two replies differ only in the last digits of distances, which the C library of Redis rounds worse at times. */
+/**
+ * Whether stored distances differ only in their last digits, which the C library of Redis rounds worse at times. Members
+ * whose distances are that close may change places.
+ */
 function areClose(theirs: string, ours: string): boolean {
-  const [a = [], b = []] = [theirs, ours].map((reply) => reply.split(/\r\n(?:\$\d+\r\n|,)?/))
-  const isClose = (text: string, i: number): boolean =>
-    text === b[i] || (text.includes('.') && Math.abs(Number(b[i]) / Number(text) - 1) < 1e-12)
-  return a.length === b.length && a.every(isClose)
-}
-
-export function areAlike(words: Words, theirs: string, ours: string): boolean {
-  if (words[1] === 'stored' && words[0]?.startsWith('Z') === true) return areClose(theirs, ours)
-  if (mayHaveMirrors(words)) return withoutMirrors(theirs) === withoutMirrors(ours)
-  return isCut(words) && withoutTies(theirs) === withoutTies(ours)
+  const [a = [], b = []] = [theirs, ours].map((reply) => reply.split(/\r\n(?:\*2\r\n)?(?:\$\d+\r\n|,)?/).slice(0, -1))
+  const isClose = (text = '', other = ''): boolean =>
+    text === other || (text.includes('.') && Math.abs(Number(other) / Number(text) - 1) < 1e-12)
+  // After the length of the array, each member is followed by its score.
+  const scores = new Map(b.flatMap((member, i) => (i % 2 === 1 ? [[member, b[i + 1]] as const] : [])))
+  const isAlike = (text: string, i: number): boolean =>
+    i % 2 === 1 ? scores.has(text) && isClose(a[i + 1], scores.get(text)) : isClose(text, b[i])
+  return a.length === b.length && a.every(isAlike)
 }
 
 const partsOf = (reply: string): string[] => [...reply.split('\r\n', 1), ...itemsOf(reply)]
