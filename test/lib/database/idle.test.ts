@@ -9,7 +9,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Bases } from '../../../lib/backup/archive/writer/bases.ts'
 import { Uploader } from '../../../lib/backup/archive/writer/uploader.ts'
 import { timers } from '../../../lib/base/timers.ts'
-import { type Database, open } from '../../../lib/index.ts'
+import { Database } from '../../../lib/database/database.ts'
+import { open } from '../../../lib/index.ts'
 import { EngineTime } from '../../../server/cli/simulation/production/engine-time.ts'
 import { scratch } from '../../support/directory.ts'
 import { isLinux, needsUnixSockets, skipUnless } from '../../support/skip.ts'
@@ -184,7 +185,7 @@ test('an archiver does not rest while a caller waits for an audit that has to be
   const clock = vi.spyOn(timers, 'monotonicMs').mockImplementation(() => monotonicMs.call(timers) + minuteMs)
   const audit = vi.spyOn(Uploader.prototype, 'audit').mockResolvedValueOnce(false)
   // A rest listens for the next write.
-  const listen = vi.spyOn(db.components.log.changes, 'listen')
+  const listen = vi.spyOn(Database.componentsOf(db as Database<unknown, unknown>).log.changes, 'listen')
   onTestFinished(() => {
     for (const spy of [tend, clock, audit]) spy.mockRestore()
   })

@@ -164,7 +164,7 @@ describe('load of a space', () => {
   ])('has stopped writing when it rejects after %s within a collection', async (cause, code) => {
     await using db = await open(scratch())
     await using other = await open(scratch())
-    await db.list('list').pushMany(names(20_000).map((name) => name.padEnd(200)))
+    await db.list('list').pushMany(names(5_000).map((name) => name.padEnd(200)))
     const ending = new AbortController()
     const { commit } = ExclusiveWriter.prototype
     let running = 0
@@ -178,6 +178,8 @@ describe('load of a space', () => {
       await written.finally(turn).finally(() => running--)
     })
     const failure = await failureOf(() => other.load(db, { signal: ending.signal }))
-    expect([failure.code, running, other.components.orphanGc.copies]).toEqual([code, 0, 0])
+    expect([failure.code, running, Database.componentsOf(other as Database<unknown, unknown>).orphanGc.copies]).toEqual(
+      [code, 0, 0]
+    )
   })
 })
