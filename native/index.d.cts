@@ -350,6 +350,8 @@ declare namespace native {
    * that is possible, and lane `sync` otherwise, or if `queued` is false.
    */
   function syncJob(engine: Engine, queued?: boolean): Job<number>
+  /** Syncs the log on this thread, after the syncs that are running. */
+  function syncNow(engine: Engine): void
   /**
    * Sets whether new records may wait in memory for the next sync. Returns the setting that is in force. If it is not
    * the requested one, a sync or a long write is in progress: call again after it.

@@ -19,6 +19,7 @@ export const errorCodes = {
   VARVE_OWNER_ONLY: 'The call is not available in a thread that opened the database with attach.',
   VARVE_OWNER_TIMEOUT: 'No owner of a shared database has answered in time. A write was not executed.',
   VARVE_OUTCOME_UNKNOWN: 'The owner of a shared database has not answered a write, which it may have executed.',
+  VARVE_WOULD_BLOCK: 'A synchronous write would have to wait for the event loop. Nothing was written.',
   VARVE_CLOSED: 'The database, snapshot or iterator was closed, or the space dropped.',
   VARVE_TOO_LARGE: 'A key, value or batch is over its limit, or a value does not fit into the given buffer.',
   VARVE_CONFLICT: 'A transaction conflicted with other writes more often than it may be retried.',
@@ -154,6 +155,11 @@ export function onCorruption(listener: (error: VarveError) => void): () => void 
 /** @internal */
 export function invalid(message: string): VarveError {
   return new VarveError('VARVE_INVALID_ARGUMENT', message)
+}
+
+/** The error of a synchronous write that cannot be made. @internal */
+export function wouldBlock(cause: string): VarveError {
+  return new VarveError('VARVE_WOULD_BLOCK', `${cause} Nothing was written. Use put, del or batch, and await it.`)
 }
 
 /** The end of the message of VARVE_LOCKED. The command line leaves it out. @internal */

@@ -10,6 +10,7 @@ import type { Disk } from '../disk/fs.ts'
 import { Alarm } from '../engine/tree/alarm.ts'
 import { type CacheSizing, capacityBytesMin } from '../engine/tree/cache-size.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
+import { memtableEntryBytes } from '../engine/tree/memtable-size.ts'
 import {
   budgetBrand,
   limits,
@@ -29,8 +30,6 @@ export interface BudgetUser {
 
 /** The shares of the budget for the memtables that accept writes, and for the writes between two checks. */
 const share = { memtables: 1 / 2, step: 1 / 64 } as const
-/** About what a memtable takes for an entry besides its key and value. */
-const entryBytes = 64
 const checkMs = 100
 
 const caches = new FinalizationRegistry<native.Cache>((cache) => native.release(cache))
@@ -62,7 +61,7 @@ export class SharedBudget implements MemoryBudget {
   }
 
   noteWritten(payloadBytes: number, operations: number): void {
-    this.#writtenBytes += payloadBytes + operations * entryBytes
+    this.#writtenBytes += payloadBytes + operations * memtableEntryBytes
     if (this.#writtenBytes >= this.memoryBytes * share.step) this.#check()
   }
 

@@ -36,7 +36,13 @@ import type { SpaceKey } from '../engine/write/conditional.ts'
 import { expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { AnyOperation, CheckedOperations } from '../engine/write/operations.ts'
 import { defaultSpaceId } from '../engine/write/spaces/space-records.ts'
-import { checkNotDropped, foreignSpaceError, isPlain, type KnownSpace } from '../engine/write/spaces/spaces.ts'
+import {
+  checkNotDropped,
+  foreignSpaceError,
+  isPlain,
+  type KnownSpace,
+  type Spaces
+} from '../engine/write/spaces/spaces.ts'
 import type { Access } from '../engine/write/transactions/access.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { countMatches, explainQuery, hasConditions, queryEntries, queryPage } from '../indexes/local/queries.ts'
@@ -495,6 +501,31 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   }
 
   /**
+   * The same as `put`, but returns when the write has its durability. It blocks the event loop for earlier writes and for
+   * the disk. Where it would have to wait for the event loop, it throws VARVE_WOULD_BLOCK and writes nothing.
+   *
+   * @example
+   * process.on('exit', (code) => db.putSync('exit', String(code), { sync: true }))
+   */
+  putSync<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    value: Input<ValueOf<AskedValue, Value>>,
+    options?: PutOptions<AskedKey, AskedValue>
+  ): void {
+    const { components, knownSpace } = this
+    components.checkWritable()
+    warnOfIgnored('putSync', options, putOptions)
+    const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
+    const keyed = encodeKey(keyEncoding, key)
+    const valued = encodeValue(valueEncoding, value)
+    const expiresAtMs = expiresAtOf(options, components.time.now)
+    components.spaces.writeSync((batch, into) => {
+      into(knownSpace)
+      batch.put(knownSpace.id, keyed, valued, expiresAtMs)
+    }, options?.sync === true)
+  }
+
+  /**
    * Stores keys and values that are spans of one buffer. Each put is a separate write.
    * @internal
    */
@@ -527,6 +558,21 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     }
   }
 
+  /** The same as `del`, but synchronous like `putSync`. */
+  delSync<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    options?: WriteOptions<AskedKey, ValueEncoding>
+  ): void {
+    const { components, knownSpace } = this
+    components.checkWritable()
+    warnOfIgnored('delSync', options, writeOptions)
+    const keyed = encodeKey(encodingsOf(options, this.encodings).keyEncoding, key)
+    components.spaces.writeSync((batch, into) => {
+      into(knownSpace)
+      batch.del(knownSpace.id, keyed)
+    }, options?.sync === true)
+  }
+
   /**
    * Writes all operations atomically: they become visible together, and after a crash either all or none of them are
    * there. Each operation may name another space of the same database in `space`.
@@ -537,21 +583,35 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<void> {
     try {
       this.components.checkWritable()
-      warnOfIgnored('batch', options, batchOptions)
-      if (!Array.isArray(operations))
-        throw invalid(`batch takes an array of operations, not ${describeType(operations)}.`)
-      return this.components.spaces.write((batch, into) => {
-        let left = operations.length
-        for (const operation of operations as readonly AnyOperation[]) {
-          this.#writeTo(batch, into, operation)
-          // Reserves memory for the rest of a long batch. The size of the first operations serves as an estimate.
-          const done = operations.length - --left
-          if (done === firstSample.operations) batch.makeRoom(left / done, firstSample.bytesMax)
-          else if (done === limits.slicedOperations) batch.makeRoom(left / done)
-        }
-      }, options?.sync === true)
+      return this.components.spaces.write(this.#fillerOf('batch', operations, options), options?.sync === true)
     } catch (error) {
       return Promise.reject(error)
+    }
+  }
+
+  /** The same as `batch`, but synchronous like `putSync`. */
+  batchSync<Operations extends readonly AnyOperation[]>(
+    operations: CheckedOperations<Operations, Key, Value>,
+    options?: WriteOptions
+  ): void {
+    this.components.checkWritable()
+    this.components.spaces.writeSync(this.#fillerOf('batchSync', operations, options), options?.sync === true)
+  }
+
+  /** Checks the arguments of a batch, and returns the function that encodes its operations. */
+  #fillerOf(method: string, operations: unknown, options: WriteOptions | undefined): Parameters<Spaces['write']>[0] {
+    warnOfIgnored(method, options, batchOptions)
+    if (!Array.isArray(operations))
+      throw invalid(`${method} takes an array of operations, not ${describeType(operations)}.`)
+    return (batch, into) => {
+      let left = operations.length
+      for (const operation of operations as readonly AnyOperation[]) {
+        this.#writeTo(batch, into, operation)
+        // Reserves memory for the rest of a long batch. The size of the first operations serves as an estimate.
+        const done = operations.length - --left
+        if (done === firstSample.operations) batch.makeRoom(left / done, firstSample.bytesMax)
+        else if (done === limits.slicedOperations) batch.makeRoom(left / done)
+      }
     }
   }
 

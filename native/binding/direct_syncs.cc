@@ -63,14 +63,20 @@ void DirectSyncs::End(bool waits) {
     sync->job->status = sync->wal->EndDirectSync(std::move(ended.status));
     if (sync->job->status.code() == Code::kUnsupported) {
       RunJob(environment_, sync->executor.get(), Lane::kSync, sync->job);
+    } else if (waits) {
+      environment_->outcomes().Push(std::unique_ptr<Job>(sync->job));
     } else {
       environment_->outcomes().Add(std::unique_ptr<Job>(sync->job));
     }
   }
 }
 
-void DirectSyncs::Close() {
+void DirectSyncs::Finish() {
   while (queue_ && queue_->pending() > 0) End(true);
+}
+
+void DirectSyncs::Close() {
+  Finish();
   poll_.reset();
   queue_.reset();
   state_ = State::kUnavailable;

@@ -23,7 +23,9 @@ class DirectSyncs {
   bool Begin(const Engine& engine, Job* job);
   // Blocks until a running sync ends, at most for `us` microseconds. Returns at once if none runs.
   void Pause(uint32_t us) const;
-  // Waits until all syncs have ended.
+  // Waits until all syncs have ended. The event loop delivers their outcomes later.
+  void Finish();
+  // Waits until all syncs have ended, and starts no further ones.
   void Close();
 
  private:

@@ -124,6 +124,15 @@ napi_value SyncJob(napi_env env, napi_callback_info info) {
   return id;
 }
 
+napi_value SyncNow(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  Engine* engine = arguments.Handle<Engine>(0, "engine");
+  if (arguments.failed() || !RequireWal(env, engine)) return nullptr;
+  arguments.environment().direct_syncs().Finish();
+  const Status status = engine->wal()->Sync();
+  return status.ok() ? nullptr : Throw(env, status);
+}
+
 napi_value PauseForSync(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
   const uint64_t us = arguments.Integer(0, "us", kPauseUsMax);
@@ -161,6 +170,7 @@ constexpr Export kWalExports[] = {
     {"visibleSequence", VisibleSequence},
     {"resetWal", ResetWal},
     {"syncJob", SyncJob},
+    {"syncNow", SyncNow},
     {"holdWrites", HoldWrites},
     {"pauseForSync", PauseForSync},
     {"truncateAfter", TruncateAfter},

@@ -57,6 +57,8 @@ const busyShare = 1 / 4
 const longRecordBytes = 4 << 20
 /** Room for the header of a segment, which `noteAppend` does not count. */
 const headerBytesMax = 1 << 10
+/** If the timer of `syncSoon` is so late, the program does not return to the event loop. */
+const timerLateMs = 5
 
 export class Log {
   readonly #options: LogOptions
@@ -72,6 +74,7 @@ export class Log {
   #syncBeganMs = 0
   #waiting: Waiter | undefined
   #cancelTimer: Cancel | undefined
+  #syncDueMs = 0
   #appended = false
   #longIndex: number | undefined = 0
   /** Resolves when the sync that has begun last is done. */
@@ -174,7 +177,7 @@ export class Log {
     } catch (error) {
       // The record is in the log, so a failed switch does not fail its write. On a full disk the active segment grows
       // until a next one exists.
-      if (isFull(error)) void this.prepare().catch(() => undefined)
+      if (isFull(error)) this.#prepareSoon()
       else this.#options.onPoison(toVarveError(error))
     }
   }
@@ -183,7 +186,7 @@ export class Log {
     this.#recentBytes += bytes
     if (this.#recentBytes < this.#options.segmentBytes * busyShare) return
     this.#reservesAhead = true
-    void this.prepare().catch(() => undefined)
+    this.#prepareSoon()
   }
 
   /** Creates the next segment in advance. */
@@ -192,6 +195,11 @@ export class Log {
       this.#preparing = undefined
     })
     return this.#preparing
+  }
+
+  // Each append to a full segment gets here, and must not leave another reaction on the promise.
+  #prepareSoon(): void {
+    if (this.#preparing === undefined) void this.prepare().catch(() => undefined)
   }
 
   async #create(): Promise<void> {
@@ -226,7 +234,7 @@ export class Log {
     if (this.keepsNext) return false
     const next = this.#next
     if (next === undefined) {
-      void this.prepare().catch(() => undefined)
+      this.#prepareSoon()
       return false
     }
     this.#next = undefined
@@ -244,7 +252,7 @@ export class Log {
     this.#isSealed = false
     this.#bytes = 0
     this.#noteUse()
-    if (this.#reservesAhead) void this.prepare().catch(() => undefined)
+    if (this.#reservesAhead) this.#prepareSoon()
     return true
   }
 
@@ -302,6 +310,18 @@ export class Log {
     return promise
   }
 
+  /** `sync` that blocks. */
+  syncNow(): void {
+    attempt(() => native.syncNow(this.#options.engine))
+    this.#buffering.noteSync()
+    this.#syncDueMs = timers.monotonicMs() + this.#options.syncIntervalMs
+  }
+
+  /** Whether the sync of `syncSoon` should have begun, and the event loop has not got to it. */
+  get isSyncOverdue(): boolean {
+    return this.#cancelTimer !== undefined && timers.monotonicMs() > this.#syncDueMs + timerLateMs
+  }
+
   /** For how long the running sync has waited for the disk; 0 if none is running. */
   get syncPendingMs(): number {
     return this.#running ? timers.monotonicMs() - this.#syncBeganMs : 0
@@ -335,6 +355,7 @@ export class Log {
   /** Starts a sync within the configured interval. If it fails, nothing more may be written. */
   syncSoon(): void {
     if (this.#cancelTimer !== undefined || this.#closed) return
+    this.#syncDueMs = timers.monotonicMs() + this.#options.syncIntervalMs
     this.#cancelTimer = timers.after(this.#options.syncIntervalMs, () => {
       this.#cancelTimer = undefined
       this.sync().then(

@@ -9,6 +9,9 @@ import { bytesOf, referredBytesOf, type TableFile } from './version.ts'
 
 type MemtableSettings = Pick<Settings, 'memtableBytes' | 'memtableBytesMax'>
 
+/** About what a memtable takes for an entry besides its key and value. */
+export const memtableEntryBytes = 64
+
 /** A grown memtable takes at most this share of the free disk space, because puts leave room for all of level 0. */
 const diskShare = 1 / 128
 

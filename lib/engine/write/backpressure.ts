@@ -1,13 +1,19 @@
 // Backpressure: resolves the promises of written records, and delays them while flushes and compactions do not keep up.
 // It never blocks the event loop.
+//
+// A synchronous write cannot wait for flushes, compactions or evictions, because the event loop runs their steps. So it
+// passes where others would wait. Such writes may add the size of one memtable, and are then refused until the wait is
+// over.
 
 import { sleep } from '../../base/clock.ts'
+import { wouldBlock } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { limits } from '../../options/options.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Turn } from '../read/turn.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
+import { memtableEntryBytes } from '../tree/memtable-size.ts'
 import type { PendingRecord } from './pending-record.ts'
 
 export interface BackpressureContext {
@@ -38,6 +44,9 @@ export class Backpressure {
   #stalls = 0
   /** When the bytes that were written under pressure are within the allowed rate. */
   #paidUntilMs = 0
+  /** What synchronous writes have added while others would have waited, and whether that wait still lasts. */
+  #passedBytes = 0
+  #isPassing = false
 
   constructor(context: BackpressureContext, track: (work: Promise<unknown>) => void) {
     this.#context = context
@@ -78,6 +87,32 @@ export class Backpressure {
     const delay = this.#delayOf(record)
     if (delay === undefined) record.resolveDurable()
     else void delay.then(record.resolveDurable)
+  }
+
+  /** Throws if a synchronous write has to be refused. */
+  checkPassable(): void {
+    if (!this.#isPassing || this.#passedBytes < this.#context.memtableBytes) return
+    throw wouldBlock(
+      'Synchronous writes are too far ahead of flushes, compactions or evictions, which need the event loop.'
+    )
+  }
+
+  /** `admit` for a synchronous write. */
+  pass(bytes: number, operations: number, eviction: Promise<void> | undefined): void {
+    if (eviction === undefined && this.#context.tree.pressure() < 2) {
+      // The end of a wait alone proves nothing, because that for an eviction ends after a second in any case.
+      if (!this.#isPassing) this.#passedBytes = 0
+      return
+    }
+    this.#passedBytes += bytes + operations * memtableEntryBytes
+    if (this.#isPassing) return
+    this.#isPassing = true
+    const wait = eviction ?? this.#stall()
+    this.#track(
+      wait.finally(() => {
+        this.#isPassing = false
+      })
+    )
   }
 
   #delayOf({ eviction }: PendingRecord): Promise<void> | undefined {

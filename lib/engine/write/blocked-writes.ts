@@ -13,6 +13,7 @@
 //    once, and therefore waits before it reads (decisions.ts).
 
 import { noop } from '../../base/empty.ts'
+import { wouldBlock } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
@@ -149,6 +150,14 @@ export class BlockedWrites {
     })
     this.#note(batch, spaces, submitted)
     return submitted.then(({ written }) => written)
+  }
+
+  /** Throws if `write` would block the batch. A synchronous write cannot wait for the chain. */
+  checkUnblocked(batch: Batch, spaces: readonly Blockable[]): void {
+    if (batch.puts > 0 && this.guardOf(spaces) !== undefined)
+      throw wouldBlock('A synchronous put cannot wait for the build of a unique index.')
+    if (isBehind(batch, spaces))
+      throw wouldBlock('A synchronous write cannot wait for an earlier write that is blocked, or runs in slices.')
   }
 
   /** Appends to the chain. The claims are released when `submitted` settles. */

@@ -20,6 +20,9 @@ export interface PendingRecord {
   rejectDurable: (error: Error) => void
 }
 
+/** The part of a record that a synchronous write has, too. */
+export type RecordFacts = Pick<PendingRecord, 'isDurable' | 'isOwn' | 'eviction'>
+
 export function newRecord(): PendingRecord {
   let resolve: () => void = noop
   let reject: (error: Error) => void = noop

@@ -19,7 +19,7 @@ import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
 import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
-import type { PendingRecord } from './pending-record.ts'
+import type { PendingRecord, RecordFacts } from './pending-record.ts'
 
 export interface RecordWriterContext extends BackpressureContext {
   readonly engine: native.Engine
@@ -60,13 +60,45 @@ export class RecordWriter {
 
   /** Writes the record on the event loop, and empties the batch. */
   write(record: PendingRecord, batch: Batch): void {
+    try {
+      this.#apply(record, batch, record.durable !== undefined, !this.#isThreadWriting())
+    } catch (error) {
+      this.#fail(record, error)
+      return
+    }
+    this.answer(record)
+  }
+
+  /**
+   * `write` that returns when the record has its durability, or throws. It creates no promise, because the reactions to
+   * those would pile up in a loop. REQUIRES: no thread is writing, though the event loop may not have heard that yet.
+   */
+  writeSync(record: RecordFacts, batch: Batch): void {
+    const { log, scheduler } = this.#context
+    const { payloadBytes, operations } = batch
+    try {
+      if (operations > 0) this.#apply(record, batch, record.isDurable, true)
+    } catch (error) {
+      throw this.#noteFailedWrite(error)
+    }
+    if (operations > 0) this.backpressure.pass(payloadBytes, operations, record.eviction)
+    if (record.isDurable) scheduler.yieldTo('syncs')
+    try {
+      if (record.isDurable || log.isHeld || log.isSyncOverdue) log.syncNow()
+    } catch (error) {
+      throw this.#noteFailedSync(error as Error)
+    }
+  }
+
+  /** `isSynced`: a sync of the record follows. `mayFreeze`: no thread uses the memtable. */
+  #apply(record: RecordFacts, batch: Batch, isSynced: boolean, mayFreeze: boolean): void {
     const { engine, log, clock } = this.#context
+    const { frame, payloadBytes, operations } = batch
+    let memtableBytes: number
     try {
       // The database may have been poisoned while the record was in the write queue.
       if (this.failure !== undefined) throw this.failure
-      const { frame, payloadBytes, operations } = batch
       log.expect(record.isDurable)
-      let memtableBytes: number
       try {
         memtableBytes = native.write(engine, frame, payloadBytes, operations, clock())
       } catch (error) {
@@ -75,14 +107,11 @@ export class RecordWriter {
       }
       if (this.observers.meter !== undefined) record.eviction = this.#meter(this.observers.meter, batch)
       this.observers.show(batch, record.isOwn)
-      this.#noteWritten(record, batch, memtableBytes)
-    } catch (error) {
-      this.#fail(record, error)
-      return
     } finally {
+      // This precedes all events, because their listeners may write into the same batch.
       batch.reset()
     }
-    this.answer(record)
+    this.#noteWritten(payloadBytes, operations, isSynced, mayFreeze ? memtableBytes : 0)
   }
 
   /**
@@ -90,8 +119,9 @@ export class RecordWriter {
    * calls that after it has marked the thread as finished, so that a full memtable can be replaced.
    */
   async writeOnThread(record: PendingRecord, batch: Batch): Promise<() => void> {
-    const { engine, log, clock } = this.#context
+    const { engine, log, tree, clock } = this.#context
     const { frame, payloadBytes, operations } = batch
+    const { memtable } = tree
     try {
       if (this.failure !== undefined) throw this.failure
       log.expect(record.isDurable)
@@ -105,7 +135,9 @@ export class RecordWriter {
       this.observers.cancel()
       batch.free()
       return () => {
-        this.#noteWritten(record, batch, memtableBytes)
+        // A synchronous write may have frozen the memtable meanwhile.
+        const activeBytes = tree.memtable === memtable ? memtableBytes : 0
+        this.#noteWritten(payloadBytes, operations, record.durable !== undefined, activeBytes)
         this.answer(record)
       }
     } catch (error) {
@@ -138,7 +170,7 @@ export class RecordWriter {
   }
 
   /** Reports a written record to the counters and the background work, and freezes the memtable if it is full. */
-  #noteWritten({ durable }: PendingRecord, { payloadBytes, operations }: Batch, memtableBytes: number): void {
+  #noteWritten(payloadBytes: number, operations: number, isSynced: boolean, memtableBytes: number): void {
     const { log, tree, scheduler, idleMaintenance, durability, budget } = this.#context
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
@@ -147,8 +179,8 @@ export class RecordWriter {
     this.counts.operations += operations
     this.counts.payloadBytes += payloadBytes
     log.noteAppend(frameStartBytes + payloadBytes + frameEndBytes)
-    if (durability === 'interval' && durable === undefined) log.syncSoon()
-    if (memtableBytes >= tree.memtableSize.bytes && !this.#isThreadWriting()) {
+    if (durability === 'interval' && !isSynced) log.syncSoon()
+    if (memtableBytes >= tree.memtableSize.bytes) {
       const { index, term, timeMs, sequence } = log.state()
       tree.rotate({ index, term, timeMs, sequence })
       scheduler.wake()
@@ -158,7 +190,7 @@ export class RecordWriter {
 
   /** Resolves the promises of a written record: after a sync for the callers that asked for one, else at once. */
   answer(record: PendingRecord): void {
-    const { log, scheduler, health } = this.#context
+    const { log, scheduler } = this.#context
     // While the log buffers records in memory until its next sync, a crash of the process would lose them. So
     // even callers that asked for no sync have to wait for one.
     const isHeld = log.isHeld && !record.isDurable
@@ -170,9 +202,7 @@ export class RecordWriter {
           if (isHeld) this.backpressure.admit(record)
         },
         (error: Error) => {
-          if (isFull(error)) health.noteFullDisk(error, 0)
-          else this.poison(error)
-          const shown = this.failure ?? error
+          const shown = this.#noteFailedSync(error)
           record.rejectDurable(shown)
           if (isHeld) record.reject(shown)
         }
@@ -192,14 +222,26 @@ export class RecordWriter {
   }
 
   #fail(record: PendingRecord, cause: unknown): void {
+    const shown = this.#noteFailedWrite(cause)
+    record.reject(shown)
+    if (record.durable !== undefined) record.rejectDurable(shown)
+  }
+
+  /** Returns the error to report to callers. */
+  #noteFailedWrite(cause: unknown): Error {
     const error = toVarveError(cause)
     // A lack of file descriptors does not poison: the log could not open its file, so it has written nothing.
     const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !isOutOfDescriptors(error))
     if (isFinal) this.poison(error)
     if (isFull(error)) this.#context.health.noteFullDisk(error, 0)
-    const shown = isFinal ? (this.failure ?? error) : error
-    record.reject(shown)
-    if (record.durable !== undefined) record.rejectDurable(shown)
+    return isFinal ? (this.failure ?? error) : error
+  }
+
+  /** Returns the error to report to callers. */
+  #noteFailedSync(error: Error): Error {
+    if (isFull(error)) this.#context.health.noteFullDisk(error, 0)
+    else this.poison(error)
+    return this.failure ?? error
   }
 
   /** Refuses all further writes. Returns the error to report to callers. */

@@ -11,10 +11,12 @@
 // Some writes have to read first: those into a space with indexes, and the calls of collections. If they cannot read at
 // once, they are *deferred*: they take a place in the write queue, and compute their operations when they reach its
 // front.
+//
+// A *synchronous write* applies all earlier writes at once, as a synchronous read does, and is then a record by itself.
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'
-import { VarveError } from '../../base/errors.ts'
+import { VarveError, wouldBlock } from '../../base/errors.ts'
 import type { Spans } from '../../base/spans.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
@@ -56,6 +58,12 @@ export class Writer {
   /** True while the work of `defer` runs. It is at the front of the write queue, so its own writes skip the queue. */
   #isAtFront = false
   #frontBatch: Batch | undefined
+  #syncBatch: Batch | undefined
+  /**
+   * The number of batches that are being filled or completed. Codecs and the functions of indexes run meanwhile, and a
+   * synchronous write of theirs would cut the batch in two, or change the values from which it is derived.
+   */
+  #unfinished = 0
   /**
    * A caller that gathers writes outside of the writer, as the calls of collections do, sets this to a function that
    * hands them over. The writer calls it once, before the next read or write, which therefore cannot overtake them.
@@ -125,16 +133,18 @@ export class Writer {
     if (begun !== undefined) return this.#batchBegun(begun, each, sync)
     this.#batch.beginBatch()
     const mark = this.#batch.mark()
+    this.#unfinished++
     try {
       each(this.#batch)
       const { refusal: full } = this.#context.health
       if (full !== undefined && this.#batch.puts > mark.puts) throw full
     } catch (error) {
       this.#batch.rewind(mark)
-      this.#batch.endBatch()
       throw error
+    } finally {
+      this.#unfinished--
+      this.#batch.endBatch()
     }
-    this.#batch.endBatch()
     return this.#join(sync)
   }
 
@@ -164,6 +174,7 @@ export class Writer {
     const isNext = this.drain() === undefined
     const batch = begun ?? this.#batch
     if (begun === undefined) batch.beginBatch()
+    this.#unfinished++
     try {
       const spaces = each(batch)
       const { refusal: full } = this.#context.health
@@ -177,10 +188,52 @@ export class Writer {
     } catch (error) {
       batch.reset()
       throw error
+    } finally {
+      this.#unfinished--
     }
     batch.endBatch()
     this.#batch = batch
     return this.#join(sync)
+  }
+
+  /** `derivedBatch` that returns when the batch has its durability, or throws. */
+  batchSync(each: (batch: Batch) => ReadonlyMap<number, Deriving> | undefined, sync: boolean): void {
+    const { health, turn, durability } = this.#context
+    if (this.#unfinished > 0 || this.#isAtFront)
+      throw wouldBlock('A synchronous write was called within another write, by a codec, an index or a listener.')
+    this.drainSync()
+    const refusal = this.#refusal()
+    if (refusal !== undefined) throw refusal
+    this.#recordWriter.backpressure.checkPassable()
+    this.#syncBatch ??= new Batch()
+    const batch = this.#syncBatch
+    batch.beginBatch()
+    this.#unfinished++
+    try {
+      const spaces = each(batch)
+      if (health.refusal !== undefined && batch.puts > 0) throw health.refusal
+      // A codec may have made further calls.
+      this.drainSync()
+      if (spaces !== undefined) new Completion(batch, spaces, turn).finish()
+      batch.finish()
+    } catch (error) {
+      batch.reset()
+      throw error
+    } finally {
+      this.#unfinished--
+    }
+    this.#queuedSequence += batch.operations
+    const isDurable = sync || durability === 'sync'
+    this.#recordWriter.writeSync({ isDurable, isOwn: this.#isOwn, eviction: undefined }, batch)
+  }
+
+  #whileUnfinished<Result>(work: () => Result): Result {
+    this.#unfinished++
+    try {
+      return work()
+    } finally {
+      this.#unfinished--
+    }
   }
 
   /**
@@ -211,7 +264,7 @@ export class Writer {
       this.#deferred--
       try {
         if (this.failure !== undefined) throw this.failure
-        completion.finish()
+        this.#whileUnfinished(() => completion.finish())
         batch.finish()
         this.#queuedSequence += batch.operations
         return true
@@ -224,7 +277,7 @@ export class Writer {
     const start = async () => (complete() ? this.#recordWriter.writeOnThread(record, batch) : noop)
     const queued: QueuedRecord = {
       weight: record.weight,
-      prepare: () => completion.prepare(true),
+      prepare: () => this.#whileUnfinished(() => completion.prepare(true)),
       // The size is known only after `prepare`.
       get start() {
         return isLarge(batch) ? start : undefined

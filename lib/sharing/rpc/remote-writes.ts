@@ -2,6 +2,7 @@
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'
+import { wouldBlock } from '../../base/errors.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { firstProvisionalId } from '../../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace, Spaces, type SpacesContext } from '../../engine/write/spaces/spaces.ts'
@@ -87,6 +88,11 @@ export class RemoteSpaces extends Spaces {
 
   override write(each: Each, sync: boolean, prepared?: Batch): Promise<void> {
     return this.blocked.isActive ? super.write(each, sync, prepared) : this.request(write, each, sync, prepared)
+  }
+
+  // The owner answers from its event loop, which may be this one, or may be waiting for this thread.
+  override writeSync(): never {
+    throw wouldBlock('A database that was opened with attach or shared has no synchronous writes.')
   }
 
   /** `write` for any call. `each` also calls `into` for the spaces that the call only reads. */

@@ -77,6 +77,7 @@ void Wal::EndSync() {
 }
 
 Status Wal::Sync() {
+  const std::lock_guard<std::mutex> only_sync(sync_mutex_);
   std::vector<DirtySegment> dirty;
   {
     std::lock_guard<std::mutex> lock(mutex_);

@@ -2,8 +2,8 @@
 // records; wal/format.h specifies them.
 //
 // Thread safety: Append, SetHardState, MarkSynced, Rotate, Restart, TruncateAfter, Reset,
-// DropBefore, Trim and CloseFiles by one thread at a time. Sync by one thread at a time, which may be another one.
-// Everything else by any thread.
+// DropBefore, Trim and CloseFiles by one thread at a time. No other sync may run from
+// BeginDirectSync to EndDirectSync. Everything else by any thread.
 #pragma once
 
 #include <atomic>
@@ -99,7 +99,8 @@ class Wal {
 
   // Syncs everything that was appended before the call, one segment after another, and then raises
   // synced_index. Returns at once if there is nothing to sync. Every error except kNoSpace poisons
-  // the log. If a segment's file was removed or renamed, the sync fails too.
+  // the log. If a segment's file was removed or renamed, the sync fails too. It first waits for a
+  // Sync of another thread.
   Status Sync();
   // Sync in two steps, for callers that let the kernel report the end of the write. This is
   // possible if the sync is a single direct write of at most `bytes_max`. The caller has to use
@@ -197,6 +198,7 @@ class Wal {
   Status PositionAt(uint64_t index, LogPosition* position) const;
   void TruncateTo(const LogPosition& last);  // REQUIRES the mutex
 
+  std::mutex sync_mutex_;  // held throughout Sync, and taken before `mutex_`
   mutable std::mutex mutex_;
   // Only the appending thread changes these members, under the mutex. It reads them without it.
   LogPosition position_;

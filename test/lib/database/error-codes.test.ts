@@ -94,6 +94,10 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     db.index('value', (value) => value, { unique: true })
     return await Promise.all([db.put('a', 'same'), db.put('b', 'same')])
   },
+  async VARVE_WOULD_BLOCK() {
+    await using db = await open(scratch(), { shared: true })
+    return db.putSync('a', '1')
+  },
   async VARVE_WRONG_TYPE() {
     await using db = await open(scratch())
     await putHead(db, 'a')

@@ -232,6 +232,7 @@ export const validArguments: Record<FunctionName, Make> = {
   },
   applyRecords: ({ engine }) => [engine, 1, 1],
   syncJob: ({ engine }) => [engine, true],
+  syncNow: ({ engine }) => [engine],
   holdWrites: ({ engine }) => [engine, true],
   pauseForSync: () => [1],
   readRecords: ({ engine }) => [engine, 1, 1000],

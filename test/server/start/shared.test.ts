@@ -33,6 +33,17 @@ test('the database keeps its encodings, stays open, and can be served again', as
   expect(await redisOf(await served({ db })).get('a')).toBe('5')
 })
 
+test('clients see the synchronous writes of the program, and their events', async () => {
+  const db = await opened()
+  const server = await served({ db, ...events })
+  const [redis, messages] = [redisOf(server), await messagesOf(redisOf(server), '__keyevent@0__:*')]
+  await redis.set('a', '1')
+  db.delSync('a')
+  db.putSync('b', '2')
+  expect(await redis.mget('a', 'b')).toEqual([null, '2'])
+  await expect.poll(() => messages.map((one) => one.split(':')[1])).toEqual(['set a', 'del a', 'set b'])
+})
+
 test('a database that cannot be written is refused, and one that closes stops its server', async () => {
   const db = await opened()
   await using reader = await open(db.path, { readOnly: true })

@@ -339,17 +339,33 @@ export class Spaces {
     return written
   }
 
-  #writeOrBlock(each: Parameters<Spaces['write']>[0], sync: boolean, prepared: Batch | undefined): Promise<void> {
-    const fill = (batch: Batch): KnownSpace[] => {
-      const spaces = new Set<KnownSpace>()
-      each(batch, (space) => {
-        checkNotDropped(space)
-        spaces.add(space)
-      })
-      return [...spaces]
+  /** `write` that returns when the batch has its durability, or throws. */
+  writeSync(each: Parameters<Spaces['write']>[0], sync: boolean): void {
+    const unstored: KnownSpace[] = []
+    try {
+      this.#context.writer.batchSync((batch) => {
+        const spaces = spacesOf(each, batch)
+        this.blocked.checkUnblocked(batch, spaces)
+        let derived: Map<number, Deriving> | undefined
+        for (const space of spaces) {
+          if (space.derived !== undefined) derived = (derived ?? new Map()).set(space.id, space.derived)
+          if (space.state === 'stored') continue
+          this.#known.add(space)
+          this.#store(batch, space)
+          unstored.push(space)
+        }
+        return derived
+      }, sync)
+    } catch (error) {
+      for (const space of unstored) if (space.state === 'new') this.#setState(space, 'failed')
+      throw error
     }
+    for (const space of unstored) this.#noteStored(space)
+  }
+
+  #writeOrBlock(each: Parameters<Spaces['write']>[0], sync: boolean, prepared: Batch | undefined): Promise<void> {
     return this.blocked.write(
-      fill,
+      (batch) => spacesOf(each, batch),
       (batch, spaces) => this.write((_, into) => spaces.forEach(into), sync, batch),
       prepared
     )
@@ -359,15 +375,17 @@ export class Spaces {
   #noteWrite(space: KnownSpace, written: Promise<void>): void {
     if (space.state !== 'stored') this.#setState(space, 'begun')
     void written.then(
-      () => {
-        if (space.state === 'dropped') return
-        this.#setState(space, 'stored')
-        space.replaces = undefined
-      },
+      () => this.#noteStored(space),
       () => {
         if (space.state === 'begun') this.#setState(space, 'failed')
       }
     )
+  }
+
+  #noteStored(space: KnownSpace): void {
+    if (space.state === 'dropped') return
+    this.#setState(space, 'stored')
+    space.replaces = undefined
   }
 
   #store(batch: Batch, { name, id, replaces }: KnownSpace): void {
@@ -426,6 +444,16 @@ export class Spaces {
 /** The error for a space of another database, or for anything else in its place. */
 export function foreignSpaceError(): VarveError {
   return invalid('A space must belong to this database: pass a result of db.space(name), or db itself.')
+}
+
+/** Lets `each` write its operations, and returns their spaces. */
+function spacesOf(each: Parameters<Spaces['write']>[0], batch: Batch): KnownSpace[] {
+  const spaces = new Set<KnownSpace>()
+  each(batch, (space) => {
+    checkNotDropped(space)
+    spaces.add(space)
+  })
+  return [...spaces]
 }
 
 function erase(batch: Batch, space: KnownSpace): void {

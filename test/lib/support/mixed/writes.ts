@@ -1,5 +1,5 @@
 // The steps that write: puts, deletes, batches, and what is done to whole spaces.
-import type { BatchOperation } from '../../../../lib/index.ts'
+import type { BatchOperation, VarveError } from '../../../../lib/index.ts'
 import { asText, spaceOf } from './mirror.ts'
 import { applied, type Entry, entryOf, liveIn, type Operation, type Person, spaceNames, withSpace } from './model.ts'
 import type { World } from './world.ts'
@@ -45,7 +45,20 @@ export function textOf(operation: Operation): string {
 
 export const putOptionsOf = ({ expiresAt }: Entry) => ({ ...asText, ...(expiresAt !== undefined && { expiresAt }) })
 
-function call({ db }: World, operations: readonly Operation[], sync: boolean): Promise<void> {
+/** Makes a share of the writes synchronously, unless these would block. */
+async function call(world: World, operations: readonly Operation[], sync: boolean): Promise<void> {
+  const [first] = operations
+  try {
+    if (first !== undefined && first.type !== 'deleteRange' && /[037]$/.test(first.key))
+      return world.db.batchSync(batchOf(world, operations), { sync })
+  } catch (error) {
+    if ((error as VarveError).code !== 'VARVE_WOULD_BLOCK') throw error
+  }
+  return callAsynchronously(world, operations, sync)
+}
+
+function callAsynchronously(world: World, operations: readonly Operation[], sync: boolean): Promise<void> {
+  const { db } = world
   const [only] = operations
   if (operations.length === 1 && only !== undefined) {
     const space = spaceOf(db, only.space)
@@ -54,13 +67,17 @@ function call({ db }: World, operations: readonly Operation[], sync: boolean): P
       ? space.del(only.key, { sync })
       : space.deleteRange({ gte: only.gte, lt: only.lt }, { sync })
   }
+  return db.batch(batchOf(world, operations), { sync })
+}
+
+function batchOf({ db }: World, operations: readonly Operation[]): BatchOperation<string, unknown>[] {
   const batch = operations.map((one) => {
     const space = spaceOf(db, one.space)
     if (one.type === 'put')
       return { type: 'put', space, key: one.key, value: one.entry.text, ...putOptionsOf(one.entry) }
     return one.type === 'del' ? { ...one, space } : { type: one.type, space, range: { gte: one.gte, lt: one.lt } }
   })
-  return db.batch(batch as BatchOperation<string, unknown>[], { sync })
+  return batch as BatchOperation<string, unknown>[]
 }
 
 export function write(world: World, operations: readonly Operation[], sync = world.below(8) === 0): Promise<void> {

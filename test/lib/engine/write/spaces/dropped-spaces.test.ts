@@ -48,6 +48,9 @@ describe('dropping', () => {
     const calls: (() => unknown)[] = [
       () => space.put('b', '2'),
       () => space.del('a'),
+      () => space.putSync('b', '2'),
+      () => space.delSync('a'),
+      () => space.batchSync([{ type: 'put', key: 'b', value: '2' }]),
       () => space.batch([{ type: 'put', key: 'b', value: '2' }]),
       () =>
         db.batch([
