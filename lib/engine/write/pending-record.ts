@@ -23,21 +23,24 @@ export interface PendingRecord {
 /** The part of a record that a synchronous write has, too. */
 export type RecordFacts = Pick<PendingRecord, 'isDurable' | 'isOwn' | 'eviction'>
 
+// All promises share one executor, because a writer that awaits each put would pay for a closure with each.
+let lastResolve: () => void = noop
+let lastReject: (error: Error) => void = noop
+function capture(resolve: () => void, reject: (error: Error) => void): void {
+  lastResolve = resolve
+  lastReject = reject
+}
+
 export function newRecord(): PendingRecord {
-  let resolve: () => void = noop
-  let reject: (error: Error) => void = noop
-  const written = new Promise<void>((accept, refuse) => {
-    resolve = accept
-    reject = refuse
-  })
+  const written = new Promise<void>(capture)
   return {
     weight: 0,
     isDurable: true,
     isOwn: false,
     eviction: undefined,
     written,
-    resolve,
-    reject,
+    resolve: lastResolve,
+    reject: lastReject,
     durable: undefined,
     resolveDurable: noop,
     rejectDurable: noop
@@ -46,12 +49,16 @@ export function newRecord(): PendingRecord {
 
 export function durablePart(record: PendingRecord): Promise<void> {
   if (record.durable !== undefined) return record.durable
-  record.durable = new Promise<void>((accept, refuse) => {
-    record.resolveDurable = accept
-    record.rejectDurable = refuse
-  })
-  // The callers get the rejection through `durable`. If no caller uses `written`, its rejection must not be reported as
-  // unhandled.
-  record.written.catch(noop)
+  record.durable = new Promise<void>(capture)
+  record.resolveDurable = lastResolve
+  record.rejectDurable = lastReject
   return record.durable
+}
+
+/** Rejects the promises of all callers that are not answered yet. */
+export function rejectRecord(record: PendingRecord, error: Error): void {
+  // Perhaps all callers use `durable`. The rejection of `written` must then not be reported as unhandled.
+  if (record.durable !== undefined) record.written.catch(noop)
+  record.reject(error)
+  record.rejectDurable(error)
 }

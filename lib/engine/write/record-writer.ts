@@ -19,7 +19,7 @@ import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
 import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
-import type { PendingRecord, RecordFacts } from './pending-record.ts'
+import { type PendingRecord, type RecordFacts, rejectRecord } from './pending-record.ts'
 
 export interface RecordWriterContext extends BackpressureContext {
   readonly engine: native.Engine
@@ -190,25 +190,28 @@ export class RecordWriter {
 
   /** Resolves the promises of a written record: after a sync for the callers that asked for one, else at once. */
   answer(record: PendingRecord): void {
-    const { log, scheduler } = this.#context
     // While the log buffers records in memory until its next sync, a crash of the process would lose them. So
     // even callers that asked for no sync have to wait for one.
-    const isHeld = log.isHeld && !record.isDurable
-    if (record.durable !== undefined || isHeld) {
-      scheduler.yieldTo('syncs')
-      this.#lastSynced = log.sync(this.#writesAlone(record)).then(
-        () => {
-          this.backpressure.admitDurable(record)
-          if (isHeld) this.backpressure.admit(record)
-        },
-        (error: Error) => {
-          const shown = this.#noteFailedSync(error)
-          record.rejectDurable(shown)
-          if (isHeld) record.reject(shown)
-        }
-      )
-    }
+    const isHeld = this.#context.log.isHeld && !record.isDurable
+    if (record.durable !== undefined || isHeld) this.#answerAfterSync(record, isHeld)
     if (!isHeld) this.backpressure.admit(record)
+  }
+
+  // A method of its own, because V8 allocates the variables of closures at the start of their function.
+  #answerAfterSync(record: PendingRecord, isHeld: boolean): void {
+    const { log, scheduler } = this.#context
+    scheduler.yieldTo('syncs')
+    this.#lastSynced = log.sync(this.#writesAlone(record)).then(
+      () => {
+        this.backpressure.admitDurable(record)
+        if (isHeld) this.backpressure.admit(record)
+      },
+      (error: Error) => {
+        const shown = this.#noteFailedSync(error)
+        if (isHeld) rejectRecord(record, shown)
+        else record.rejectDurable(shown)
+      }
+    )
   }
 
   /**
@@ -222,9 +225,7 @@ export class RecordWriter {
   }
 
   #fail(record: PendingRecord, cause: unknown): void {
-    const shown = this.#noteFailedWrite(cause)
-    record.reject(shown)
-    if (record.durable !== undefined) record.rejectDurable(shown)
+    rejectRecord(record, this.#noteFailedWrite(cause))
   }
 
   /** Returns the error to report to callers. */

@@ -22,7 +22,7 @@ import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
 import { Completion, type Deriving } from './derived.ts'
 import type { WriteObservers } from './observer.ts'
-import { durablePart, newRecord, type PendingRecord } from './pending-record.ts'
+import { durablePart, newRecord, type PendingRecord, rejectRecord } from './pending-record.ts'
 import { RecordWriter, type RecordWriterContext } from './record-writer.ts'
 import { type QueuedRecord, WriteQueue } from './write-queue.ts'
 
@@ -46,6 +46,8 @@ export class Writer {
   #batch = new Batch()
   /** The promises of the open record, whose operations are in `#batch`. Undefined if no record is open. */
   #record: PendingRecord | undefined
+  /** The number of scheduled calls of `#submitIfLast`. */
+  #microtasks = 0
   /** Records that are too large for the event loop, and the records behind them. */
   readonly #queue: WriteQueue
   readonly #recordWriter: RecordWriter
@@ -269,8 +271,7 @@ export class Writer {
         this.#queuedSequence += batch.operations
         return true
       } catch (error) {
-        record.reject(error as Error)
-        record.rejectDurable(error as Error)
+        rejectRecord(record, error as Error)
         return false
       }
     }
@@ -428,15 +429,19 @@ export class Writer {
     if (record === undefined) {
       record = newRecord()
       this.#record = record
-      void resolved.then(() => {
-        if (this.#record === record) this.#submit()
-      })
+      this.#microtasks++
+      void resolved.then(this.#submitIfLast)
     }
     const isDurable = sync || this.#context.durability === 'sync'
     if (!isDurable) record.isDurable = false
     const result = isDurable ? durablePart(record) : record.written
     if (this.#batch.payloadBytes >= limits.slicedBytes) this.#submit()
     return result
+  }
+
+  // Each record schedules this once. A record that is still open belongs to the last of these microtasks.
+  readonly #submitIfLast = (): void => {
+    if (--this.#microtasks === 0) this.#submit()
   }
 
   /** Ends the open record, and writes it or adds it to the write queue. */

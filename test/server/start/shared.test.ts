@@ -35,7 +35,7 @@ test('the database keeps its encodings, stays open, and can be served again', as
 
 test('clients see the synchronous writes of the program, and their events', async () => {
   const db = await opened()
-  const server = await served({ db, ...events })
+  const server = await served({ db, config: events })
   const [redis, messages] = [redisOf(server), await messagesOf(redisOf(server), '__keyevent@0__:*')]
   await redis.set('a', '1')
   db.delSync('a')
