@@ -110,10 +110,10 @@ describe('order', () => {
     void db.put('a', '1')
     db.putSync('b', '2')
     db.delSync('a')
-    expect((await machine.run(changes)).map((change) => `${change?.type} ${change?.key}`)).toEqual([
-      'put a',
-      'put b',
-      'del a'
+    expect(await machine.run(changes)).toMatchObject([
+      { type: 'put', key: 'a' },
+      { type: 'put', key: 'b' },
+      { type: 'del', key: 'a' }
     ])
   })
 })
