@@ -159,7 +159,10 @@ export function invalid(message: string): VarveError {
 
 /** The error of a synchronous write that cannot be made. @internal */
 export function wouldBlock(cause: string): VarveError {
-  return new VarveError('VARVE_WOULD_BLOCK', `${cause} Nothing was written. Use put, del or batch, and await it.`)
+  return new VarveError(
+    'VARVE_WOULD_BLOCK',
+    `${cause} This write was not made, and earlier ones are not affected. Repeat it with put, del or batch, and await that.`
+  )
 }
 
 /** The end of the message of VARVE_LOCKED. The command line leaves it out. @internal */

@@ -178,6 +178,13 @@ export class Batch {
     this.#operations += count
   }
 
+  /** Adds the operations of `other`. REQUIRES: they all follow its only `beginBatch`. */
+  addAllOf(other: Batch): void {
+    const encoded = other.#bytes.subarray(other.#batchStart + batchHeaderBytes, other.#end)
+    this.addEncoded({ encoded, count: other.#operations, growingPuts: other.#puts })
+    this.#mayHaveHeads ||= other.#mayHaveHeads
+  }
+
   del(space: number, key: string | Uint8Array): void {
     if (this.#batchStart < 0) this.#openBatch()
     const start = this.#end

@@ -35,6 +35,7 @@ import type { Expected } from '../engine/write/checks.ts'
 import type { SpaceKey } from '../engine/write/conditional.ts'
 import { expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { AnyOperation, CheckedOperations } from '../engine/write/operations.ts'
+import { encodeApart } from '../engine/write/spaces/encode-apart.ts'
 import { defaultSpaceId } from '../engine/write/spaces/space-records.ts'
 import {
   checkNotDropped,
@@ -583,7 +584,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<void> {
     try {
       this.components.checkWritable()
-      return this.components.spaces.write(this.#fillerOf('batch', operations, options), options?.sync === true)
+      const { spaces } = this.components
+      const fill = this.#fillerOf('batch', operations, options)
+      const sync = options?.sync === true
+      if (!this.#mayRunCodecs(operations)) return spaces.write(fill, sync)
+      return encodeApart(fill, (each, prepared) => spaces.write(each, sync, prepared))
     } catch (error) {
       return Promise.reject(error)
     }
@@ -613,6 +618,16 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
         else if (done === limits.slicedOperations) batch.makeRoom(left / done)
       }
     }
+  }
+
+  /** False if no function of the program, such as a codec or `toJSON`, is called to encode the operations. */
+  #mayRunCodecs(operations: readonly AnyOperation[]): boolean {
+    for (const operation of operations) {
+      const { encodings } = operation.space === undefined ? this : this.#ownSpace(operation.space)
+      const { keyEncoding, valueEncoding } = encodingsOf(operation, encodings)
+      if (keyEncoding.kind === 'codec' || valueEncoding.kind === 'codec' || valueEncoding.kind === 'json') return true
+    }
+    return false
   }
 
   #writeTo(batch: Batch, into: (space: KnownSpace) => void, operation: AnyOperation): void {

@@ -15,6 +15,7 @@ import type { Turn } from '../read/turn.ts'
 import type { Expected } from './checks.ts'
 import type { Decisions } from './decisions.ts'
 import { never } from './expiry.ts'
+import { encodeApart } from './spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace, type Spaces } from './spaces/spaces.ts'
 
 export interface ConditionalContext {
@@ -130,7 +131,8 @@ export class Conditional {
         const entries = this.#entriesOf(keys, nowMs, tier)
         if (entries instanceof CacheMiss) return entries
         const { result, writeTo } = decide(entries, nowMs)
-        return writeTo === undefined ? { result } : { result, done: spaces.write(writeTo, sync) }
+        if (writeTo === undefined) return { result }
+        return { result, done: encodeApart(writeTo, (each, prepared) => spaces.write(each, sync, prepared)) }
       })
     )
   }

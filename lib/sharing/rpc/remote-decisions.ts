@@ -16,6 +16,7 @@ import {
   type SpaceKey
 } from '../../engine/write/conditional.ts'
 import { never } from '../../engine/write/expiry.ts'
+import { encodeApart } from '../../engine/write/spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
@@ -212,7 +213,10 @@ export class RemoteConditional implements ConditionalWrites {
         for (const one of keys) into(one.space)
         writeTo(batch, into)
       }
-      return (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) ? { result } : undefined
+      const commit = encodeApart(each, (encoded, prepared) =>
+        spaces.request({ type: 'commit', checks, timeMs: nowMs }, encoded, sync, prepared)
+      )
+      return (await commit) ? { result } : undefined
     }
     return untilCommitted(once, this.#context.withCommitLease)
   }

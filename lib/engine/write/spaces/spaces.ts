@@ -447,7 +447,7 @@ export function foreignSpaceError(): VarveError {
 }
 
 /** Lets `each` write its operations, and returns their spaces. */
-function spacesOf(each: Parameters<Spaces['write']>[0], batch: Batch): KnownSpace[] {
+export function spacesOf(each: Parameters<Spaces['write']>[0], batch: Batch): KnownSpace[] {
   const spaces = new Set<KnownSpace>()
   each(batch, (space) => {
     checkNotDropped(space)

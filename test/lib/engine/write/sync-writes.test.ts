@@ -256,19 +256,23 @@ describe('within a function of the program', () => {
     expect(Object.fromEntries(db.iterator())).toEqual({ kept: '2', decided: 'second' })
   })
 
-  test.each(['batch', 'batchSync'] as const)('of a codec or an index in %s, it is refused', async (method) => {
-    const { machine, db } = await onMachine()
-    const codes: string[] = []
-    const nest = (): string => String(codes.push(thrownBy(() => db.putSync('nested', '1')).code))
-    const json = db.space('json', { valueEncoding: 'json' })
-    for (const declare of [() => {}, () => json.index('nest', nest)]) {
-      declare()
-      void db.put('open', '1')
-      await machine.run(Promise.resolve(json[method]([{ type: 'put', key: 'a', value: { toJSON: nest } }])))
+  test.each(['batch', 'batchSync'] as const)(
+    'of an index in %s, or a codec in batchSync, it is refused',
+    async (method) => {
+      const { machine, db } = await onMachine()
+      const codes: string[] = []
+      const nest = (): string => String(codes.push(thrownBy(() => db.putSync('nested', '1')).code))
+      const json = db.space('json', { valueEncoding: 'json' })
+      const value = method === 'batch' ? 1 : { toJSON: nest }
+      for (const declare of [() => {}, () => json.index('nest', nest)]) {
+        declare()
+        void db.put('open', '1')
+        await machine.run(Promise.resolve(json[method]([{ type: 'put', key: 'a', value }])))
+      }
+      expect(codes.length).toBeGreaterThan(method === 'batch' ? 0 : 2)
+      expect([new Set(codes), [...db.keys()]]).toEqual([new Set(['VARVE_WOULD_BLOCK']), ['open']])
     }
-    expect(codes.length).toBeGreaterThan(2)
-    expect([new Set(codes), [...db.keys()]]).toEqual([new Set(['VARVE_WOULD_BLOCK']), ['open']])
-  })
+  )
 
   test.each(['put', 'putSync'] as const)('of a listener that a write calls, %s is stored', async (method) => {
     const { machine, db } = await onMachine({ memtableBytes })
