@@ -1,0 +1,108 @@
+// The installed package under Node's permission model.
+import { cpSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeAll, expect, test } from 'vitest'
+import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
+import { isLinux } from '../../support/skip.ts'
+import { runNode } from '../../support/varve.ts'
+import { root } from '../../tidy/files.ts'
+
+const app = scratch()
+const model = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission'
+const sockets = process.allowedNodeEnvironmentFlags.has('--allow-net') ? ['--allow-net'] : []
+const both = (path: string): string[] => [`--allow-fs-read=${path}`, `--allow-fs-write=${path}`]
+
+beforeAll(() => {
+  const installed = join(app, 'node_modules/varve')
+  const parts = ['package.json', 'dist/lib/index.js', 'dist/server/start/index.js', 'dist/bundles', 'native/index.cjs']
+  for (const part of [...parts, 'dist/server/core/lua'])
+    cpSync(join(root, part), join(installed, part), { recursive: true })
+  const prebuild = `prebuilds/${process.platform}-${process.arch}/${isLinux ? 'varve.glibc.node' : 'varve.node'}`
+  cpSync(join(root, 'build/Release/varve.node'), join(installed, prebuild))
+  for (const name of ['pino-std-serializers', 'safe-stable-stringify'])
+    cpSync(join(root, 'node_modules', name), join(app, 'node_modules', name), { recursive: true })
+})
+
+/** Runs the calls one after the other, and returns the result or the message of each. */
+async function outcomes(flags: readonly string[], calls: readonly string[], env = {}): Promise<string[]> {
+  const functions = calls.map((call) => `async (varve) => ${call}`)
+  writeFileSync(
+    join(app, 'main.mjs'),
+    `const outcomes = []
+    for (const call of [${functions}]) outcomes.push(await import('varve').then(call).then(String, (error) => error.message))
+    console.log(JSON.stringify(outcomes))`
+  )
+  const { stdout, stderr } = await runNode(['--no-warnings', model, `--allow-fs-read=${app}`, ...flags, 'main.mjs'], {
+    cwd: app,
+    env
+  })
+  expect(stderr).toBe('')
+  return JSON.parse(stdout)
+}
+
+const q = JSON.stringify
+const using = (opening: string, call: string): string =>
+  `{ const db = await ${opening}; try { return await ${call} } finally { await db.close() } }`
+
+test('the features need only the rights to their directories', async () => {
+  const [base, temporary] = [scratch(), scratch()]
+  const [data, backups, restored] = ['data', 'backups', 'restored'].map((name) => q(join(base, name)))
+  const calls = [
+    using(`varve.open(${data})`, `db.hash('h').set('a', '1').then(() => db.backup(${backups})).then(({ id }) => id)`),
+    `varve.restore(${backups}, ${restored}).then(() => varve.verify(${restored})).then(({ ok }) => ok)`,
+    using(`varve.open(${restored}, { shared: true })`, `db.increment('n')`),
+    using('varve.open({ temporary: true })', `db.increment('n')`),
+    using(
+      `(await import('varve/server')).serve({ path: ${data} })`,
+      `db.client().then((client) => client.hash('h').get('a'))`
+    ),
+    `varve.destroy(${data})`
+  ]
+  const flags = ['--allow-addons', ...sockets, ...both(base), ...both(temporary)]
+  const env = { TMPDIR: temporary, TEMP: temporary }
+  expect(await outcomes(flags, calls, env)).toEqual(['1', 'true', '1', '1', '1', 'undefined'])
+  expect(readdirSync(temporary)).toEqual([])
+})
+
+test('without the right to load addons, the error names its flag', async () => {
+  expect(await outcomes([], ['0'])).toEqual([expect.stringMatching(/Start Node.js with --allow-addons\.$/)])
+})
+
+test('errors name the flag for what Node.js refuses', async () => {
+  const [own, readable] = [scratch(), scratch()]
+  const calls = [
+    'varve.open({ temporary: true })',
+    `varve.open(${q(join(readable, 'shared'))}, { shared: true })`,
+    using(
+      `(await import('varve/server')).serve({ path: ${q(own)} })`,
+      `db.client().then((client) => client.call(['EVAL', 'for i = 1, 1e9 do end', 0]))`
+    )
+  ]
+  const flags = ['--allow-addons', ...sockets, ...both(own), `--allow-fs-read=${readable}`]
+  expect(await outcomes(flags, calls, { TMPDIR: readable, TEMP: readable })).toEqual(
+    ['--allow-fs-write=', '--allow-fs-write=', '--allow-worker'].map((flag) => expect.stringContaining(`with ${flag}`))
+  )
+})
+
+test('a directory that the model forbids works as in 0.4.0, and one warning names each flag', async () => {
+  const [readable, hidden] = [scratch(), scratch()]
+  const [read, data, copy, bucket] = ['read', 'data', 'copy', 'bucket'].map((name) => join(readable, name))
+  await (await open(read as string)).close()
+  const calls = [
+    `{ globalThis.warnings = []; process.on('warning', ({ message }) => warnings.push(message)) }`,
+    using(`varve.open(${q(read)}, { readOnly: true })`, `db.has('a')`),
+    using(`varve.open(${q(hidden)})`, `db.increment('n')`),
+    using(`varve.open(${q(data)})`, `db.checkpoint(${q(copy)}).then(() => db.increment('n'))`),
+    using(`varve.open(${q(data)})`, `db.backup(${q(`file://${bucket}`)}).then(() => db.increment('n'))`),
+    `warnings.flatMap((text) => /Start Node.js with (.*)\\.$/.exec(text)?.[1] ?? []).join('\\n')`
+  ]
+  const results = await outcomes(['--allow-addons', `--allow-fs-read=${readable}`], calls)
+  expect(results.slice(1, -1)).toEqual(['false', '1', '1', '2'])
+  const named = (results.at(-1) as string).split('\n')
+  const expected = [
+    `--allow-fs-read=${hidden}`,
+    ...[hidden, data, copy, bucket].map((path) => `--allow-fs-write=${path}`)
+  ]
+  expect(named.filter((flag) => expected.includes(flag) || flag.endsWith(`=${read}`))).toEqual(expected)
+})
