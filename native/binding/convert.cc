@@ -1,9 +1,11 @@
 // Creates JavaScript values, see convert.h.
 #include "binding/convert.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "core/util/ascii.h"
+#include "core/util/prefetch.h"
 
 namespace varve::binding {
 
@@ -11,6 +13,8 @@ namespace {
 
 // Smaller buffers are copied, which is cheaper than a finalizer.
 constexpr size_t kHandOverBytesMin = 64 << 10;
+// So many bytes are loaded from memory while their Buffer is allocated.
+constexpr size_t kLoadedBytesMax = 1024;
 
 }  // namespace
 
@@ -23,6 +27,7 @@ napi_value MakeText(napi_env env, Slice text) {
 }
 
 napi_value MakeBuffer(napi_env env, Slice bytes) {
+  PrefetchBytes(bytes.data(), std::min(bytes.size(), kLoadedBytesMax));
   napi_value value = nullptr;
   void* data = nullptr;
   if (napi_create_buffer(env, bytes.size(), &data, &value) != napi_ok) return nullptr;

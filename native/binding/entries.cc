@@ -20,7 +20,8 @@ napi_value GetEntry(napi_env env, napi_callback_info info) {
   LookupResult result;
   ReadAnswer answer;
   const size_t room = offset < slab_size ? slab_size - offset : 0;
-  if (arguments.failed() || !LookUp(env, &arguments, room, &result, &answer)) return nullptr;
+  const auto read_room = [room] { return room; };
+  if (!LookUp(env, &arguments, read_room, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   WriteFacts(result, answer, facts);
   const int32_t size = static_cast<int32_t>(answer.size);

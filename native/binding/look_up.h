@@ -18,19 +18,26 @@ inline napi_value ThrowNoView(napi_env env) {
 }
 
 // False: an exception is pending. `answer` borrows the value from `result`, which must outlive it.
-// It has only the size of a value that is longer than `room`.
-template <size_t kCount>
-bool LookUp(napi_env env, Arguments<kCount>* arguments, size_t room, LookupResult* result,
+// It has only the size of a value that is longer than the result of `read_room`. That function may
+// read further arguments, which takes about as long as the search has to wait for memory.
+template <size_t kCount, class ReadRoom>
+bool LookUp(napi_env env, Arguments<kCount>* arguments, ReadRoom read_room, LookupResult* result,
             ReadAnswer* answer) {
   Engine* engine = arguments->template Handle<Engine>(0, "engine");
   if (!engine) return false;
   const uint64_t space = arguments->Integer(1, "space", kSpaceMax);
-  const ReadContext context = ReadContextArguments(*engine, arguments, 3);
   KeyArgument key;
   if (arguments->failed() || !key.Read(env, (*arguments)[2], space)) return false;
   const View* view = engine->view().get();
   if (!view) return ThrowNoView(env) != nullptr;
-  Status status = view->Get(key.Lookup(context.sequence), context.tier, result);
+  LookupKey lookup = key.Lookup(kSequenceMax);
+  View::Candidates candidates;
+  view->BeginGet(lookup, &candidates);
+  const ReadContext context = ReadContextArguments(*engine, arguments, 3);
+  const size_t room = read_room();
+  if (arguments->failed()) return false;
+  lookup.sequence = context.sequence;
+  Status status = view->FinishGet(lookup, &candidates, context.tier, result);
   if (status.ok()) status = CheckExpiry(*result, context.now_ms, answer);
   if (status.ok() && answer->size <= room) {
     status = LoadValue(*view, key.stored(), *result, context.tier, &result->pin, answer);

@@ -15,18 +15,21 @@ constexpr size_t kPrefetchBytesMax = 1024;
 template <bool kCreatesBuffers>
 napi_value Get(napi_env env, napi_callback_info info) {
   Arguments<8> arguments(env, info);
-  size_t slab_size = 0;
-  char* slab = arguments.Bytes(6, "slab", &slab_size);
-  const uint64_t offset = arguments.Integer(7, "offset");
+  size_t slab_size = 0, room = 0;
+  char* slab = nullptr;
+  uint64_t offset = 0;
+  const auto read_room = [&] {
+    slab = arguments.Bytes(6, "slab", &slab_size);
+    offset = arguments.Integer(7, "offset");
+    room = offset < slab_size ? slab_size - offset : 0;
+    return kCreatesBuffers ? std::max(room, kOwnBytesMax) : room;
+  };
   LookupResult result;
   ReadAnswer answer;
-  const size_t room = offset < slab_size ? slab_size - offset : 0;
-  const size_t wanted = kCreatesBuffers ? std::max(room, kOwnBytesMax) : room;
-  if (arguments.failed() || !LookUp(env, &arguments, wanted, &result, &answer)) return nullptr;
+  if (!LookUp(env, &arguments, read_room, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   if (IsTyped(result.kind)) return MakeInteger(env, kTyped);
   if (kCreatesBuffers && answer.size >= kOwnBytesMin && answer.size <= kOwnBytesMax) {
-    PrefetchBytes(answer.value.data(), kPrefetchBytesMax);
     return MakeBuffer(env, answer.value);
   }
   const int32_t size = static_cast<int32_t>(answer.size);
@@ -44,7 +47,9 @@ napi_value GetText(napi_env env, napi_callback_info info) {
   Arguments<6> arguments(env, info);
   LookupResult result;
   ReadAnswer answer;
-  if (!LookUp(env, &arguments, SIZE_MAX, &result, &answer)) return nullptr;
+  if (!LookUp(
+          env, &arguments, [] { return SIZE_MAX; }, &result, &answer))
+    return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   if (IsTyped(result.kind)) return MakeInteger(env, kTyped);
   if (const napi_value text = MakeText(env, answer.value)) return text;
@@ -55,7 +60,9 @@ napi_value Has(napi_env env, napi_callback_info info) {
   Arguments<6> arguments(env, info);
   LookupResult result;
   ReadAnswer answer;
-  if (!LookUp(env, &arguments, 0, &result, &answer)) return nullptr;
+  if (!LookUp(
+          env, &arguments, [] { return size_t{0}; }, &result, &answer))
+    return nullptr;
   return MakeInteger(env, answer.code == kFound ? 1 : answer.code);
 }
 

@@ -87,15 +87,6 @@ bool View::IsWithin(size_t table, Slice key) const {
   return !BeginsAfter(0, table, key, prefix) && !EndsBeforeKey(0, table, key, prefix);
 }
 
-// The next tables whose bounds contain a key, from new to old, and where the search continues.
-struct View::Candidates {
-  std::array<const TableReader*, 16> tables;
-  size_t count = 0;
-  size_t level0_at = 0, level = 1;
-
-  bool is_full() const { return count == tables.size(); }
-};
-
 // Starts loading the filter line of each candidate, so that the waits for memory overlap.
 void View::FindCandidates(const LookupKey& key, Candidates* candidates) const {
   candidates->count = 0;
@@ -116,22 +107,31 @@ void View::FindCandidates(const LookupKey& key, Candidates* candidates) const {
 }
 
 Status View::Get(const LookupKey& key, ReadTier tier, LookupResult* result) const {
+  Candidates candidates;
+  BeginGet(key, &candidates);
+  return FinishGet(key, &candidates, tier, result);
+}
+
+void View::BeginGet(const LookupKey& key, Candidates* candidates) const {
+  memtable_->Prefetch(key.hash);
+  for (const auto& memtable : frozen_) memtable->Prefetch(key.hash);
+  FindCandidates(key, candidates);
+}
+
+Status View::FinishGet(const LookupKey& key, Candidates* candidates, ReadTier tier,
+                       LookupResult* result) const {
   // *result may contain the state of an earlier attempt that returned kWouldBlock.
   result->state = LookupResult::State::kMissing;
   result->covering = 0;
-  memtable_->Prefetch(key.hash);
-  for (const auto& memtable : frozen_) memtable->Prefetch(key.hash);
-  Candidates candidates;
-  FindCandidates(key, &candidates);
   memtable_->Get(key, result);
   if (result->Conclude()) return Status::Ok();
   for (const auto& memtable : frozen_) {
     memtable->Get(key, result);
     if (result->Conclude()) return Status::Ok();
   }
-  for (; candidates.count > 0; FindCandidates(key, &candidates)) {
-    for (size_t i = 0; i < candidates.count; ++i) {
-      VARVE_TRY(candidates.tables[i]->Get(key, tier, result));
+  for (; candidates->count > 0; FindCandidates(key, candidates)) {
+    for (size_t i = 0; i < candidates->count; ++i) {
+      VARVE_TRY(candidates->tables[i]->Get(key, tier, result));
       if (result->Conclude()) return Status::Ok();
     }
   }

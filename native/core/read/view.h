@@ -4,6 +4,7 @@
 // that outlives a call keeps its View alive by a shared_ptr.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <memory>
 #include <string>
@@ -31,6 +32,20 @@ class View {
   // older. The result may be a reference, whose value `values()` reads.
   Status Get(const LookupKey& key, ReadTier tier, LookupResult* result) const;
 
+  // The next tables whose bounds contain a key, from new to old, and where the search continues.
+  struct Candidates {
+    std::array<const TableReader*, 16> tables;
+    size_t count = 0;
+    size_t level0_at = 0, level = 1;
+
+    bool is_full() const { return count == tables.size(); }
+  };
+  // Get in two steps, between which the caller can do other work. The first starts loading memory,
+  // and does not use the key's sequence.
+  void BeginGet(const LookupKey& key, Candidates* candidates) const;
+  Status FinishGet(const LookupKey& key, Candidates* candidates, ReadTier tier,
+                   LookupResult* result) const;
+
   // Looks up `count` keys; results[i] belongs to keys[i]. The keys are visited in key order, so
   // that neighbours share blocks. After kWouldBlock `blocked` (one bool per key) marks the keys
   // without a result; the others have theirs.
@@ -57,7 +72,6 @@ class View {
   // Whether the key is within the bounds of a table of level 0.
   bool IsWithin(size_t table, Slice key) const;
   size_t TableFor(size_t level, Slice key) const;
-  struct Candidates;
   void FindCandidates(const LookupKey& key, Candidates* candidates) const;
   struct Group;
   static void GetFromMemtable(const Memtable& memtable, Group* group);
