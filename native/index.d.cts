@@ -508,7 +508,9 @@ declare namespace native {
    * are ASCII, 4: all values are ASCII, 8: the next entry needs the disk), and, if not even one entry fitted, the sizes
    * of its key and its value.
    * With `ownBytes` above 0, the values that `getBytes` returns as Buffers become the elements of `own`, and `info`
-   * leaves them out. The page ends when their total size reaches `ownBytes`.
+   * leaves them out. The page ends when their total size reaches `ownBytes`. A shorter value that does not fit into its
+   * slab begins a new one, which is added to `slabs`, until these reach `ownBytes` or 64 KiB. `info` then describes only
+   * the values of the last slab.
    */
   function scanPage(
     scan: Scan,
@@ -520,7 +522,8 @@ declare namespace native {
     entriesMax: number,
     info: Uint32Array,
     ownBytes?: number,
-    own?: Buffer[]
+    own?: Buffer[],
+    slabs?: Buffer[]
   ): number
   /**
    * Lane `read`. Reads one page and may wait for the disk. With 0 for `keysBytes` or `valuesBytes`, keys or values are

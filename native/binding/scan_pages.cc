@@ -1,4 +1,5 @@
 // Reads the entries of a scan in pages: into buffers of the caller, or in a job.
+#include <algorithm>
 #include <vector>
 
 #include "binding/answers.h"
@@ -15,6 +16,9 @@ constexpr size_t kInfoLength = 5;
 constexpr uint32_t kKeysAscii = 2, kValuesAscii = 4;  // beside the flags of scan_job.h
 constexpr uint64_t kPageBytesMax = uint64_t{1} << 31;
 constexpr uint64_t kPageEntriesMax = 1 << 20;
+constexpr size_t kSlabBytes = 8192;  // as in lib/engine/read/slabs.ts
+// The caller decodes a page without a pause, and short values take the longest.
+constexpr size_t kPageSlabsBytesMax = 64 << 10;
 
 void FillInfo(const ScanPage& page, bool blocks, uint32_t* info) {
   info[0] = static_cast<uint32_t>(page.keys_bytes);
@@ -25,19 +29,45 @@ void FillInfo(const ScanPage& page, bool blocks, uint32_t* info) {
   info[4] = static_cast<uint32_t>(page.next_value_bytes);
 }
 
-// Fills the page, and creates Buffers for long values until they have `room` bytes.
-Status FillWithBuffers(napi_env env, Scan* scan, ReadTier tier, size_t room, ScanPage* page,
-                       std::vector<napi_value>* buffers) {
-  const auto take = [env, buffers](Slice value) { buffers->push_back(MakeBuffer(env, value)); };
-  ValueSink sink{kOwnBytesMin, kOwnBytesMax, room, take};
-  if (room > 0 && page->values_capacity > 0) page->sink = &sink;
+// The Buffers that a page creates: one for each long value, and further slabs for the short ones.
+struct PageBuffers {
+  char* AddSlab() {
+    if (slabs.size() * kSlabBytes >= std::min(room, kPageSlabsBytesMax)) return nullptr;
+    void* data = nullptr;
+    napi_value slab = nullptr;
+    if (napi_create_buffer(env, kSlabBytes, &data, &slab) != napi_ok) return nullptr;
+    slabs.push_back(slab);
+    return static_cast<char*>(data);
+  }
+
+  napi_env env;
+  size_t room;  // for each of the two kinds
+  std::vector<napi_value> own{}, slabs{};
+};
+
+// False: an exception is pending.
+bool SetElements(napi_env env, napi_value array, const char* what,
+                 const std::vector<napi_value>& elements) {
+  for (uint32_t i = 0; i < elements.size(); ++i) {
+    if (napi_set_element(env, array, i, elements[i]) == napi_ok) continue;
+    ThrowInvalid(env, what, "must be an array");
+    return false;
+  }
+  return true;
+}
+
+Status FillWithBuffers(Scan* scan, ReadTier tier, ScanPage* page, PageBuffers* made) {
+  const auto take = [made](Slice value) { made->own.push_back(MakeBuffer(made->env, value)); };
+  const auto next_slab = [made] { return made->AddSlab(); };
+  ValueSink sink{kOwnBytesMin, kOwnBytesMax, made->room, take, next_slab, kSlabBytes};
+  if (made->room > 0 && page->values_capacity > 0) page->sink = &sink;
   Status status = scan->Fill(tier, page);
   page->sink = nullptr;
   return status;
 }
 
 napi_value Page(napi_env env, napi_callback_info info) {
-  Arguments<10> arguments(env, info);
+  Arguments<11> arguments(env, info);
   ScanHandle* scan = ScanArgument(env, &arguments);
   if (!scan) return nullptr;
   ScanPage page;
@@ -62,16 +92,15 @@ napi_value Page(napi_env env, napi_callback_info info) {
     page.values += offset;
     page.values_capacity -= offset;
   }
-  std::vector<napi_value> buffers;
-  const Status status = FillWithBuffers(env, &scan->scan, tier, own_bytes, &page, &buffers);
+  PageBuffers made{env, own_bytes};
+  const Status status = FillWithBuffers(&scan->scan, tier, &page, &made);
   CountVisits(*scan->engine, page.visits);
   if (!status.ok() && !status.IsWouldBlock()) return Throw(env, status);
   FillInfo(page, !status.ok(), out);
   // This comes last, because it may run JavaScript.
-  for (uint32_t i = 0; i < buffers.size(); ++i) {
-    if (napi_set_element(env, arguments[9], i, buffers[i]) != napi_ok) {
-      return ThrowInvalid(env, "own", "must be an array");
-    }
+  if (!SetElements(env, arguments[9], "own", made.own) ||
+      !SetElements(env, arguments[10], "slabs", made.slabs)) {
+    return nullptr;
   }
   return MakeNumber(env, static_cast<uint32_t>(page.entries));
 }

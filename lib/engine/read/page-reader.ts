@@ -1,4 +1,4 @@
-// PageReader: reads a range page by page, with one slab of short values per native call. It always reads at the same
+// PageReader: reads a range page by page, with one native call for each page. It always reads at the same
 // sequence and time, and flush and compaction keep the entries that are visible there. When its view becomes old, it
 // continues on the current view. So it keeps unused files and memtables only for a few seconds.
 
@@ -10,10 +10,10 @@ import { outcome } from '../../disk/jobs.ts'
 import { BitmapScan } from './bitmap-scan.ts'
 import type { Bounds } from './bounds.ts'
 import type { KeptView } from './kept-view.ts'
-import { decodePage, type PageEncodings, type Shape } from './page.ts'
+import { decodePage, type Page, type PageEncodings, type Shape } from './page.ts'
 import { viewMsMax } from './pins.ts'
 import { tiers } from './reader.ts'
-import { newSlab, ownBytesMax, type Slabs, slabBytes } from './slabs.ts'
+import { asSlab, ownBytesMax, type Slabs, slabBytes } from './slabs.ts'
 
 export interface PageContext {
   readonly engine: native.Engine
@@ -40,8 +40,8 @@ export interface PageRequest {
 }
 
 const entriesMax = 1024
-// Pages with at most this many entries use the slab that point reads share.
-const shortPageMax = 32
+// Most iterators are short, so the first page is small.
+const firstEntriesMax = 128
 const keysBytes = 64 << 10
 const done = 1
 const keysAscii = 2
@@ -70,6 +70,8 @@ export class PageReader<Item> {
   /** The number of entries that the limit still allows. */
   #left: number
   #pageMax: number
+  /** The memory that the next page may allocate for values. 1 allows for one long value and one slab. */
+  #ownBytes: number
   #isDone = false
   /** The read on a thread that is using the scan; undefined if there is none. */
   #job: Promise<unknown> | undefined
@@ -84,8 +86,8 @@ export class PageReader<Item> {
     this.#context = context
     this.#request = request
     this.#left = request.limit
-    // Most iterators are short, so the first page is small.
-    this.#pageMax = Math.min(request.limit, 128)
+    this.#pageMax = Math.min(request.limit, firstEntriesMax)
+    this.#ownBytes = request.limit <= firstEntriesMax ? ownBytesMax : 1
   }
 
   get isOpen(): boolean {
@@ -169,47 +171,43 @@ export class PageReader<Item> {
     if (this.#view !== this.#context.view()) this.refresh(this.#context.clock() - viewMsMax)
     const keys = this.#request.encodings.key === undefined ? noBytes : pageKeys
     const most = Math.min(this.#left, this.#pageMax, entriesMax)
-    let { slab, start, shared } = this.#room(most)
-    const ownBytes = slab === pageTexts ? 0 : this.#ownBytes()
-    const own: Buffer[] = []
+    const { slabs } = this.#context
+    let slab = this.#firstSlab()
+    const ownBytes = slab === pageTexts ? 0 : this.#ownBytes
     for (;;) {
+      const isShared = slab === slabs.slab
+      const start = isShared ? slabs.offset : 0
+      const own: Buffer[] = []
+      const nextSlabs: Buffer[] = []
       const count = attempt(() =>
-        native.scanPage(scan, tier, keys, slab, start, pageSizes, most, pageInfo, ownBytes, own)
+        native.scanPage(scan, tier, keys, slab, start, pageSizes, most, pageInfo, ownBytes, own, nextSlabs)
       )
       const flags = pageInfo[2] ?? 0
       if (count > 0 || (flags & done) !== 0) {
         this.#isDone = (flags & done) !== 0
         this.#pageMax = entriesMax
-        if (shared?.slab === slab) shared.offset += pageInfo[1] ?? 0
-        this.#decode(count, pageKeys, slab, start, pageSizes, pageInfo, own)
+        this.#ownBytes = Math.min(ownBytesMax, Math.max(2 * slabBytes, 4 * this.#ownBytes))
+        for (const next of nextSlabs) slabs.continueIn(asSlab(next), 0)
+        if (isShared || nextSlabs.length > 0) slabs.offset += pageInfo[1] ?? 0
+        this.#decode(count, pageKeys, slab, start, pageSizes, pageInfo, own, nextSlabs)
         return true
       }
       const [nextKeyBytes, nextValueBytes] = [pageInfo[3] ?? 0, pageInfo[4] ?? 0]
       // The scan has skipped many deleted or expired entries and has not reached the next live one.
       const isPaused = nextKeyBytes + nextValueBytes === 0 && tier !== tiers.mayBlock
       if ((flags & blocked) !== 0 || isPaused || nextKeyBytes > keysBytes) return false
-      if (nextValueBytes > slab.length - start) {
-        slab = nextValueBytes > slabBytes ? Buffer.allocUnsafeSlow(nextValueBytes) : newSlab()
-        start = 0
-        shared = undefined
-      }
+      if (nextValueBytes > slab.length - start && slab !== noBytes) slab = Buffer.allocUnsafeSlow(nextValueBytes)
     }
   }
 
-  /** Where the values of a page of up to `most` entries go. */
-  #room(most: number): { slab: Buffer; start: number; shared: Slabs | undefined } {
+  /** Where the first values of a page go. */
+  #firstSlab(): Buffer {
     const { value } = this.#request.encodings
-    if (value === undefined) return { slab: noBytes, start: 0, shared: undefined }
-    if (value.isText) return { slab: pageTexts, start: 0, shared: undefined }
-    if (most > shortPageMax) return { slab: newSlab(), start: 0, shared: undefined }
-    const shared = this.#context.slabs
-    shared.reserve(slabBytes / 4)
-    return { slab: shared.slab, start: shared.offset, shared }
-  }
-
-  /** The room for long values in the next page. The first page of a range without a low limit takes only one. */
-  #ownBytes(): number {
-    return this.#pageMax < Math.min(this.#left, entriesMax) ? 1 : ownBytesMax
+    if (value === undefined) return noBytes
+    if (value.isText) return pageTexts
+    const { slabs } = this.#context
+    slabs.reserve(1)
+    return slabs.slab
   }
 
   /** Reads the next page on a read thread. `check` throws if the iterator was closed or aborted meanwhile. */
@@ -238,7 +236,7 @@ export class PageReader<Item> {
       const flags = page.info[2] ?? 0
       if (page.entries > 0 || (flags & done) !== 0) {
         this.#isDone = (flags & done) !== 0
-        this.#decode(page.entries, page.keys, page.values, 0, page.sizes, page.info, [])
+        this.#decode(page.entries, page.keys, page.values, 0, page.sizes, page.info)
         return
       }
     }
@@ -251,9 +249,11 @@ export class PageReader<Item> {
     start: number,
     sizes: Uint32Array,
     info: Uint32Array,
-    own: Buffer[]
+    own: Page['own'] = [],
+    nextSlabs: Page['nextSlabs'] = []
   ): void {
-    const valuesBytes = own.reduce((sum, { length }) => sum + length, info[1] ?? 0)
+    let valuesBytes = (info[1] ?? 0) + nextSlabs.length * slabBytes
+    for (const { length } of own) valuesBytes += length
     const flags = info[2] ?? 0
     const keysAreAscii = (flags & keysAscii) !== 0
     const valuesAreAscii = (flags & valuesAscii) !== 0
@@ -262,11 +262,11 @@ export class PageReader<Item> {
     if (marked !== undefined && encodings.value !== undefined && (heads === undefined || heads === 'none')) {
       this.#meetHead(
         keys.subarray(0, encodings.key === undefined ? 0 : sizes[0]),
-        slab.subarray(start, start + (sizes[1] as number))
+        (nextSlabs[0] ?? slab.subarray(start)).subarray(0, sizes[1])
       )
       return
     }
-    const page = { count, keys, slab, start, own, sizes, keysAreAscii, valuesAreAscii }
+    const page = { count, keys, slab, start, nextSlabs, own, sizes, keysAreAscii, valuesAreAscii }
     const { items, failure } = decodePage(page, encodings, shape)
     if (heads === 'marked' || heads === 'paged')
       for (const i of marked ?? []) Object.assign(items[i] ?? {}, { isTyped: true })
@@ -293,7 +293,7 @@ export class PageReader<Item> {
     if (joined?.bitmap.isDone === true) {
       const { key, bitmap } = joined
       this.#closeBitmap()
-      this.#decode(1, key, bitmap.value, 0, Uint32Array.of(key.length, bitmap.value.length), noInfo, [])
+      this.#decode(1, key, bitmap.value, 0, Uint32Array.of(key.length, bitmap.value.length), noInfo)
     }
     this.#weight = BitmapScan.readWeight
     return true
@@ -315,6 +315,7 @@ export class PageReader<Item> {
     this.#failure = undefined
     this.#next = 0
     this.#isDone = false
+    this.#ownBytes = 1
   }
 
   /** Closes the scan, as soon as no thread is using it. */

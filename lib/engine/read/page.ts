@@ -1,5 +1,5 @@
 // Decodes a page of a scan into the entries that the caller receives. All keys of a page lie in a buffer that the next
-// page overwrites. The values lie in a slab that never changes.
+// page overwrites. The values lie in slabs that never change.
 
 import { SlabBuffer } from '../../base/slab-buffer.ts'
 import { decodeBytes, decodeText, type Encoding, fromText } from '../../bytes/codec.ts'
@@ -14,7 +14,9 @@ export interface Page {
   readonly slab: Buffer
   /** Offset of the first value in the slab. */
   readonly start: number
-  /** The long values that are not in the slab, in their order. No value in the slab has the size of one of them. */
+  /** A value that does not fit into the rest of its slab begins the next of these. */
+  readonly nextSlabs: readonly Buffer[]
+  /** The long values that are not in a slab, in their order. No value in a slab has the size of one of them. */
   readonly own: readonly Buffer[]
   readonly sizes: Uint32Array
   readonly keysAreAscii: boolean
@@ -37,19 +39,21 @@ export interface Decoded {
 }
 
 export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): Decoded {
-  const { count, slab, own, sizes, valuesAreAscii } = page
+  const { count, nextSlabs, own, sizes, valuesAreAscii } = page
   const { key: keyEncoding, value: valueEncoding } = encodings
   const keys = keyEncoding === undefined ? page.keys : keysOf(page, keyEncoding)
   const items: unknown[] = new Array(count)
+  let { slab } = page
   // A value with memory of its own needs no further view. `slab.buffer` is a call into the runtime.
   const isAlone = count === 1 && sizes[1] === slab.length
-  const buffer = isAlone ? undefined : slab.buffer
-  const { byteOffset } = slab
+  let buffer = isAlone ? undefined : slab.buffer
+  let { byteOffset } = slab
   const keyBuffer = typeof keys !== 'string' && keyEncoding?.kind === 'buffer' ? keys.buffer : undefined
   const keyOffset = typeof keys === 'string' ? 0 : keys.byteOffset
   let keyAt = 0
   let valueAt = page.start
   let ownAt = 0
+  let slabAt = 0
   let i = 0
   try {
     for (; i < count; i++) {
@@ -63,9 +67,16 @@ export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): 
       if (valueEncoding !== undefined && ownAt < own.length && own[ownAt]?.length === sizes[2 * i + 1]) {
         value = decodeBytes(valueEncoding, own[ownAt++] as Buffer)
       } else if (valueEncoding !== undefined) {
-        const valueEnd = valueAt + (sizes[2 * i + 1] as number)
+        const size = sizes[2 * i + 1] as number
+        if (valueAt + size > slab.length) {
+          slab = nextSlabs[slabAt++] as Buffer
+          buffer = slab.buffer
+          byteOffset = slab.byteOffset
+          valueAt = 0
+        }
+        const valueEnd = valueAt + size
         if (valueEncoding.kind === 'buffer')
-          value = buffer === undefined ? slab : new SlabBuffer(buffer, byteOffset + valueAt, valueEnd - valueAt)
+          value = buffer === undefined ? slab : new SlabBuffer(buffer, byteOffset + valueAt, size)
         else value = decodeValue(valueEncoding, slab, valueAt, valueEnd, valuesAreAscii)
         valueAt = valueEnd
       }

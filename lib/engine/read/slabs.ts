@@ -12,15 +12,19 @@ export const ownBytesMax: number = 256 << 10
 let markUntransferable: ((buffer: object) => void) | undefined
 
 export function newSlab(bytes = slabBytes): Buffer {
-  const slab = Buffer.allocUnsafeSlow(bytes)
+  return asSlab(Buffer.allocUnsafeSlow(bytes))
+}
+
+/** Makes a slab of a new buffer. */
+export function asSlab(slab: Buffer): Buffer {
   markUntransferable ??= process.getBuiltinModule('node:worker_threads').markAsUntransferable
   markUntransferable(slab.buffer)
   return slab
 }
 
-/** The slab that point reads share, and the offset of its free part. */
+/** The slab that reads share, and the offset of its free part. */
 export class Slabs {
-  /** It is empty until the first `reserve`, because the first slab loads several modules of Node.js. */
+  /** It is empty until the first `reserve`. */
   slab: Buffer = noBytes
   /** `slab.buffer`, which is a call into the runtime. */
   buffer: ArrayBufferLike = noBytes.buffer
@@ -34,8 +38,12 @@ export class Slabs {
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
     if (this.slab.length - this.offset >= room && this.slab !== noBytes) return
-    this.slab = newSlab(this.#bytes)
-    this.buffer = this.slab.buffer
-    this.offset = 0
+    this.continueIn(newSlab(this.#bytes), 0)
+  }
+
+  continueIn(slab: Buffer, offset: number): void {
+    this.slab = slab
+    this.buffer = slab.buffer
+    this.offset = offset
   }
 }

@@ -41,14 +41,24 @@ void CopyValue(Slice value, ScanPage* page) {
   page->sink->room -= std::min(page->sink->room, value.size());
 }
 
-bool HasRoom(const ScanPage& page, size_t key_bytes, size_t value_bytes) {
-  if (IsForSink(page, value_bytes)) {
-    if (page.sink->room == 0 && page.entries > 0) return false;
-    value_bytes = 0;
-  }
-  return page.entries < page.entries_max &&
-         (page.keys_capacity == 0 || key_bytes <= page.keys_capacity - page.keys_bytes) &&
-         (page.values_capacity == 0 || value_bytes <= page.values_capacity - page.values_bytes);
+bool MoveToNextSlab(size_t value_bytes, ScanPage* page) {
+  const ValueSink* const sink = page->sink;
+  if (sink == nullptr || value_bytes >= sink->size_min || !sink->next_slab) return false;
+  char* const slab = sink->next_slab();
+  if (slab == nullptr) return false;
+  page->values = slab;
+  page->values_capacity = sink->slab_bytes;
+  page->values_bytes = 0;
+  return true;
+}
+
+// Returns false if the entry does not fit into the page.
+bool MakeRoom(size_t key_bytes, size_t value_bytes, ScanPage* page) {
+  if (page->entries >= page->entries_max) return false;
+  if (page->keys_capacity != 0 && key_bytes > page->keys_capacity - page->keys_bytes) return false;
+  if (IsForSink(*page, value_bytes)) return page->sink->room > 0 || page->entries == 0;
+  return page->values_capacity == 0 || value_bytes <= page->values_capacity - page->values_bytes ||
+         MoveToNextSlab(value_bytes, page);
 }
 
 }  // namespace
@@ -95,7 +105,7 @@ Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
     Slice key = walk.key();
     key.remove_prefix(std::min(walk.options().strip, key.size()));
     const size_t size = walk.is_reference() ? ReferredBytes(walk.value()) : walk.value().size();
-    if (!HasRoom(*page, key.size(), size)) {
+    if (!MakeRoom(key.size(), size, page)) {
       page->next_key_bytes = page->entries == 0 ? key.size() : 0;
       page->next_value_bytes = page->entries == 0 ? size : 0;
       return Status::Ok();

@@ -30,6 +30,10 @@ struct ValueSink {
   size_t size_min = 0, size_max = 0;
   size_t room = 0;  // the page ends when the sink has taken this many bytes
   std::function<void(Slice)> take;
+  // Returns `slab_bytes` of memory for the next values below `size_min`, when the page has no room
+  // for them. nullptr: the page ends.
+  std::function<char*()> next_slab = nullptr;
+  size_t slab_bytes = 0;
 };
 
 // Added to the size of a key in a page if its entry is a head. Every scan returns the heads of
@@ -38,7 +42,8 @@ inline constexpr uint32_t kHeadMark = uint32_t{1} << 30;
 
 // Memory for the entries of a page. The sizes of entry i are sizes[2i] (key) and sizes[2i + 1]
 // (value). The keys follow each other in `keys`, the values in `values`. With a capacity of 0 these
-// bytes are not copied, but the sizes are still set.
+// bytes are not copied, but the sizes are still set. If the sink provides further slabs, all fields
+// about values describe the last one.
 struct ScanPage {
   char* keys = nullptr;
   size_t keys_capacity = 0;

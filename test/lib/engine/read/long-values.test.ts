@@ -98,3 +98,41 @@ test.each(['utf8', 'json'] as const)('getMany looks a long value in %s up once',
   expect(await db.getMany(keys)).toEqual(values)
   expect(lookups() - before).toBe(values.length)
 })
+
+test('short values of pages with several slabs never change, and each keeps only one slab', async () => {
+  await using db = await open(scratch(), { valueEncoding: 'buffer' })
+  const values = Array.from({ length: 600 }, (_, i) => Buffer.alloc(oneOf([0, 7, 1_000, 4_096, 8_192]), `${i}.`))
+  await db.batch(values.map((value, i) => ({ type: 'put', key: keyOf(i), value })))
+  await db.flush()
+  const found: [number, Buffer | undefined][] = []
+  await using long = db.iterator()
+  for (let items = await long.nextv(25); items.length > 0; items = await long.nextv(25)) {
+    const from = below(values.length)
+    const short = await db.iterator({ gte: keyOf(from), limit: 20 }).all()
+    for (const [key, value] of [...items, ...short]) found.push([Number(key), value])
+    found.push([from, db.getSync(keyOf(from))])
+  }
+  expect(new Set(found.map(([i]) => i)).size).toBe(values.length)
+  expect(found.filter(([i, value]) => !value?.equals(values[i] as Buffer)).map(([i]) => i)).toEqual([])
+  const memory = Math.max(...found.map(([, value]) => value?.buffer.byteLength ?? 0))
+  expect(memory).toBeLessThanOrEqual(Math.max(8_192, Buffer.poolSize))
+})
+
+test('pages of short values grow with the entries that were taken, and are small again after a seek', async () => {
+  await using db = await open(scratch(), { valueEncoding: 'buffer' })
+  await db.batch(Array.from({ length: 2_000 }, (_, i) => ({ type: 'put', key: keyOf(i), value: Buffer.alloc(1_000) })))
+  await using iterator = db.iterator()
+  const scanned = (): number => db.stats().reads.entriesScanned
+  const pages: number[] = []
+  const next = async (): Promise<void> => {
+    const before = scanned()
+    await iterator.next()
+    if (scanned() > before) pages.push(scanned() - before)
+  }
+  for (let i = 0; i < 300; i++) await next()
+  iterator.seek(keyOf(1_000))
+  await next()
+  for (const first of [pages[0], pages.at(-1)]) expect(first).toBeLessThanOrEqual(17)
+  expect(Math.max(...pages)).toBeGreaterThan(60)
+  expect(Math.max(...pages)).toBeLessThanOrEqual(73)
+})

@@ -319,6 +319,17 @@ test('the library reads it as a value, also at a snapshot and after a compaction
   expect(await db.decide(['k'], ([entry]) => ({ result: entry?.value.length }))).toBe(5_000)
 })
 
+test('an iterator reads it as bytes although the values before it have filled their slab', async () => {
+  const db = await opened()
+  const call = await callOf((await served({ db, port: 0 })).port as number)
+  const value = await makeBitmap(call, 5_000)
+  const [first, second] = ['a'.repeat(4_096), 'b'.repeat(4_095)]
+  await Promise.all([db.put('a', first), db.put('b', second)])
+  // The first slab of a database is shorter, so the two values leave one byte of the next.
+  const found = await db.values({ valueEncoding: 'buffer' }).all()
+  expectSame(found.map(String), [first, second, value])
+})
+
 test('when each read needs the disk', async () => {
   const fs = native.memoryFileSystem()
   const db = await openMemory(fs, { blockCacheBytes: 0 })
