@@ -3,7 +3,7 @@
 // none writes it when it exits, with all functions that it has called. The file needs the same trust as the bundle, so
 // it is never kept in a shared place such as the temporary directory.
 //
-// File: CRC-32C (4 bytes) of the bundle, the runtime's version and the bytecode · bytecode. V8 checks neither the bytecode
+// File: CRC-32C (in 8 bytes) of the bundle, the runtime's version and the bytecode · bytecode. V8 checks neither the bytecode
 // nor the text of its source, and would crash on a damaged file.
 'use strict'
 const fs = require('node:fs')
@@ -11,11 +11,14 @@ const { join } = require('node:path')
 const { Script } = require('node:vm')
 const native = require('../../native/index.cjs')
 
-const checksumBytes = 4
+/** V8 would copy bytecode that is not aligned to this. */
+const checksumBytes = 8
 /** In a longer process, V8 may have discarded the bytecode of the functions that only the start needs. */
 const shortSecondsMax = 3
 /** It is added to the bytes, because joining long strings causes a garbage collection. Bundles are ASCII. */
-const wrapper = { start: Buffer.from('(function (exports, require, __filename) {'), end: Buffer.from('\n})') }
+const wrapper = { start: '(function (exports, require, __filename) {', end: '\n})' }
+/** A bundle and its bytecode are read into the same memory, because each new page of it takes a page fault. */
+const memoryBytes = 1 << 20
 
 /** False in other runtimes, after a bundler, in the sandbox of a test runner, and while coverage is recorded. */
 function isUsable() {
@@ -25,9 +28,28 @@ function isUsable() {
   return module.filename?.endsWith('code-cache.cjs') && new Script('globalThis').runInThisContext() === globalThis
 }
 
-function readBytecode(path, seed) {
+/** Returns the bytes of a file between two texts. They lie in `memory` if they fit. */
+function read(path, memory, { start, end } = { start: '', end: '' }) {
+  const file = fs.openSync(path, 'r')
   try {
-    const bytes = fs.readFileSync(path)
+    const size = start.length + fs.fstatSync(file).size + end.length
+    const bytes = size <= memory.length ? memory : Buffer.allocUnsafeSlow(size)
+    let at = bytes.latin1Write(start, 0)
+    while (at < size - end.length) {
+      const count = fs.readSync(file, bytes, at, size - end.length - at, null)
+      if (count === 0) throw new Error(`${path} became shorter.`)
+      at += count
+    }
+    bytes.latin1Write(end, at)
+    return bytes.subarray(0, size)
+  } finally {
+    fs.closeSync(file)
+  }
+}
+
+function readBytecode(path, seed, memory) {
+  try {
+    const bytes = read(path, memory)
     const bytecode = bytes.subarray(checksumBytes)
     return bytes.readUInt32LE(0) === native.crc32c(bytecode, seed) ? bytecode : undefined
   } catch {
@@ -63,13 +85,15 @@ module.exports = function requireCached(name) {
   try {
     if (!isUsable()) return undefined
     const [filename, path] = ['cjs', 'bytecode'].map((extension) => join(module.path, `${name}.${extension}`))
-    const source = Buffer.concat([wrapper.start, fs.readFileSync(filename), wrapper.end])
+    const memory = Buffer.allocUnsafeSlow(memoryBytes)
+    const source = read(filename, memory, wrapper)
     const seed = native.crc32c(
       Buffer.from(`${process.version} ${process.versions.v8} ${process.arch}`),
       native.crc32c(source)
     )
-    const cachedData = readBytecode(path, seed)
-    const script = new Script(source.toString('latin1'), { filename, cachedData })
+    const text = source.latin1Slice()
+    const cachedData = readBytecode(path, seed, memory)
+    const script = new Script(text, { filename, cachedData })
     if (cachedData === undefined || script.cachedDataRejected) writeAtExit(path, seed, script)
     const exported = {}
     script.runInThisContext()(exported, (id) => module.require(id), filename)

@@ -2,12 +2,16 @@
 // never changes, and keeps at most one slab alive.
 
 import { noBytes } from '../../base/empty.ts'
+import { SlabBuffer } from '../../base/slab-buffer.ts'
 
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
 export const slabValueBytesMax = 4096
 /** The addon allocates that memory up to this size (native/binding/answers.h). */
 export const ownBytesMax: number = 256 << 10
+
+/** Node.js takes buffers below 4 KiB from its pool. */
+const pooledBytes = 4088
 
 let markUntransferable: ((buffer: object) => void) | undefined
 
@@ -38,6 +42,7 @@ export class Slabs {
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
     if (this.slab.length - this.offset >= room && this.slab !== noBytes) return
+    if (this.slab === noBytes && room <= pooledBytes && this.#beginInPool()) return
     this.continueIn(newSlab(this.#bytes), 0)
   }
 
@@ -45,5 +50,14 @@ export class Slabs {
     this.slab = slab
     this.buffer = slab.buffer
     this.offset = offset
+  }
+
+  // `markAsUntransferable` loads many modules of Node.js. Its pool is marked already, so a process that reads little
+  // starts without them. Returns false if there is no pool.
+  #beginInPool(): boolean {
+    const { buffer, byteOffset } = Buffer.allocUnsafe(pooledBytes)
+    if (buffer.byteLength === pooledBytes) return false
+    this.continueIn(new SlabBuffer(buffer, 0, byteOffset + pooledBytes), byteOffset)
+    return true
   }
 }

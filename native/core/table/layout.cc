@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "core/util/coding.h"
+#include "core/util/huge_pages.h"
 
 namespace varve {
 namespace {
@@ -188,6 +189,7 @@ Status ReadTableSection(const File& file, const crc32c::Seed& seed, const TableL
                         int number, size_t lead, AlignedBytes* bytes) {
   const TableSection& section = layout.sections[static_cast<size_t>(number)];
   bytes->Allocate(section.size + kTableChecksumBytes, lead);
+  PopulatePages(bytes->data(), section.size);
   VARVE_TRY(ReadExactly(file, section.offset, section.size + kTableChecksumBytes, bytes->data()));
   const auto kind = static_cast<uint8_t>(KindOf(TablePart::kSection) + number);
   if (seed.Of(kind, section.offset, bytes->data(), section.size) !=
