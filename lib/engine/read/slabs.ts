@@ -3,6 +3,7 @@
 
 import { noBytes } from '../../base/empty.ts'
 import { SlabBuffer } from '../../base/slab-buffer.ts'
+import { noteAllocated } from './heap-anchors.ts'
 
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
@@ -23,6 +24,7 @@ export function newSlab(bytes = slabBytes): Buffer {
 export function asSlab(slab: Buffer): Buffer {
   markUntransferable ??= process.getBuiltinModule('node:worker_threads').markAsUntransferable
   markUntransferable(slab.buffer)
+  noteAllocated(slab)
   return slab
 }
 
