@@ -189,7 +189,7 @@ export class PageReader<Item> {
         this.#pageMax = entriesMax
         this.#ownBytes = Math.min(ownBytesMax, Math.max(2 * slabBytes, 4 * this.#ownBytes))
         for (const value of own) noteAllocated(value)
-        for (const next of nextSlabs) slabs.continueIn(asSlab(next), 0)
+        for (const next of nextSlabs) slabs.continueIn(asSlab(next))
         if (isShared || nextSlabs.length > 0) slabs.offset += pageInfo[1] ?? 0
         this.#decode(count, pageKeys, slab, start, pageSizes, pageInfo, own, nextSlabs)
         return true

@@ -2,7 +2,6 @@
 // never changes, and keeps at most one slab alive.
 
 import { noBytes } from '../../base/empty.ts'
-import { SlabBuffer } from '../../base/slab-buffer.ts'
 import { noteAllocated } from './heap-anchors.ts'
 
 export const slabBytes = 8192
@@ -10,9 +9,6 @@ export const slabBytes = 8192
 export const slabValueBytesMax = 4096
 /** The addon allocates that memory up to this size (native/binding/answers.h). */
 export const ownBytesMax: number = 256 << 10
-
-/** Node.js takes buffers below 4 KiB from its pool. */
-const pooledBytes = 4088
 
 let markUntransferable: ((buffer: object) => void) | undefined
 
@@ -30,7 +26,7 @@ export function asSlab(slab: Buffer): Buffer {
 
 /** The slab that reads share, and the offset of its free part. */
 export class Slabs {
-  /** It is empty until the first `reserve`. */
+  /** It is empty until the first `reserve`, because the first slab loads several modules of Node.js. */
   slab: Buffer = noBytes
   /** `slab.buffer`, which is a call into the runtime. */
   buffer: ArrayBufferLike = noBytes.buffer
@@ -44,22 +40,12 @@ export class Slabs {
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
     if (this.slab.length - this.offset >= room && this.slab !== noBytes) return
-    if (this.slab === noBytes && room <= pooledBytes && this.#beginInPool()) return
-    this.continueIn(newSlab(this.#bytes), 0)
+    this.continueIn(newSlab(this.#bytes))
   }
 
-  continueIn(slab: Buffer, offset: number): void {
+  continueIn(slab: Buffer): void {
     this.slab = slab
     this.buffer = slab.buffer
-    this.offset = offset
-  }
-
-  // `markAsUntransferable` loads many modules of Node.js. Its pool is marked already, so a process that reads little
-  // starts without them. Returns false if there is no pool.
-  #beginInPool(): boolean {
-    const { buffer, byteOffset } = Buffer.allocUnsafe(pooledBytes)
-    if (buffer.byteLength === pooledBytes) return false
-    this.continueIn(new SlabBuffer(buffer, 0, byteOffset + pooledBytes), byteOffset)
-    return true
+    this.offset = 0
   }
 }

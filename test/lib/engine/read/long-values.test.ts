@@ -117,7 +117,7 @@ test('short values of pages with several slabs never change, and each keeps only
   expect(new Set(found.map(([i]) => i)).size).toBe(values.length)
   expect(found.filter(([i, value]) => !value?.equals(values[i] as Buffer)).map(([i]) => i)).toEqual([])
   const memory = Math.max(...found.map(([, value]) => value?.buffer.byteLength ?? 0))
-  expect(memory).toBeLessThanOrEqual(Math.max(8_192, Buffer.poolSize))
+  expect(memory).toBe(8_192)
 })
 
 test('pages of short values grow with the entries that were taken, and are small again after a seek', async () => {

@@ -90,6 +90,13 @@ describe.each(encodings)('valueEncoding %s', (encoding) => {
     })
   })
 
+  // A clone of the value would contain other data of the program, and a byte stream would detach the pool.
+  test('the first value does not lie in the pool from which Node.js takes short buffers', async () => {
+    await using db = await filled(encoding, 'memtable')
+    const [before, value, after] = [Buffer.allocUnsafe(1), db.getSync(keyOf(1)) as Bytes, Buffer.allocUnsafe(1)]
+    expect([before.buffer, after.buffer].includes(value.buffer)).toBe(false)
+  })
+
   test('writing into a returned value does not change the database', async () => {
     await using db = await filled(encoding, 'table')
     for (const read of Object.values(reads)) {

@@ -325,7 +325,7 @@ test('an iterator reads it as bytes although the values before it have filled th
   const value = await makeBitmap(call, 5_000)
   const [first, second] = ['a'.repeat(4_096), 'b'.repeat(4_095)]
   await Promise.all([db.put('a', first), db.put('b', second)])
-  // The first slab of a database is shorter, so the two values leave one byte of the next.
+  // The two values leave one byte of the first slab.
   const found = await db.values({ valueEncoding: 'buffer' }).all()
   expectSame(found.map(String), [first, second, value])
 })
