@@ -111,11 +111,11 @@ describe('as a replica', () => {
     const modes: number[] = []
     const PSYNC = () => {
       const paths = readdirSync(temporary, { recursive: true }).map((name) => join(temporary, String(name)))
-      modes.push(...paths.map(modeOf))
+      modes.push(...paths.filter((path) => !path.endsWith('LOCK')).map(modeOf))
       return undefined
     }
     expect((await importMock({ on: { PSYNC } })).code).toBe(0)
-    expect(modes).toEqual([0o700, 0o600])
+    expect(modes).toEqual([0o700, 0o700, 0o600])
   })
 })
 
@@ -178,7 +178,7 @@ describe('by SCAN', () => {
     ['a payload longer than announced', { DUMP: () => `$${payload.length - 1}\r\n${payload}\r\n` }, 'wrong length'],
     ['a damaged payload', { DUMP: () => bulk(payload.replace('v', 'w')) }, 'wrong length or checksum'],
     ['a payload without a footer', { DUMP: () => bulk('abc') }, 'is no payload'],
-    ['a payload of a later version', { DUMP: () => bulk(payloadOf('v', 15)) }, 'version 15'],
+    ['a payload of a later version', { DUMP: () => bulk(payloadOf('v', 16)) }, 'version 16'],
     ['a key of a gigabyte', { SCAN: () => '*2\r\n$1\r\n0\r\n*1\r\n$1000000000\r\n' }, 'over its limit'],
     ['a page that is none', { SCAN: () => ':1\r\n' }, 'not a cursor with keys'],
     ['an expiry time that is none', { PEXPIRETIME: () => bulk('soon') }, 'is not a number'],
