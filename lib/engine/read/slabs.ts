@@ -2,6 +2,7 @@
 // never changes, and keeps at most one slab alive.
 
 import { noBytes } from '../../base/empty.ts'
+import { noteAllocated } from './heap-anchors.ts'
 
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
@@ -12,13 +13,18 @@ export const ownBytesMax: number = 256 << 10
 let markUntransferable: ((buffer: object) => void) | undefined
 
 export function newSlab(bytes = slabBytes): Buffer {
-  const slab = Buffer.allocUnsafeSlow(bytes)
+  return asSlab(Buffer.allocUnsafeSlow(bytes))
+}
+
+/** Makes a slab of a new buffer. */
+export function asSlab(slab: Buffer): Buffer {
   markUntransferable ??= process.getBuiltinModule('node:worker_threads').markAsUntransferable
   markUntransferable(slab.buffer)
+  noteAllocated(slab)
   return slab
 }
 
-/** The slab that point reads share, and the offset of its free part. */
+/** The slab that reads share, and the offset of its free part. */
 export class Slabs {
   /** It is empty until the first `reserve`, because the first slab loads several modules of Node.js. */
   slab: Buffer = noBytes
@@ -34,8 +40,12 @@ export class Slabs {
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
     if (this.slab.length - this.offset >= room && this.slab !== noBytes) return
-    this.slab = newSlab(this.#bytes)
-    this.buffer = this.slab.buffer
+    this.continueIn(newSlab(this.#bytes))
+  }
+
+  continueIn(slab: Buffer): void {
+    this.slab = slab
+    this.buffer = slab.buffer
     this.offset = 0
   }
 }
