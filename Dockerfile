@@ -19,6 +19,7 @@ RUN npm ci --omit=dev --omit=peer --ignore-scripts --no-audit --no-fund --loglev
   && install -D -m 644 native/index.cjs /image/opt/varve/native/index.cjs \
   && install -D -m 644 native/vendor/lz4/LICENSE /image/opt/varve/native/vendor/lz4/LICENSE \
   && install -D -m 644 native/vendor/zstd/LICENSE /image/opt/varve/native/vendor/zstd/LICENSE \
+  && install -D -m 644 native/vendor/aegis/LICENSE /image/opt/varve/native/vendor/aegis/LICENSE \
   && mv package.json dist node_modules /image/opt/varve/ \
   && install -D -m 644 deploy/docker/config.yaml /image/etc/varve/config.yaml \
   && install -D deploy/docker/varve /image/usr/local/bin/varve \

@@ -28,7 +28,7 @@ constexpr Exports (*kFiles[])() = {
     ReadExports,        ReadManyExports,    EntryExports,   ScanExports,       ScanPageExports,
     CountExports,       MergeExports,       SorterExports,  CopyExports,       SalvageExports,
     RespReadExports,    ZeroCopyPutExports, ReactorExports, ConnectionExports, PortExports,
-    IndexReadExports,   MirrorExports,      ArchiveExports, VectorExports,
+    IndexReadExports,   MirrorExports,      ArchiveExports, VectorExports,     EncryptionExports,
 };
 
 }  // namespace

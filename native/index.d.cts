@@ -11,6 +11,7 @@
 //  - Several copies of varve's JavaScript may share one environment (bundles, hot reloads, jest.resetModules()). Each
 //    copy has its own receiver and shares everything else.
 //  - The addon has no default options, chooses no file names, and uses no random numbers: callers pass all of these.
+//    The salts of encryption are the exception.
 //  - Errors are thrown, or are the outcome of a job. They have a `code` (see NativeErrorCode), and `file`, `offset` and
 //    `errno` where these are known.
 //  - Sequences, indexes, sizes and times are numbers (safe integers). Space ids are numbers, too; functions that take
@@ -18,8 +19,9 @@
 //  - `Lane x` in a comment names the executor's queue that runs the job.
 //
 // Larger types are in recovery.d.cts and structures.d.cts, the functions for threads in ports.d.cts, those for processes in
-// mirrors.d.cts, and those for the files of the log in segments.d.cts.
+// mirrors.d.cts, those for the files of the log in segments.d.cts, and those for encryption in encryption.d.cts.
 
+import './encryption.cjs'
 import './mirrors.cjs'
 import './ports.cjs'
 import './segments.cjs'
@@ -77,7 +79,7 @@ declare namespace native {
    * MiB.
    */
   function preferHugePages(bytes: Uint8Array): void
-  /** Fills up to 256 bytes from the system's secure generator. Returns false for more, on Windows, or if that fails. */
+  /** Fills up to 256 bytes from the system's secure generator. Returns false for more, or if that fails. */
   function fillRandom(bytes: Uint8Array): boolean
   /**
    * Frees the buffer's memory at once, which leaves it detached, instead of with the next garbage collection. Does

@@ -28,6 +28,7 @@ declare namespace recovery {
     shortBytes?: number
     mergedBytesMax?: number
     droppableIndex?: number
+    copiesAll?: boolean
   }
   interface ReplayResult extends native.LogState {
     firstIndex: number

@@ -15,7 +15,7 @@ const { join, relative } = require('node:path')
 /** More sources in a unit save little more time, and leave cores idle. */
 const sourcesPerUnitMax = 24
 /** These include the C files of a library, whose macros and names must not reach other sources. */
-const isLibrary = (path) => /[\\/](lz4|zstd)\.cc$/.test(path)
+const isLibrary = (path) => /[\\/](aegis|lz4|zstd)\.cc$/.test(path)
 const withSlashes = (path) => path.replaceAll('\\', '/')
 const nameOf = (path) => withSlashes(relative(__dirname, path))
 /** These call each other for every entry of an insert, a lookup, a scan or a merge. Only in one unit are the calls inlined. */

@@ -24,6 +24,7 @@ declare namespace structures {
     | 'CLOSED'
     /** The job was cancelled. */
     | 'ABORTED'
+    | 'ENCRYPTION_KEY'
   interface NativeError extends Error {
     code: NativeErrorCode
     file?: string

@@ -48,8 +48,8 @@ const checks = {
     title: 'C++: static analysis (cppcheck)',
     tool: 'cppcheck',
     skipInFix: true,
-    // zstd.cc only includes the sources of that library.
-    files: nativeFiles.filter((path) => /^native\/.*(?<!\/zstd)\.cc$/.test(path)),
+    // zstd.cc and aegis.cc include the sources of those libraries.
+    files: nativeFiles.filter((path) => /^native\/.*(?<!\/(zstd|aegis))\.cc$/.test(path)),
     run: runCppcheck
   },
   units: {

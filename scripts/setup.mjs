@@ -6,7 +6,7 @@
 //
 //   tools      installs the few packages that building and serving need
 //   packages   installs all packages, those of tests and benchmarks too
-//   vendor     copies the sources of LZ4 and Zstandard
+//   vendor     copies the sources of LZ4, Zstandard and libaegis
 //   addon      compiles the C++
 //   modules    bundles the TypeScript into dist/, and adds Lua in WebAssembly
 //   types      writes the declarations to dist/

@@ -38,6 +38,8 @@ function checkTarball({ path, files, size, unpackedSize }) {
     'native/varve.gypi',
     'native/sources.cjs',
     'native/addon.cc',
+    'native/vendor/aegis/aegis256.c',
+    'native/vendor/aegis/LICENSE',
     'native/vendor/lz4/lz4.c',
     'native/vendor/lz4/LICENSE',
     'native/vendor/zstd/lib/zstd.h',

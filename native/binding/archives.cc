@@ -22,13 +22,6 @@ napi_value MakeLogPosition(napi_env env, const LogPosition& position) {
   return object.value();
 }
 
-// Keeps a value from the garbage collector while a job uses its memory; nullptr if that fails.
-std::shared_ptr<void> HoldForJob(napi_env env, napi_value value) {
-  napi_ref reference = nullptr;
-  if (napi_create_reference(env, value, 1, &reference) != napi_ok) return nullptr;
-  return {reference, [env](napi_ref held) { napi_delete_reference(env, held); }};
-}
-
 struct PackWork {
   std::shared_ptr<Engine> engine;
   std::shared_ptr<Wal> wal;

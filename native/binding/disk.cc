@@ -110,7 +110,7 @@ napi_value Rename(napi_env env, napi_callback_info info) {
 struct LinkWork : DiskWork {
   std::shared_ptr<FileSystem> target;
   std::string to;
-  Status Run(JobProgress*) { return fs->LinkTo(path, target.get(), to); }
+  Status Run(JobProgress*) { return fs->LinkTo(path, target->stored(), to); }
 };
 napi_value Link(napi_env env, napi_callback_info info) {
   return StartDiskJob<LinkWork, 5>(env, info, [](auto* arguments, LinkWork* work) {
@@ -137,6 +137,9 @@ struct HoldWork : DiskWork {
   napi_value Result(Environment* environment) {
     auto handle = std::make_shared<DiskHandle>();
     if (is_memory) handle->memory = static_cast<MemoryFileSystem*>(held.get());
+    if (held->stored() != held.get()) {
+      handle->encrypted = static_cast<EncryptedFileSystem*>(held.get());
+    }
     handle->fs = std::move(held);
     return GiveHandle(environment, std::move(handle));
   }

@@ -5,14 +5,11 @@
 #include <algorithm>
 #include <string>
 
-#if defined(__linux__) || defined(__APPLE__)
-#include <sys/random.h>
-#endif
-
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/error.h"
 #include "binding/exports.h"
+#include "binding/random.h"
 #include "binding/scratch.h"
 #include "core/util/crc32c.h"
 #include "core/util/free_memory.h"
@@ -164,17 +161,6 @@ napi_value PreferHugePagesFor(napi_env env, napi_callback_info info) {
   const Slice bytes = arguments.Bytes(0, "bytes");
   if (!arguments.failed()) PreferHugePages(bytes.data(), bytes.size());
   return nullptr;
-}
-
-// Fills at most 256 bytes from the generator of the system, and returns whether it could.
-bool FillFromSystem([[maybe_unused]] char* data, [[maybe_unused]] size_t size) {
-#if defined(__linux__)
-  return size <= 256 && getrandom(data, size, GRND_NONBLOCK) == static_cast<ssize_t>(size);
-#elif defined(__APPLE__)
-  return getentropy(data, size) == 0;
-#else
-  return false;
-#endif
 }
 
 napi_value FillRandom(napi_env env, napi_callback_info info) {

@@ -19,6 +19,7 @@ Exports TimerExports();
 Exports ExecutorExports();
 Exports DiskExports();
 Exports AppendFileExports();
+Exports EncryptionExports();
 Exports MemoryDiskExports();
 Exports EngineExports();
 Exports MemtableExports();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "binding/handles.h"
+#include "core/encryption/encrypted_file_system.h"
 #include "core/engine.h"
 #include "core/file/file.h"
 #include "core/load/sorter.h"
@@ -22,7 +23,8 @@ namespace varve::binding {
 
 struct DiskHandle {
   std::shared_ptr<FileSystem> fs;
-  MemoryFileSystem* memory = nullptr;  // the same object, if it is a memory file system
+  MemoryFileSystem* memory = nullptr;        // the same object, if it is a memory file system
+  EncryptedFileSystem* encrypted = nullptr;  // the same object, if it is encrypted
 };
 
 struct ExecutorHandle {

@@ -32,6 +32,12 @@ napi_value SubmitJob(Environment* environment, Executor* executor, Lane lane,
   return id;
 }
 
+std::shared_ptr<void> HoldForJob(napi_env env, napi_value value) {
+  napi_ref reference = nullptr;
+  if (napi_create_reference(env, value, 1, &reference) != napi_ok) return nullptr;
+  return {reference, [env](napi_ref held) { napi_delete_reference(env, held); }};
+}
+
 napi_value Undefined(Environment* environment) {
   napi_value value = nullptr;
   napi_get_undefined(environment->env(), &value);

@@ -84,6 +84,9 @@ napi_value StartJob(Environment* environment, const std::shared_ptr<Executor>& e
 // … nullptr: a JavaScript exception is pending.
 napi_value TakeOutcomes(Environment* environment);
 
+// Keeps a value from the garbage collector while a job uses its memory; nullptr if that fails.
+std::shared_ptr<void> HoldForJob(napi_env env, napi_value value);
+
 // The result of jobs that return nothing.
 napi_value Undefined(Environment* environment);
 

@@ -95,6 +95,7 @@ bool ReadCopyTo(ObjectReader* request, ReplayWork* work) {
   if (copy.Has("shortBytes")) work->merging.short_bytes = copy.Integer("shortBytes");
   if (copy.Has("mergedBytesMax")) work->merging.bytes_max = copy.Integer("mergedBytesMax");
   if (copy.Has("droppableIndex")) work->merging.droppable_index = copy.Integer("droppableIndex");
+  if (copy.Has("copiesAll")) work->merging.copies_all = copy.Boolean("copiesAll");
   const napi_value life = copy.Get("life");
   if (copy.failed() || !ToLife(copy.env(), life, "life", &work->identity.life)) return false;
   if (!work->segment->begun()) return true;

@@ -21,6 +21,7 @@ struct IdentifyWork {
   Status Run(JobProgress*) {
     std::unique_ptr<File> file;
     VARVE_TRY(fs->Open(path, OpenMode::kRead, &file));
+    file->TolerateDamage();
     return IdentifyTable(*file, &id);
   }
   napi_value Result(Environment* environment) {

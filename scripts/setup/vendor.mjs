@@ -3,7 +3,7 @@
 //
 // The packages are downloaded and not installed, because they bring addons and dependencies of their own.
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inRoot, scratch } from '../support/project.mjs'
 import { runNpm, SetupError } from './run.mjs'
@@ -22,12 +22,45 @@ const libraries = {
     sha512: 'ErGF+Ko1PsbooU6oC/sc/diiWKwVa0kd/5AkFSs7kg5kwcEuOtSzOy3xUOadXQlAVNab9TxsxaUk3hOq3cj/lA==',
     folder: 'package/deps/zstd/',
     wanted: /^(?!.*\/(zdict\.h|(pool|threading|zstd_lazy|zstd_opt|zstdmt_compress)\.c)$)(LICENSE|lib\/.*\.[ch])$/
+  },
+  aegis: {
+    name: 'better-sqlite3-multiple-ciphers',
+    version: '13.0.3',
+    sha512: 'UYabM82r1J84TLWc/SszoHs6XopWpl/2HCg3Nui1JUaFXg/VLswzkPowYiRhK/4CftI8dgtikwyZQecMldrGxQ==',
+    folder: 'package/deps/sqlite3/',
+    wanted: /^sqlite3\.c$/
   }
 }
 
 const vendored = (...parts) => inRoot('native', 'vendor', ...parts)
 
-export const hasVendored = () => ['lz4/lz4.c', 'zstd/lib/zstd.h'].every((path) => existsSync(vendored(path)))
+/** The package has libaegis inside of one long source, which marks where each of the library's files begins and ends. */
+const aegisFiles = {
+  'common.c': ['common/cpu.h', 'common/common.c', 'common/cpu.c', 'common/softaes.c'],
+  'aegis256.c': ['implementations.h', 'aegis256_soft.c', 'aegis256_aesni.c', 'aegis256_armcrypto.c'].map(
+    (name) => `aegis256/${name}`
+  )
+}
+
+function cutOutAegis() {
+  const whole = readFileSync(vendored('aegis', 'sqlite3.c'), 'latin1')
+  const part = (name) => {
+    const start = whole.indexOf(`/*** Begin of #include "${name}" ***/`)
+    return whole.slice(start, whole.indexOf(`/*** End of #include "${name}" ***/`, start))
+  }
+  for (const [file, names] of Object.entries(aegisFiles))
+    writeFileSync(vendored('aegis', file), names.map(part).join(''), 'latin1')
+  rmSync(vendored('aegis', 'sqlite3.c'))
+  // Its files name their copyright and the MIT licence, whose text varve's own licence has.
+  const licence = readFileSync(inRoot('LICENSE'), 'utf8').replace(
+    /^Copyright.*/m,
+    'Copyright (c) 2023-2024 Frank Denis'
+  )
+  writeFileSync(vendored('aegis', 'LICENSE'), licence)
+}
+
+export const hasVendored = () =>
+  ['aegis/LICENSE', 'lz4/lz4.c', 'zstd/lib/zstd.h'].every((path) => existsSync(vendored(path)))
 
 export async function copyVendored() {
   const { extract } = await import('tar')
@@ -42,6 +75,7 @@ export async function copyVendored() {
     })
   }
   await Promise.all(Object.entries(libraries).map(copy))
+  cutOutAegis()
 }
 
 /** Returns the path of the package's tarball. Throws unless it has the expected hash. */

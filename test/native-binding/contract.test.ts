@@ -7,7 +7,7 @@ import { contract } from './support/frames.ts'
 import { failure } from './support/jobs.ts'
 
 test('exports exactly the functions of index.d.cts', () => {
-  const contract = ['index', 'mirrors', 'ports', 'segments']
+  const contract = ['index', 'encryption', 'mirrors', 'ports', 'segments']
     .map((name) => readFileSync(new URL(`../../native/${name}.d.cts`, import.meta.url), 'utf8'))
     .join('')
   const declared = [...contract.matchAll(/^ {2}function (\w+)/gm)].map((match) => match[1])
@@ -47,10 +47,9 @@ test('freeBuffer detaches a buffer', () => {
 
 test('fillRandom() fills exactly its view, or reports that it has filled nothing', () => {
   const [whole, other, long] = [Buffer.alloc(96), Buffer.alloc(32), Buffer.alloc(257)]
-  const isFilled = native.fillRandom(whole.subarray(32, 64))
-  expect(isFilled).toBe(process.platform !== 'win32')
+  expect(native.fillRandom(whole.subarray(32, 64))).toBe(true)
   native.fillRandom(other)
-  expect(other.equals(whole.subarray(32, 64))).toBe(!isFilled)
+  expect(other.equals(whole.subarray(32, 64))).toBe(false)
   expect(native.fillRandom(long)).toBe(false)
   expect(Buffer.concat([whole.subarray(0, 32), whole.subarray(64), long]).every((byte) => byte === 0)).toBe(true)
 })

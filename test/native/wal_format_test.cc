@@ -84,7 +84,7 @@ TEST(WalFormat, RecordRoundTrips) {
   header.synced_index = 8;
   header.synced_bytes = 9;
   std::string frame = FrameOf("hello");
-  SealRecord(header, frame.data());
+  EncodeRecord(header, frame.data());
   ASSERT_EQ(frame.size(), 80u);
   EXPECT_EQ(frame.substr(77), std::string(3, '\0'));
   EXPECT_EQ(RecordCrc(frame.data()), ComputeRecordCrc(frame.data(), "hello"));

@@ -2,6 +2,7 @@
 //
 // There are two implementations: SystemFileSystem() is the real disk (posix.cc,
 // windows.cc), and MemoryFileSystem (testing/memory_disk.h) simulates one with power cuts and faults.
+// EncryptedFileSystem (encryption/encrypted_file_system.h) wraps either.
 //
 // Thread safety: any thread may use a FileSystem and read a File. Only one thread at a time may
 // write to a File.
@@ -10,11 +11,14 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/util/status.h"
 
 namespace varve {
+
+class Cipher;
 
 enum class OpenMode : uint8_t {
   kRead,             // must exist
@@ -79,13 +83,21 @@ class File {
   // Returns ok while `path` refers to this file. Otherwise kNotFound: the file was removed, renamed
   // or replaced, so data written to it would be lost. Takes about a microsecond.
   virtual Status CheckName() const { return Status::Ok(); }
+  // Lets the damaged pages of an encrypted file read as zeros, so that a repair finds the others.
+  virtual void TolerateDamage() {}
   const std::string& path() const { return path_; }
+  // The cipher of an encrypted segment, whose records the log seals itself. Otherwise null.
+  const std::shared_ptr<const Cipher>& cipher() const { return cipher_; }
+  void set_cipher(std::shared_ptr<const Cipher> cipher) { cipher_ = std::move(cipher); }
 
  protected:
   explicit File(std::string path) : path_(std::move(path)) {}
+  // For a file that wraps `inner` and has the same bytes.
+  explicit File(const File* inner) : path_(inner->path_), cipher_(inner->cipher_) {}
 
  private:
   std::string path_;
+  std::shared_ptr<const Cipher> cipher_;
 };
 
 // The lock of a database directory. The destructor releases it.
@@ -117,8 +129,8 @@ class FileSystem {
   virtual Status List(const std::string& directory, std::vector<std::string>* names) = 0;
   virtual Status MakeDirectory(const std::string& path) = 0;  // ok if it exists
   virtual Status Rename(const std::string& from, const std::string& to) = 0;
-  Status Link(const std::string& from, const std::string& to) { return LinkTo(from, this, to); }
-  // `to` is a path in the file system `target`.
+  Status Link(const std::string& from, const std::string& to) { return LinkTo(from, stored(), to); }
+  // `to` is a path in the file system `target`, which is the result of stored().
   virtual Status LinkTo(const std::string& from, FileSystem* target, const std::string& to) = 0;
   virtual Status Unlink(const std::string& path) = 0;
   virtual Status RemoveDirectory(const std::string& path) = 0;
@@ -135,6 +147,8 @@ class FileSystem {
   virtual Status FreeBytes(const std::string& path, uint64_t* bytes) = 0;
   // Equal for two file systems that can create links in each other's directories.
   virtual const void* backend() const = 0;
+  // The file system that has the bytes as they are on disk. It differs only for an encrypted one.
+  virtual FileSystem* stored() { return this; }
 };
 
 FileSystem* SystemFileSystem();

@@ -27,7 +27,7 @@ OpenFileLists* ListsOfOpenFiles() {
 
 ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file,
                                OpenMode mode)
-    : File(file->path()), fs_(std::move(fs)), mode_(mode), file_(std::move(file)) {
+    : File(file.get()), fs_(std::move(fs)), mode_(mode), file_(std::move(file)) {
   Enlist();
 }
 

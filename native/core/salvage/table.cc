@@ -22,6 +22,7 @@ class TableSalvager {
   Status Run() {
     std::unique_ptr<File> file;
     VARVE_TRY(request_.fs->Open(request_.path, OpenMode::kRead, &file));
+    file->TolerateDamage();
     TableParts parts(file.get(), request_.id, &progress_->cancelled);
     VARVE_TRY(parts.Locate());
     for (const TableParts::Part& part : parts.parts()) {

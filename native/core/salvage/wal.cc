@@ -7,6 +7,7 @@
 
 #include "core/memtable/operations.h"
 #include "core/wal/record_reader.h"
+#include "core/wal/sealing.h"
 
 namespace varve {
 namespace {
@@ -55,7 +56,7 @@ class WalSalvager {
     VARVE_TRY(status);
     VARVE_TRY(segment.file->Size(&segment.size));
     segment.limit = segment.size;
-    std::string bytes(std::min<uint64_t>(kSegmentHeaderBytesMax, segment.size), '\0');
+    std::string bytes(std::min<uint64_t>(kStoredHeaderBytesMax, segment.size), '\0');
     size_t read = 0;
     // A header that cannot be read counts as damaged.
     if (!segment.file->ReadAt(0, bytes.size(), bytes.data(), &read).ok() &&
@@ -63,7 +64,7 @@ class WalSalvager {
       read = 0;
     }
     HeaderState state = HeaderState::kInvalid;
-    VARVE_TRY(DecodeSegmentHeader(Slice(bytes).substr(0, read), &segment.header, &state)
+    VARVE_TRY(DecodeStoredHeader(*segment.file, bytes.substr(0, read), &segment.header, &state)
                   .At(listed.path, 0));
     segment.begun = state == HeaderState::kValid;
     segment.is_stale = segment.begun && segment.header.identity.number < listed.number;
@@ -94,7 +95,7 @@ class WalSalvager {
   Status Scan(size_t at) {
     const Segment& segment = segments_[at];
     const uint64_t life = segment.begun ? segment.header.identity.life : 0;
-    const uint64_t start = segment.begun ? SegmentHeaderBytes(segment.header) : 0;
+    const uint64_t start = segment.begun ? StoredHeaderBytes(*segment.file, segment.header) : 0;
     return ScanLife(at, life, start);
   }
 

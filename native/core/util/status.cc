@@ -43,6 +43,8 @@ std::string_view CodeWords(Code code) {
       return "closed";
     case Code::kAborted:
       return "aborted";
+    case Code::kEncryptionKey:
+      return "encryption key";
   }
   return "unknown";
 }
@@ -151,6 +153,8 @@ std::string_view CodeName(Code code) {
       return "CLOSED";
     case Code::kAborted:
       return "ABORTED";
+    case Code::kEncryptionKey:
+      return "ENCRYPTION_KEY";
   }
   return "UNKNOWN";
 }

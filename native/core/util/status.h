@@ -30,6 +30,7 @@ enum class Code : uint8_t {
   kTooLarge,         // it exceeds a limit of the format
   kClosed,           // the object was closed
   kAborted,          // it was cancelled on request
+  kEncryptionKey,    // the key is missing, or is not that of the file
 };
 
 class [[nodiscard]] Status {

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/util/coding.h"
+#include "core/wal/sealing.h"
 #include "core/wal/wal.h"
 
 namespace varve {
@@ -53,9 +54,20 @@ Status Wal::WriteRecord(RecordHeader* header, char* frame, uint64_t* offset) {
   header->synced_index = std::min(synced_index(), kept);
   header->synced_bytes = active_->synced_bytes_.load(std::memory_order_acquire);
   active_->max_synced_index_ = std::max(active_->max_synced_index_, header->synced_index);
-  SealRecord(*header, frame);
+  const Cipher* const cipher = active_->file_->cipher().get();
+  EncodeRecord(*header, frame, cipher ? Checksum::kNone : Checksum::kCrc);
   *offset = active_->bytes();
-  const Slice record(frame, RecordBytes(header->payload_bytes));
+  Slice record(frame, RecordBytes(header->payload_bytes));
+  // The frame stays plain, because the caller applies it afterwards.
+  char on_stack[2048];
+  std::unique_ptr<char[]> on_heap;
+  if (cipher) {
+    const size_t size = record.size() + kSealBytes;
+    if (size > sizeof on_stack) on_heap = std::make_unique_for_overwrite<char[]>(size);
+    char* const stored = on_heap ? on_heap.get() : on_stack;
+    VARVE_TRY(SealRecord(*cipher, *offset, record, stored));
+    record = Slice(stored, size);
+  }
   Status status = ChooseHolding(record.size());
   if (status.ok()) status = active_->file_->WriteAt(*offset, record);
   if (status.ok()) return status;
@@ -86,7 +98,8 @@ Status Wal::Append(const EntryToAppend& entry, char* frame, size_t payload_bytes
   return Status::Ok();
 }
 
-void Wal::AdvanceEnd(uint64_t bytes, bool requires_sync) {
+void Wal::AdvanceEnd(uint64_t plain_bytes, bool requires_sync) {
+  const uint64_t bytes = plain_bytes + SealBytesIn(*active_->file_);
   const uint64_t end = active_->bytes() + bytes;
   active_->end_.store(end, std::memory_order_relaxed);
   if (requires_sync) active_->requires_sync_below_ = end;

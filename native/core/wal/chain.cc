@@ -14,13 +14,14 @@ Status ReadHeader(ListedSegment* segment) {
   size_t read = 0;
   VARVE_TRY(segment->file->ReadAt(0, bytes.size(), bytes.data(), &read));
   bytes.resize(read);
-  if (const uint64_t size = ClaimedHeaderBytes(bytes); size > read && size <= segment->size) {
+  const uint64_t size = ClaimedHeaderBytes(bytes) + SealBytesIn(*segment->file);
+  if (size > read && size <= segment->size) {
     bytes.resize(size);
     VARVE_TRY(segment->file->ReadAt(0, bytes.size(), bytes.data(), &read));
     bytes.resize(read);
   }
   HeaderState state = HeaderState::kInvalid;
-  VARVE_TRY(DecodeSegmentHeader(bytes, &segment->header, &state));
+  VARVE_TRY(DecodeStoredHeader(*segment->file, std::move(bytes), &segment->header, &state));
   segment->begun = state == HeaderState::kValid;
   return Status::Ok();
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/wal/replay.h"
+#include "core/wal/sealing.h"
 
 namespace varve {
 
@@ -18,7 +19,7 @@ struct ListedSegment {
   bool stale = false;    // it has a valid header of an earlier use of the file
 
   const std::string& path() const { return listed->path; }
-  uint64_t header_bytes() const { return SegmentHeaderBytes(header); }
+  uint64_t header_bytes() const { return StoredHeaderBytes(*file, header); }
 };
 
 // Opens one segment and reads its header. kNotFound: the file is missing.

@@ -5,6 +5,7 @@
 
 #include "core/wal/record_reader.h"
 #include "core/wal/replay.h"
+#include "core/wal/sealing.h"
 
 namespace varve {
 
@@ -121,17 +122,17 @@ Status DescribeSegment(FileSystem* fs, const std::string& path,
   uint64_t size = 0;
   VARVE_TRY(fs->Open(path, OpenMode::kRead, &file));
   VARVE_TRY(file->Size(&size));
-  std::string bytes(std::min<uint64_t>(size, kSegmentHeaderBytesMax), '\0');
+  std::string bytes(std::min<uint64_t>(size, kStoredHeaderBytesMax), '\0');
   size_t read = 0;
   VARVE_TRY(file->ReadAt(0, bytes.size(), bytes.data(), &read));
   SegmentHeader header;
   HeaderState state = HeaderState::kInvalid;
-  VARVE_TRY(DecodeSegmentHeader(Slice(bytes).substr(0, read), &header, &state));
+  VARVE_TRY(DecodeStoredHeader(*file, bytes.substr(0, read), &header, &state));
   const bool begun = state == HeaderState::kValid;
   if (!begun) line(state == HeaderState::kBlank ? "not begun" : "no valid header");
   if (begun) line(DescribeHeader(header));
   RecordReader reader(file.get(), begun ? header.identity.life : 0, size);
-  uint64_t offset = begun ? ClaimedHeaderBytes(bytes) : 0;
+  uint64_t offset = begun ? StoredHeaderBytes(*file, header) : 0;
   bool gap = !begun;
   for (;;) {
     RecordReader::Found found;

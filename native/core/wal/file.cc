@@ -69,7 +69,7 @@ class WalFile::ChunkPool {
 };
 
 WalFile::WalFile(std::unique_ptr<File> file, uint64_t reserved, uint64_t recycled)
-    : File(file->path()), file_(std::move(file)), reserved_(reserved), recycled_(recycled) {}
+    : File(file.get()), file_(std::move(file)), reserved_(reserved), recycled_(recycled) {}
 WalFile::~WalFile() { ReleaseChunks(); }
 
 void WalFile::MakeElastic(std::shared_ptr<FileSystem> fs, uint64_t reserved_max) {

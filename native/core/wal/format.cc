@@ -30,7 +30,7 @@ uint32_t ComputeRecordCrc(const char* header, Slice payload) {
   return crc32c::Extend(crc, payload.data(), payload.size());
 }
 
-void SealRecord(const RecordHeader& header, char* frame) {
+void EncodeRecord(const RecordHeader& header, char* frame, Checksum checksum) {
   EncodeFixed32(frame + 4, header.payload_bytes);
   frame[8] = static_cast<char>(header.kind);
   frame[9] = static_cast<char>(kRecordFormatVersion);
@@ -44,7 +44,7 @@ void SealRecord(const RecordHeader& header, char* frame) {
   EncodeFixed64(frame + 56, header.synced_index);
   EncodeFixed64(frame + 64, header.synced_bytes);
   const size_t covered = kRecordHeaderBytes + header.payload_bytes;
-  EncodeFixed32(frame, crc32c::Value(frame + 4, covered - 4));
+  EncodeFixed32(frame, checksum == Checksum::kCrc ? crc32c::Value(frame + 4, covered - 4) : 0);
   std::memset(frame + covered, 0, RecordBytes(header.payload_bytes) - covered);
 }
 
@@ -88,7 +88,7 @@ bool DecodeHardState(Slice payload, HardState* hard_state) {
   return true;
 }
 
-std::string EncodeSegmentHeader(const SegmentHeader& header) {
+std::string EncodeSegmentHeader(const SegmentHeader& header, Checksum checksum) {
   std::string bytes(kMagic, kMagicBytes);
   PutFixed32(&bytes, 0);
   PutFixed32(&bytes, kWalFormatVersion);
@@ -105,6 +105,7 @@ std::string EncodeSegmentHeader(const SegmentHeader& header) {
   }
   bytes += header.membership;
   bytes.resize(size, '\0');
+  if (checksum == Checksum::kNone) return bytes;
   EncodeFixed32(&bytes[kMagicBytes],
                 crc32c::Value(bytes.data() + kHeaderCrcStart, bytes.size() - kHeaderCrcStart));
   return bytes;
@@ -119,7 +120,8 @@ uint64_t ClaimedHeaderBytes(Slice fixed) {
   return plausible ? size : 0;
 }
 
-Status DecodeSegmentHeader(Slice bytes, SegmentHeader* header, HeaderState* state) {
+Status DecodeSegmentHeader(Slice bytes, SegmentHeader* header, HeaderState* state,
+                           Checksum checksum) {
   *state = HeaderState::kInvalid;
   const uint64_t size = ClaimedHeaderBytes(bytes);
   if (size == 0 || size > bytes.size()) {
@@ -128,7 +130,7 @@ Status DecodeSegmentHeader(Slice bytes, SegmentHeader* header, HeaderState* stat
   }
   const char* from = bytes.data();
   const uint32_t crc = crc32c::Value(from + kHeaderCrcStart, size - kHeaderCrcStart);
-  if (crc != DecodeFixed32(from + kMagicBytes)) return Status::Ok();
+  if (checksum == Checksum::kCrc && crc != DecodeFixed32(from + kMagicBytes)) return Status::Ok();
   if (const uint32_t version = DecodeFixed32(from + 12); version != kWalFormatVersion) {
     return Status::Unsupported("a wal segment has format version " + std::to_string(version) +
                                "; this build reads " + std::to_string(kWalFormatVersion));

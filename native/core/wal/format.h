@@ -134,9 +134,12 @@ inline constexpr uint64_t RecordBytes(uint64_t payload_bytes) {
   return kRecordHeaderBytes + PaddedPayload(payload_bytes);
 }
 
+// An encrypted segment has zeros in place of its checksums (wal/sealing.h).
+enum class Checksum { kCrc, kNone };
+
 // Writes the record's header, checksum and zero padding around the payload, which already stands at
 // frame + kRecordHeaderBytes.
-void SealRecord(const RecordHeader& header, char* frame);
+void EncodeRecord(const RecordHeader& header, char* frame, Checksum checksum = Checksum::kCrc);
 // Decodes the fields without checking them. `from` points to kRecordHeaderBytes bytes.
 RecordHeader DecodeRecordHeader(const char* from);
 uint32_t RecordCrc(const char* from);
@@ -147,7 +150,7 @@ uint32_t ComputeRecordCrc(const char* header, Slice payload);
 Status CheckRecordKnown(const char* header);
 bool DecodeHardState(Slice payload, HardState* hard_state);
 
-std::string EncodeSegmentHeader(const SegmentHeader& header);
+std::string EncodeSegmentHeader(const SegmentHeader& header, Checksum checksum = Checksum::kCrc);
 
 enum class HeaderState : uint8_t {
   kValid,
@@ -163,6 +166,7 @@ inline uint64_t SegmentHeaderBytes(const SegmentHeader& header) {
 // The header's size according to its fixed part; 0 when `fixed` is not the start of a header.
 uint64_t ClaimedHeaderBytes(Slice fixed);
 // `bytes` contains the whole header. Returns kUnsupported for a valid header of a newer format.
-Status DecodeSegmentHeader(Slice bytes, SegmentHeader* header, HeaderState* state);
+Status DecodeSegmentHeader(Slice bytes, SegmentHeader* header, HeaderState* state,
+                           Checksum checksum = Checksum::kCrc);
 
 }  // namespace varve

@@ -6,11 +6,13 @@
 #include "core/util/coding.h"
 #include "core/util/crc32c.h"
 #include "core/util/huge_pages.h"
+#include "core/wal/sealing.h"
 
 namespace varve {
 
 RecordReader::RecordReader(const File* file, uint64_t life, uint64_t limit, size_t window_bytes)
     : file_(file),
+      seal_bytes_(SealBytesIn(*file)),
       life_(life),
       limit_(limit),
       window_bytes_(std::min<uint64_t>(std::max(window_bytes, kRecordHeaderBytes), limit)) {}
@@ -64,7 +66,44 @@ Status RecordReader::CrcInPieces(const RecordHeader& header, uint64_t offset, ui
 uint64_t RecordReader::StatedBytesAt(uint64_t offset) {
   Slice bytes;
   if (!Load(offset, kRecordHeaderBytes, &bytes).ok() || bytes.size() < kRecordHeaderBytes) return 0;
-  return RecordBytes(DecodeRecordHeader(bytes.data()).payload_bytes);
+  return RecordBytes(DecodeRecordHeader(bytes.data()).payload_bytes) + seal_bytes_;
+}
+
+Status RecordReader::CheckCrc(uint32_t stated, bool whole, Found* found, bool* is_intact) {
+  const size_t covered = kRecordHeaderBytes - 4 + found->header.payload_bytes;
+  uint32_t crc = 0;
+  if (found->bytes <= window_bytes_) {
+    Slice bytes;
+    VARVE_TRY(Load(found->offset, static_cast<size_t>(found->bytes), &bytes));
+    if (bytes.size() < found->bytes) return Status::Ok();
+    crc = crc32c::Value(bytes.data() + 4, covered);
+    found->record = bytes;
+  } else if (whole) {
+    VARVE_TRY(LoadLong(found->offset, static_cast<size_t>(found->bytes)));
+    crc = crc32c::Value(long_record_.data() + 4, covered);
+    found->record = long_record_;
+  } else {
+    VARVE_TRY(CrcInPieces(found->header, found->offset, &crc));
+  }
+  *is_intact = crc == stated;
+  return Status::Ok();
+}
+
+// The window keeps the stored bytes, because a search may look at them again.
+Status RecordReader::Unseal(Found* found, bool* is_intact) {
+  const auto size = static_cast<size_t>(found->bytes);
+  Slice stored;
+  if (size <= window_bytes_) {
+    VARVE_TRY(Load(found->offset, size, &stored));
+    if (stored.size() < size) return Status::Ok();
+    if (long_record_.size() < size) long_record_.resize(size);
+  } else {
+    VARVE_TRY(LoadLong(found->offset, size));
+    stored = long_record_;
+  }
+  *is_intact = UnsealRecord(*file_->cipher(), found->offset, stored, long_record_.data());
+  found->record = Slice(long_record_.data(), size - kSealBytes);
+  return Status::Ok();
 }
 
 Status RecordReader::At(uint64_t offset, bool whole, Found* found) {
@@ -85,27 +124,16 @@ Status RecordReader::At(uint64_t offset, bool whole, Found* found) {
     return Status::Ok();
   }
   found->of_this_life = life_ != 0;
-  found->bytes = RecordBytes(header.payload_bytes);
+  found->bytes = RecordBytes(header.payload_bytes) + seal_bytes_;
   if (header.payload_bytes > kRecordPayloadBytesMax || found->bytes > limit_ - offset) {
     found->reason = "a record goes beyond the end of its segment";
     found->bytes = 0;
     return Status::Ok();
   }
-  uint32_t crc = 0;
-  if (found->bytes <= window_bytes_) {
-    VARVE_TRY(Load(offset, static_cast<size_t>(found->bytes), &bytes));
-    if (bytes.size() == found->bytes) {
-      crc = crc32c::Value(bytes.data() + 4, kRecordHeaderBytes - 4 + header.payload_bytes);
-      found->record = bytes;
-    }
-  } else if (whole) {
-    VARVE_TRY(LoadLong(offset, static_cast<size_t>(found->bytes)));
-    crc = crc32c::Value(long_record_.data() + 4, kRecordHeaderBytes - 4 + header.payload_bytes);
-    found->record = long_record_;
-  } else {
-    VARVE_TRY(CrcInPieces(header, offset, &crc));
-  }
-  if (crc != RecordCrc(fixed)) {
+  bool is_intact = false;
+  VARVE_TRY(file_->cipher() ? Unseal(found, &is_intact)
+                            : CheckCrc(RecordCrc(fixed), whole, found, &is_intact));
+  if (!is_intact) {
     found->record = Slice();
     found->reason = "a record's checksum does not match";
     return Status::Ok();
@@ -123,7 +151,7 @@ bool RecordReader::LooksLikeRecord(const char* at, uint64_t left) const {
   const auto kind = static_cast<uint8_t>(at[8]);
   return life != 0 && kind >= 1 && kind <= static_cast<uint8_t>(RecordKind::kSyncMark) &&
          static_cast<uint8_t>(at[9]) == kRecordFormatVersion && DecodeFixed16(at + 10) == 0 &&
-         RecordBytes(DecodeFixed32(at + 4)) <= left;
+         RecordBytes(DecodeFixed32(at + 4)) + seal_bytes_ <= left;
 }
 
 Status RecordReader::FindFrom(uint64_t offset, Found* found) {

@@ -22,7 +22,7 @@ class RecordReader {
   struct Found {
     bool valid = false;
     RecordHeader header;
-    uint64_t offset = 0, bytes = 0;  // of the record with its padding
+    uint64_t offset = 0, bytes = 0;  // of the record as it is stored
     // Header and padded payload, valid until the next call. Empty for a record that is longer than
     // the window, unless the whole record was requested.
     Slice record;
@@ -48,14 +48,18 @@ class RecordReader {
   Status Load(uint64_t offset, size_t size, Slice* bytes);
   Status LoadLong(uint64_t offset, size_t size);
   Status CrcInPieces(const RecordHeader& header, uint64_t offset, uint32_t* crc);
+  // These set found->record.
+  Status CheckCrc(uint32_t stated, bool whole, Found* found, bool* is_intact);
+  Status Unseal(Found* found, bool* is_intact);
   bool LooksLikeRecord(const char* at, uint64_t left) const;
 
   const File* file_;
+  const size_t seal_bytes_;
   const uint64_t life_;
   const uint64_t limit_;
   const size_t window_bytes_;
   std::string window_;
-  std::string long_record_;
+  std::string long_record_;  // or any record that was unsealed
   uint64_t window_offset_ = 0;
   size_t window_filled_ = 0;
 };

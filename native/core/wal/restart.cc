@@ -90,7 +90,8 @@ uint64_t Wal::LastBeforeShortSegments(const SegmentMerging& merging) const {
 
 // Chooses the last entry that is not copied, and forgets the entries up to it if none is needed.
 Status Wal::LastKeptInPlace(uint64_t durable, const SegmentMerging& merging, uint64_t* index) {
-  *index = durable;
+  *index = merging.copies_all ? index_.base().index : durable;
+  if (merging.copies_all) return Status::Ok();
   if (const uint64_t before = LastBeforeShortSegments(merging); before < durable) {
     // Only the header of a segment that follows the last entry can state skipped sequences.
     VARVE_TRY(

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "core/wal/sealing.h"
+
 namespace varve {
 
 Status WalSegment::Create(FileSystem* fs, const std::string& path, uint64_t reserve_bytes,
@@ -45,10 +47,10 @@ std::shared_ptr<WalSegment> WalSegment::Replayed(std::unique_ptr<File> file, Seg
 void WalSegment::SetHeader(SegmentHeader header) {
   header_ = std::move(header);
   max_synced_index_ = header_.synced_index;
-  requires_sync_below_ = SegmentHeaderBytes(header_);
+  requires_sync_below_ = StoredHeaderBytes(*file_, header_);
   end_.store(requires_sync_below_, std::memory_order_relaxed);
 }
 
-Status WalSegment::WriteHeader() { return file_->WriteAt(0, EncodeSegmentHeader(header_)); }
+Status WalSegment::WriteHeader() { return WriteSegmentHeader(file_.get(), header_); }
 
 }  // namespace varve

@@ -24,7 +24,7 @@ Status SegmentTail::Open(FileSystem* fs, const ReplaySegment& listed, uint64_t i
 SegmentTail::SegmentTail(ListedSegment&& segment, uint64_t index)
     : file_(std::move(segment.file)),
       life_(segment.header.identity.life),
-      offset_(segment.header_bytes()),
+      offset_(StoredHeaderBytes(*file_, segment.header)),
       passed_index_(segment.header.previous.index),
       applied_index_(index) {}
 

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "core/wal/sealing.h"
+
 namespace varve {
 
 Wal::Wal(LogState state)
@@ -141,7 +143,7 @@ bool Wal::CloseFiles() {
   for (const auto& [slot, segment] : segments_) {
     if (segment->read_only_) continue;
     are_all_closed &= segment->bytes() == segment->synced_bytes_.load() &&
-                      segment->file_->Close(EncodeSegmentHeader(segment->header()));
+                      segment->file_->Close(StartOfSegment(segment->file(), segment->header()));
   }
   are_files_closed_ = true;
   return are_all_closed;

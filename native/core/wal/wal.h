@@ -42,6 +42,9 @@ struct SegmentMerging {
   uint64_t short_bytes = 0;
   uint64_t bytes_max = 0;        // the most that is copied for this reason
   uint64_t droppable_index = 0;  // entries up to it are in tables, and need not be copied
+  // All segments are replaced, to change their encryption. The caller has to begin a further
+  // segment, whose header keeps the sequences that were skipped after the last entry.
+  bool copies_all = false;
 };
 
 // 1. Failures. A write or sync error poisons the log: all later appends, rotations and syncs fail
@@ -183,7 +186,7 @@ class Wal {
                     LogPosition* before) const;
   RecordHeader NonEntryHeader(RecordKind kind, size_t payload_bytes) const;
   Status WriteRecord(RecordHeader* header, char* frame, uint64_t* offset);
-  void AdvanceEnd(uint64_t bytes, bool requires_sync);
+  void AdvanceEnd(uint64_t plain_bytes, bool requires_sync);
 
   // Syncing: sync.cc.
   Status ChooseHolding(uint64_t record_bytes);

@@ -9,6 +9,7 @@ import { stepped } from './jobs.ts'
 export interface NativeObjects {
   readonly executor: native.Executor
   readonly fs: native.FileSystem
+  readonly encrypted: native.FileSystem
   readonly engine: native.Engine
   readonly memtable: native.Memtable
   readonly sorter: native.Sorter
@@ -40,6 +41,7 @@ export function createObjects(): NativeObjects {
   return {
     executor,
     fs,
+    encrypted: native.encryptedFileSystem(fs),
     engine,
     sorter: native.createSorter(engine, '/d/runs'),
     memtable,
@@ -58,6 +60,7 @@ export function releaseObjects(objects: NativeObjects): void {
   const { position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
   for (const handle of [
     objects.sorter,
+    objects.encrypted,
     position,
     tail,
     port,
@@ -180,6 +183,20 @@ export const validArguments: Record<FunctionName, Make> = {
   pin: ({ port }) => [port, 1, 1],
   unpin: ({ port }) => [port, 1, 1],
   sharedPins: ({ port }) => [port, 1],
+  encryptedFileSystem: ({ fs }) => [fs],
+  setFileKey: ({ encrypted }) => [encrypted, bytes(32), bytes(10)],
+  storedFileSystem: ({ encrypted }) => [encrypted],
+  pagedBytes: () => [5000],
+  seal: () => [bytes(32), bytes(3), bytes(10)],
+  unseal: () => [bytes(32), bytes(3), bytes(40)],
+  sealJob: ({ executor }) => [executor, bytes(32), bytes(3), bytes(10)],
+  unsealJob: ({ executor }) => [executor, bytes(32), bytes(3), bytes(40)],
+  isCipherAccelerated: () => [],
+  auditNonces: () => [],
+  openFileNow: ({ fs }) => [fs, '/d/file', true],
+  fileSizeNow: ({ position }) => [position],
+  readAtNow: ({ position }) => [position, 0, bytes(10)],
+  writeAtNow: ({ position }) => [position, 0, bytes(10)],
   listNow: ({ fs }) => [fs, '/d'],
   readFileNow: ({ fs }) => [fs, '/d/log', 1000],
   openTableNow: ({ engine }) => [engine, '/d/1.sst', 1, idOf(1)],
