@@ -105,8 +105,8 @@ if(VARVE_TESTS)
   file(GLOB test_sources RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS test/native/*_test.cc)
   if(VARVE_SANITIZE STREQUAL "thread")
     # These start no thread. Other such tests stay, because ThreadSanitizer also checks the order of their locks.
-    foreach(name block coding compression crc32c filter hash history range_tombstones status table_damage wal_crash
-                 wal_damage wal_format)
+    foreach(name block coding compression crc32c encryption filter hash history range_tombstones status table_damage
+                 wal_crash wal_damage wal_format)
       list(FILTER test_sources EXCLUDE REGEX "/${name}_test")
     endforeach()
   endif()

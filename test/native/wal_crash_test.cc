@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <random>
 
+#include "encryption_support.h"
 #include "seed.h"
 #include "wal_support.h"
 
@@ -39,7 +40,8 @@ enum class End { kCrash, kKill, kKillHolding };
 
 class CrashRuns {
  public:
-  CrashRuns(uint64_t seed, bool raft) : random_(seed), raft_(raft) {
+  // Every fourth seed has an encrypted log.
+  CrashRuns(uint64_t seed, bool raft) : random_(seed), raft_(raft), is_encrypted_(seed % 4 == 3) {
     EXPECT_OK(fs_.MakeDirectory("/db"));
     EXPECT_OK(fs_.SyncDirectory("/"));
     directory_.reserve_bytes = Below(3) * 4096;
@@ -53,6 +55,8 @@ class CrashRuns {
       wal_.reset();
       end_ == End::kCrash ? fs_.Crash(random_() | 1) : fs_.Kill();
     }
+    EXPECT_EQ(salts_.ledger.counts().sealed > 0, is_encrypted_);
+    EXPECT_EQ(salts_.ledger.counts().repeated, 0u);
   }
 
  private:
@@ -96,7 +100,7 @@ class CrashRuns {
     std::string text = "flushed " + std::to_string(flushed_.index) + "\n";
     for (const ReplaySegment& segment : options.segments) {
       text += segment.path + "\n";
-      EXPECT_OK(DescribeSegment(&fs_, segment.path,
+      EXPECT_OK(DescribeSegment(files_, segment.path,
                                 [&](const std::string& line) { text += line + "\n"; }));
     }
     return text;
@@ -182,9 +186,9 @@ class CrashRuns {
       recyclable_.pop_back();
       VARVE_TRY(fs_.Rename(from, path));
       VARVE_TRY(fs_.SyncDirectory("/db"));
-      return WalSegment::Recycle(&fs_, path, directory_.reserve_bytes, segment);
+      return WalSegment::Recycle(files_, path, directory_.reserve_bytes, segment);
     }
-    VARVE_TRY(WalSegment::Create(&fs_, path, directory_.reserve_bytes, segment));
+    VARVE_TRY(WalSegment::Create(files_, path, directory_.reserve_bytes, segment));
     return fs_.SyncDirectory("/db");
   }
 
@@ -322,8 +326,12 @@ class CrashRuns {
 
   std::mt19937_64 random_;
   const bool raft_;
+  const bool is_encrypted_;
   MemoryFileSystem fs_;
-  WalDirectory directory_{&fs_};
+  TestSalts salts_;
+  const std::unique_ptr<FileSystem> encrypted_ = Encrypted(&fs_, &salts_);
+  FileSystem* const files_ = is_encrypted_ ? encrypted_.get() : &fs_;
+  WalDirectory directory_{files_};
   std::unique_ptr<Wal> wal_;
   SegmentIdentity identity_;
   uint64_t number_ = 0, id_ = 0, term_ = 1, committed_ = 0;
