@@ -1,16 +1,18 @@
 // Writes a data directory, or checks one that another platform wrote: `exchange.mjs write|check <directory>`. The data
 // is in tables and in the write-ahead log, and has range tombstones, binary values and entries that expire.
+// The folder `encrypted` in it has the same data, with a key.
 // scripts/platforms.mjs runs this file inside a project that has varve installed.
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { open } from 'varve'
 
-const [, , what, path] = process.argv
+const [, , what, directory] = process.argv
 const keys = (first, last) =>
   Array.from({ length: last - first }, (_, i) => `key:${String(first + i).padStart(6, '0')}`)
 const textOf = (key) => `${key} `.repeat(20)
 
-async function write() {
-  const db = await open(path, { memtableBytes: 256 * 1024 })
+async function write(path, options) {
+  const db = await open(path, { ...options, memtableBytes: 256 * 1024 })
   const put = (key) => ({ type: 'put', key, value: textOf(key) })
   for (let first = 0; first < 20_000; first += 1000) await db.batch(keys(first, first + 1000).map(put))
   await db.deleteRange({ gte: 'key:005000', lt: 'key:006000' })
@@ -25,8 +27,8 @@ async function write() {
   await db.close()
 }
 
-async function check() {
-  const db = await open(path)
+async function check(path, options) {
+  const db = await open(path, options)
   const expected = [...keys(0, 5000), ...keys(6000, 20_100)]
   const values = await db.getMany(expected)
   const wrong = expected.filter((key, i) => values[i] !== textOf(key))
@@ -41,5 +43,7 @@ async function check() {
   await db.close()
 }
 
-await { write, check }[what]()
+const step = { write, check }[what]
+await step(directory, {})
+await step(join(directory, 'encrypted'), { encryptionKey: Buffer.alloc(32, 7) })
 console.log('ok')

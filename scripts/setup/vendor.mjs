@@ -34,7 +34,10 @@ const libraries = {
 
 const vendored = (...parts) => inRoot('native', 'vendor', ...parts)
 
-/** The package has libaegis inside of one long source, which marks where each of the library's files begins and ends. */
+/**
+ * The package has libaegis inside of one long source, which marks where each of the library's files begins and ends. Its
+ * AEGIS-256 and its portable AES are those of github.com/jedisct1/libaegis in December 2024, with other names.
+ */
 const aegisFiles = {
   'common.c': ['common/cpu.h', 'common/common.c', 'common/cpu.c', 'common/softaes.c'],
   'aegis256.c': ['implementations.h', 'aegis256_soft.c', 'aegis256_aesni.c', 'aegis256_armcrypto.c'].map(
