@@ -24,8 +24,8 @@ std::string RandomBytes(std::mt19937* random, size_t size) {
   return bytes;
 }
 
-// These are the test vectors 1, 2, 4 and 5 of "The AEGIS Family of Authenticated Encryption
-// Algorithms" by Frank Denis and Samuel Lucas (IRTF CFRG).
+// These are the test vectors 1, 2, 4 and 5 of RFC 10032, "The AEGIS Authenticated Encryption
+// Algorithms", by Frank Denis and Samuel Lucas.
 TEST(Aegis, MatchesTheVectorsOfItsStandard) {
   const std::string key = FromHex("1001" + std::string(60, '0'));
   const std::string nonce = FromHex("100002" + std::string(58, '0'));
