@@ -130,9 +130,13 @@ export type {
   MemoryBudgetOptions,
   OpenOptions
 } from './options/options.ts'
+export type { EncryptionKey } from './options/values.ts'
 export type { DamagedCollection, VerifiedCollections } from './repair/collections/check.ts'
 export type { RepairedCollection } from './repair/collections/repair.ts'
 export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './repair/files/lost.ts'
 export type { IndexName, UncheckedIndex, VerifiedIndex } from './repair/indexes.ts'
+export { changeKey, rewrite } from './repair/keys.ts'
+export type { Leftover } from './repair/leftovers.ts'
 export { type Repair, type RepairOptions, repair } from './repair/repair.ts'
+export type { ChangedKey, ChangeKeyOptions, RewriteOptions, Rewritten } from './repair/rewrite.ts'
 export { type Verification, type VerifiedFile, type VerifyOptions, verify } from './repair/verify.ts'

@@ -2,9 +2,10 @@
 // opened at the first use. Adapters with the same path share that database, and the last one closes it.
 
 import { resolve } from 'node:path'
+import { keyError } from '../base/errors.ts'
 import { refuseUrl } from '../base/urls.ts'
 import { type Database, type OpenOptions, open, VarveError } from '../index.ts'
-import { maxBytesOf } from '../options/values.ts'
+import { keyOf, maxBytesOf } from '../options/values.ts'
 
 /** An open database, whatever its encodings are. */
 export type AnyDatabase = Pick<Database<never, never>, 'path' | 'close'>
@@ -29,6 +30,7 @@ export interface SourceOptions {
 
 interface Shared {
   readonly database: Promise<Database>
+  readonly key?: Buffer | undefined
   users: number
   closed?: Promise<void>
 }
@@ -41,10 +43,14 @@ const byPath = registry[registryName] ?? new Map<string, Shared>()
 registry[registryName] = byPath
 
 function acquire(path: string, options: OpenOptions | undefined): Shared {
+  const key = keyOf(options)
   let shared = byPath.get(path)
   if (shared === undefined || shared.closed !== undefined) {
-    shared = { database: Promise.allSettled([shared?.closed]).then(() => open(path, options)), users: 0 }
+    shared = { database: Promise.allSettled([shared?.closed]).then(() => open(path, options)), key, users: 0 }
     byPath.set(path, shared)
+  }
+  if (key === undefined ? shared.key !== undefined : shared.key?.equals(key) !== true) {
+    throw keyError(path, 'is open in another adapter. Give all of its adapters the same encryptionKey.')
   }
   shared.users++
   return shared
@@ -112,7 +118,12 @@ export class Source<Space> {
   space(): Promise<Space> {
     if (this.#use !== undefined) return this.#use.space
     const { db } = this.#options
-    const shared = db === undefined ? acquire(this.#path, openOptionsOf(this.#options)) : undefined
+    let shared: Shared | undefined
+    try {
+      if (db === undefined) shared = acquire(this.#path, openOptionsOf(this.#options))
+    } catch (error) {
+      return Promise.reject(error)
+    }
     const space = (shared?.database ?? Promise.resolve(db as Database)).then(this.#spaceOf)
     this.#use = { space, shared }
     space.catch(() => (this.#use?.space === space ? this.close() : undefined)).catch(() => undefined)

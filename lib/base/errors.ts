@@ -31,7 +31,7 @@ export const errorCodes = {
   VARVE_ARCHIVE_CONFLICT: 'Another database writes to the archive.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   VARVE_BUCKET: 'A bucket cannot be reached or has refused a request, or there are no credentials for it.',
-  VARVE_ENCRYPTION_KEY: 'The encryption key is wrong or missing, or was given for objects that are not encrypted.',
+  VARVE_ENCRYPTION_KEY: 'The encryption key is wrong or missing, or was given for data that is not encrypted.',
   VARVE_MISSING_PACKAGE: 'An encoding needs a package that could not be loaded.',
   VARVE_ABORTED: 'The call was cancelled by its signal or by closing.',
   VARVE_NATIVE_UNAVAILABLE: 'The native addon could not be loaded.'
@@ -46,6 +46,7 @@ export interface ErrorDetails {
   readonly offset?: number | undefined
   readonly sequence?: number
   readonly valueBytes?: number
+  readonly key?: 'storage' | 'bucket' | undefined
 }
 
 /**
@@ -60,6 +61,8 @@ export class VarveError extends Error {
   declare readonly sequence?: number
   /** Only if the target of `getInto` is too short: the size of the value. */
   declare readonly valueBytes?: number
+  /** Only with VARVE_ENCRYPTION_KEY: whether it concerns the key of the database or that of a bucket. */
+  declare readonly key?: 'storage' | 'bucket'
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -69,6 +72,7 @@ export class VarveError extends Error {
     this.offset = details.offset
     if (details.sequence !== undefined) this.sequence = details.sequence
     if (details.valueBytes !== undefined) this.valueBytes = details.valueBytes
+    if (code === 'VARVE_ENCRYPTION_KEY') this.key = details.key ?? 'storage'
   }
 }
 
@@ -102,7 +106,8 @@ const nativeCodes: Readonly<Record<string, ErrorCode>> = {
   UNSUPPORTED: 'VARVE_UNSUPPORTED',
   TOO_LARGE: 'VARVE_TOO_LARGE',
   CLOSED: 'VARVE_CLOSED',
-  ABORTED: 'VARVE_ABORTED'
+  ABORTED: 'VARVE_ABORTED',
+  ENCRYPTION_KEY: 'VARVE_ENCRYPTION_KEY'
 }
 
 interface Coded {
@@ -155,6 +160,21 @@ export function onCorruption(listener: (error: VarveError) => void): () => void 
 export function invalid(message: string): VarveError {
   return new VarveError('VARVE_INVALID_ARGUMENT', message)
 }
+
+/** `what` continues a sentence that begins with the path or URL. @internal */
+export const keyError = (file: string, what: string, key?: 'bucket'): VarveError =>
+  new VarveError('VARVE_ENCRYPTION_KEY', `${file} ${what}`, { file, key })
+
+/** @internal */
+export const missingKey = (file: string): VarveError => keyError(file, 'is encrypted. Give its key as encryptionKey.')
+
+/** @internal */
+export const isKeyError = (error: unknown): error is VarveError =>
+  error instanceof VarveError && error.code === 'VARVE_ENCRYPTION_KEY'
+
+/** For a reader without a lock. Its key was right when it opened the directory. @internal */
+export const asRewritten = (error: unknown, directory: string): unknown =>
+  isKeyError(error) ? keyError(directory, 'was rewritten while it was open. Close it, and open it again.') : error
 
 /** The end of the message of VARVE_LOCKED. The command line leaves it out. @internal */
 export const lockAdvice =

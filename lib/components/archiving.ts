@@ -3,6 +3,7 @@
 import { Archiver } from '../backup/archive/writer/archiver.ts'
 import { LocalLog } from '../backup/archive/writer/local-log.ts'
 import { openBucket } from '../backup/buckets/bucket.ts'
+import { Keyring } from '../backup/copies/keyring.ts'
 import { type Emit, warnIfUnheard } from '../base/events.ts'
 import type { ArchiveSettings } from '../options/archive.ts'
 import type { Environment } from '../options/options.ts'
@@ -23,6 +24,7 @@ export function startArchiver(
   const local = new LocalLog(components)
   const source = { ...copySourceOf(components), clock: local.dates.now }
   components.time.onRecord = local.dates.noteRecord
-  components.archiver = new Archiver({ settings, bucketAt, local, source, emit })
+  const keyring = new Keyring({ storageKey: components.settings.encryptionKey })
+  components.archiver = new Archiver({ settings, bucketAt, local, source, keyring, emit })
   components.log.onFlush = components.archiver.noteFlush
 }

@@ -98,9 +98,11 @@ function statsOf(components: Components): Stats {
   const payload = writer.counts.payloadBytes
   const written = engine.walBytesAppended + counts.flushBytes + counts.compactionBytesWritten
   const { index, sequence, syncedIndex, term } = log.state()
+  const isEncrypted = components.settings.encryptionKey !== undefined
   return {
     health: health.state,
     ...(components.archiver && { archive: components.archiver.stats() }),
+    encryption: { isEncrypted, isAccelerated: isEncrypted && native.isCipherAccelerated() },
     disk: { freeBytes: health.freeBytes, reserveBytes: health.reserveBytes, stops: health.counts.stops },
     log: {
       lastIndex: index,

@@ -6,6 +6,7 @@
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { VarveError } from '../base/errors.ts'
+import { wrap } from '../disk/data-key.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {
   currentName,
@@ -13,6 +14,7 @@ import {
   isAttemptName,
   isSocketName,
   join,
+  keyName,
   manifestName,
   parseName,
   restoringName,
@@ -22,6 +24,8 @@ import {
 import { Disk, isNotFound } from '../disk/fs.ts'
 import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
+import { checkKeyNameIsFree, findKey, renewKeyCopies } from '../disk/key-files.ts'
+import { refuseOtherStore } from '../disk/other-stores.ts'
 import { firstReservedBytes } from '../engine/log/log.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
@@ -88,7 +92,7 @@ export async function recover(
   role: Role = 'standalone'
 ): Promise<Recovered> {
   const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
-  const held: Held = new Set<native.Handle>([disk.fs])
+  const held: Held = new Set<native.Handle>([disk.stored.fs, disk.fs])
   try {
     const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
     held.add(lock)
@@ -113,7 +117,26 @@ export async function enter(outside: Disk, directory: string, settings: Settings
     if (settings.readOnly || !(settings.createIfMissing || restoresIfMissing(settings))) throw noDatabase(directory)
     await makeDirectories(outside, directory)
   }
-  return outside.hold(directory)
+  const disk = await outside.hold(directory)
+  return settings.encryptionKey === undefined ? disk : disk.encrypted()
+}
+
+/** Refuses another store and a wrong key. It has to come before the lock, which writes to LOCK. */
+export async function checkDirectory(outside: Disk, directory: string, settings: Settings): Promise<void> {
+  const names = await refuseOtherStore(outside, directory)
+  if (mayHaveKey(names, settings)) await findKey(outside, directory, names, settings.encryptionKey)
+}
+
+// A plain open reads no further file. If KEY is lost, the manifest reveals that a key is missing.
+const mayHaveKey = (names: readonly string[], { encryptionKey }: Settings): boolean =>
+  encryptionKey !== undefined || names.includes(keyName)
+
+// Gives the disk the data key of the locked directory. A new database gets a new one.
+async function chooseKey(disk: Disk, directory: string, names: string[], { encryptionKey }: Settings): Promise<void> {
+  const found = await findKey(disk, directory, names, encryptionKey)
+  if (encryptionKey === undefined) return
+  if (found === undefined) await checkKeyNameIsFree(disk, directory)
+  disk.useKey(found ?? wrap(encryptionKey))
 }
 
 async function recoverLocked(
@@ -124,6 +147,7 @@ async function recoverLocked(
   { role, lock, engine, held }: Locked
 ): Promise<Recovered> {
   const names = await disk.list(directory)
+  if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked)
   const hasIdentity = names.includes(identityName)
   if (hasIdentity) await checkIdentity(disk, directory)
   let state = await loadState(disk, directory, names, asked, role)
@@ -140,6 +164,8 @@ async function recoverLocked(
 
   let copyTo: native.ReplayRequest['copyTo'] = null
   if (!settings.readOnly) {
+    // Without the key line, an open without the key would take the first segment for unused, and remove it.
+    if (disk.key !== undefined) await renewKeyCopies(disk, directory)
     if (!hasIdentity) await writeIdentity(disk, directory, environment.random(16))
     const place = { engine, disk, directory, held }
     copyTo = await newSegment(place, nextNumber++, segmentBytes, state.version, settings, environment)

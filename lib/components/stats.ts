@@ -19,6 +19,11 @@ export interface Stats {
   readonly health: HealthState
   /** Only with the option `archive`. */
   readonly archive?: ArchiveStats
+  readonly encryption: {
+    readonly isEncrypted: boolean
+    /** Whether the cipher uses the processor's AES instructions. It is false without a key. */
+    readonly isAccelerated: boolean
+  }
   readonly disk: {
     /** The last measured free space; undefined if it is not known. */
     readonly freeBytes: number | undefined

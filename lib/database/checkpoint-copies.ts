@@ -8,14 +8,20 @@ import { assert } from '../base/assert.ts'
 import { closeComponents } from '../components/closing.ts'
 import { copySourceOf } from '../components/copying.ts'
 import { realEnvironment } from '../options/options.ts'
+import type { KeyOption } from '../options/values.ts'
 import type { Database } from './database.ts'
 import { openComponents } from './open.ts'
 
 export type Copies = Pick<Database, 'backup' | 'checkpoint'>
 
 /** REQUIRES: nothing was written to the checkpoint at `path`, so that all its entries are in tables. */
-export async function withCopiesOf<Result>(path: string, use: (copies: Copies) => Promise<Result>): Promise<Result> {
-  const components = await openComponents(path, { readOnly: true, lock: true }, realEnvironment, 'standalone')
+export async function withCopiesOf<Result>(
+  path: string,
+  use: (copies: Copies) => Promise<Result>,
+  { encryptionKey }: KeyOption = {}
+): Promise<Result> {
+  const options = { readOnly: true, lock: true, encryptionKey }
+  const components = await openComponents(path, options, realEnvironment, 'standalone')
   try {
     assert(
       components.now().sequence === components.tree.version.flushed.sequence,

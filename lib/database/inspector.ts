@@ -8,6 +8,7 @@ import { hasMark, recordsNow } from '../indexes/local/catalog.ts'
 import { IndexStore } from '../indexes/local/store.ts'
 import type { IndexRecord } from '../indexes/model/records.ts'
 import { realEnvironment } from '../options/options.ts'
+import type { KeyOption } from '../options/values.ts'
 import { LogPoller } from '../sharing/readers/log-poller.ts'
 import { Database } from './database.ts'
 import { openComponents } from './open.ts'
@@ -37,8 +38,8 @@ export class ReadOnlyInspector {
     this.#poller = new LogPoller(components.history, () => this.database.refresh())
   }
 
-  static async open(path: string): Promise<ReadOnlyInspector> {
-    const options = { ...asBytes, readOnly: true, blockCacheBytes }
+  static async open(path: string, { encryptionKey }: KeyOption = {}): Promise<ReadOnlyInspector> {
+    const options = { ...asBytes, readOnly: true, blockCacheBytes, encryptionKey }
     return new ReadOnlyInspector(await openComponents(path, options, realEnvironment, 'inspector'))
   }
 

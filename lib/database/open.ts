@@ -8,11 +8,10 @@ import { startArchiver } from '../components/archiving.ts'
 import { closeComponents } from '../components/closing.ts'
 import { Components } from '../components/components.ts'
 import { localMode } from '../components/local-mode.ts'
-import { type Role, recover } from '../components/recovery.ts'
+import { checkDirectory, type Role, recover } from '../components/recovery.ts'
 import { shrinkAtOpen } from '../components/shrinking.ts'
 import { checkPath } from '../disk/directory.ts'
 import { Disk } from '../disk/fs.ts'
-import { refuseOtherStore } from '../disk/other-stores.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
@@ -30,7 +29,7 @@ const openLogs = new OpenLogs()
  * Opens the database in a directory, and creates the directory and the database if they are missing.
  *
  * @throws VarveError: VARVE_LOCKED, VARVE_NOT_FOUND, VARVE_EXISTS, VARVE_CORRUPTION, VARVE_UNSUPPORTED,
- * VARVE_INVALID_ARGUMENT, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_IO_ERROR
+ * VARVE_INVALID_ARGUMENT, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_ENCRYPTION_KEY, VARVE_IO_ERROR
  * @example
  * import { open } from 'varve'
  * await using db = await open('./data', { valueEncoding: 'json' })
@@ -113,7 +112,7 @@ export async function openComponents(
     const outside = new Disk(environment.fs, environment.executor)
     // This runs before the first await, because the process may change its working directory later.
     const directory = outside.absolute(path)
-    await refuseOtherStore(outside, directory)
+    await checkDirectory(outside, directory, settings)
     components = await createComponents(directory, settings, environment, role)
   } catch (error) {
     native.release(environment.executor)

@@ -11,4 +11,4 @@ export const findOtherStore = (path: string): Promise<OtherStore | undefined> =>
 
 /** Rejects with VARVE_OTHER_STORE if `findOtherStore` finds one. */
 export const checkNoOtherStore = (path: string): Promise<void> =>
-  withDisk((disk) => refuseOtherStore(disk, disk.absolute(path)))
+  withDisk(async (disk) => void (await refuseOtherStore(disk, disk.absolute(path))))

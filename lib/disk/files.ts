@@ -2,7 +2,7 @@
 
 export { basename as nameOf, dirname as parentOf } from 'node:path'
 
-export type FileKind = 'wal' | 'table' | 'manifest' | 'current' | 'lock' | 'identity' | 'temporary' | 'foreign'
+export type FileKind = 'wal' | 'table' | 'manifest' | 'current' | 'lock' | 'identity' | 'key' | 'temporary' | 'foreign'
 
 export interface FileName {
   readonly kind: FileKind
@@ -14,6 +14,10 @@ const digits = (number: number): string => String(number).padStart(6, '0')
 export const currentName = 'CURRENT'
 export const lockName = 'LOCK'
 export const identityName = 'IDENTITY'
+/** The two copies of the key line of an encrypted database (key-files.ts). The second is written first and removed last. */
+export const keyName = 'KEY'
+const secondKeyName = 'MANIFEST-000000'
+export const keyNames: readonly string[] = [keyName, secondKeyName]
 /** Other processes reach the owner of a shared directory through it. It has no data, so its kind is 'foreign'. */
 export const socketName = 'SOCKET'
 /** Also true for the files that exist while the socket is created, or while a process connects. */
@@ -41,12 +45,24 @@ const ofVolumes = ['lost+found', 'System Volume Information', '$RECYCLE.BIN']
 export const isIgnorable = (name: string): boolean =>
   name.startsWith('.') || [...ofVolumes, lockName, positionName].includes(name) || isSocketName(name)
 
-const fixed: Readonly<Record<string, FileKind>> = { CURRENT: 'current', LOCK: 'lock', IDENTITY: 'identity' }
+export const holdsData = (name: string): boolean => ['table', 'wal', 'manifest'].includes(parseName(name).kind)
+
+/** Leaves out a KEY that stands alone, because it may be a file of the user in a plain directory. */
+export const withoutUsersKey = (names: readonly string[]): string[] =>
+  names.filter((name) => name !== keyName || names.includes(secondKeyName))
+
+const fixed: Readonly<Record<string, FileKind>> = {
+  CURRENT: 'current',
+  LOCK: 'lock',
+  IDENTITY: 'identity',
+  [keyName]: 'key',
+  [secondKeyName]: 'key'
+}
 
 export function parseName(name: string): FileName {
   const kind = Object.hasOwn(fixed, name) ? fixed[name] : undefined
   if (kind !== undefined) return { kind, number: 0 }
-  if (/^(CURRENT|IDENTITY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
+  if (/^(CURRENT|IDENTITY|KEY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
   const numbered = /^(?:(MANIFEST)-)?(\d{6,15})(?:\.(wal|sst))?$/.exec(name)
   if (numbered === null) return { kind: 'foreign', number: 0 }
   const number = Number(numbered[2])

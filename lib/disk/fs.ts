@@ -4,6 +4,7 @@ import { constants } from 'node:os'
 import native from '#native'
 import { nativeCode, toVarveError, VarveError } from '../base/errors.ts'
 import { refuseUrl } from '../base/urls.ts'
+import type { DataKey } from './data-key.ts'
 import { outcome } from './jobs.ts'
 
 export type Stat = native.Stat
@@ -11,10 +12,46 @@ export type Stat = native.Stat
 export class Disk {
   readonly fs: native.FileSystem
   readonly executor: native.Executor
+  /** The same files with the bytes that they have on disk. Unless this disk is encrypted, it is this disk. */
+  readonly stored: Disk
+  #key: DataKey | undefined
 
-  constructor(fs: native.FileSystem, executor: native.Executor) {
+  constructor(fs: native.FileSystem, executor: native.Executor, stored?: Disk) {
     this.fs = fs
     this.executor = executor
+    this.stored = stored ?? this
+  }
+
+  /** Returns a disk that encrypts these files, and takes the place of this one. It opens no data before `useKey`. */
+  encrypted(): Disk {
+    return new Disk(native.encryptedFileSystem(this.stored.fs), this.executor, this.stored)
+  }
+
+  get key(): DataKey | undefined {
+    return this.#key
+  }
+
+  /** Applies to the files that are opened from here on. REQUIRES: the disk is encrypted. */
+  useKey(key: DataKey): void {
+    native.setFileKey(this.fs, key.secret, key.line)
+    this.#key = key
+  }
+
+  /** Calls `use` with a disk that has the same files under this key, or plain. */
+  async withKey<Result>(key: DataKey | undefined, use: (disk: Disk) => Promise<Result>): Promise<Result> {
+    if (key === undefined) return use(this.stored)
+    const disk = this.encrypted()
+    try {
+      disk.useKey(key)
+      return await use(disk)
+    } finally {
+      native.release(disk.fs)
+    }
+  }
+
+  /** The size on disk of a table with this size. */
+  storedBytes(tableBytes: number): number {
+    return this.stored === this ? tableBytes : native.pagedBytes(tableBytes)
   }
 
   /** Returns an absolute path, which stays valid if the process changes its working directory. Refuses a URL. */
@@ -34,6 +71,7 @@ export class Disk {
   /** Closes the directory that `hold` opened. */
   release(): void {
     native.release(this.fs)
+    if (this.stored !== this) this.stored.release()
   }
 
   readFile(path: string, bytesMax = 1 << 30): Promise<Buffer> {

@@ -16,10 +16,14 @@ export interface OtherStore {
 }
 
 /** The store at an absolute path; undefined if there is none, or if the directory also has a database of varve. */
-export async function otherStoreAt(disk: Disk, path: string): Promise<OtherStore | undefined> {
+export async function otherStoreAt(
+  disk: Disk,
+  path: string,
+  listing = disk.list(path)
+): Promise<OtherStore | undefined> {
   let names: string[]
   try {
-    names = await disk.list(path)
+    names = await listing
   } catch (error) {
     if (await isLmdbFile(disk, path)) return lmdbAt(path)
     if (isNotFound(error)) return undefined
@@ -45,10 +49,12 @@ export async function otherStoreAt(disk: Disk, path: string): Promise<OtherStore
   return manifest !== undefined || hasLevelNames(names) ? level : lmdbIn(disk, path, names)
 }
 
-/** Throws VARVE_OTHER_STORE if `otherStoreAt` finds a store. */
-export async function refuseOtherStore(disk: Disk, path: string): Promise<void> {
-  const store = await otherStoreAt(disk, path)
+/** Throws VARVE_OTHER_STORE if `otherStoreAt` finds a store. Returns the names in the directory, if it exists. */
+export async function refuseOtherStore(disk: Disk, path: string): Promise<string[]> {
+  const listing = disk.list(path)
+  const store = await otherStoreAt(disk, path, listing)
   if (store !== undefined) throw otherStoreError(path, store)
+  return listing.catch(() => [])
 }
 
 export function otherStoreError(path: string, store: OtherStore): VarveError {

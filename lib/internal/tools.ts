@@ -12,11 +12,14 @@ export { ExclusiveWriter } from '../database/exclusive-writes.ts'
 export { ReadOnlyInspector, type StoredIndex } from '../database/inspector.ts'
 export { openShared } from '../database/open.ts'
 export { checkNoOtherStore, findOtherStore, type OtherStore } from '../database/other-stores.ts'
+export { throwawayKey } from '../disk/data-key.ts'
 export { isIgnorable } from '../disk/files.ts'
 export { Disk } from '../disk/fs.ts'
 export { settleJobs } from '../disk/jobs.ts'
-export { type BucketOptions, isRegion, parseEndpoint, parseKey, parseLocation } from '../options/bucket.ts'
+export { ScratchFile } from '../disk/scratch-file.ts'
+export { type BucketOptions, isRegion, parseEndpoint, parseLocation } from '../options/bucket.ts'
 export type { Environment } from '../options/options.ts'
+export { type KeyOption, parseKey } from '../options/values.ts'
 export { checkCollections } from '../repair/collections/check.ts'
 export {
   inspectLevels,
@@ -26,3 +29,4 @@ export {
   inspectWal,
   type SyncMethod
 } from '../repair/inspect.ts'
+export { leftoversOf } from '../repair/leftovers.ts'

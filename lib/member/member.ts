@@ -36,6 +36,7 @@ import type { FlushedState, MemberIdentity, TableFile, Version } from '../engine
 import type { Applicable, Applier } from '../engine/write/applier.ts'
 import { formatOfRecords } from '../indexes/model/logged-format.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings } from '../options/options.ts'
+import type { KeyOption } from '../options/values.ts'
 import { Damage } from './damage.ts'
 import { ExpiryBound } from './expiry-bound.ts'
 import { type IncomingSnapshot, installSnapshot, replaceTables } from './incoming.ts'
@@ -129,11 +130,12 @@ export interface DirectoryOwner {
  */
 export async function ownerOf(
   path: string,
-  environmentOf: EnvironmentOf = realEnvironment
+  environmentOf: EnvironmentOf = realEnvironment,
+  { encryptionKey }: KeyOption = {}
 ): Promise<DirectoryOwner | undefined> {
   let components: Components
   try {
-    components = await openComponents(path, { readOnly: true }, environmentOf, 'unknown')
+    components = await openComponents(path, { readOnly: true, encryptionKey }, environmentOf, 'unknown')
   } catch (error) {
     if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
     throw error
@@ -334,6 +336,20 @@ export class Member {
    */
   pin(): PinnedVersion {
     return this.#components.tree.pin()
+  }
+
+  /** Reads a part of a table. This call and the next two use plain bytes and offsets, with or without a key. */
+  readPart(path: string, offset: number, bytesMax: number): Promise<Buffer> {
+    return this.#components.recovered.disk.readRange(path, offset, bytesMax)
+  }
+
+  /** Appends to a table that is being received, which is created unless it `exists`. Resolves when that is on disk. */
+  appendTo(path: string, exists: boolean, bytes: Uint8Array): Promise<void> {
+    return this.#components.recovered.disk.append(path, exists, bytes)
+  }
+
+  async sizeOf(path: string): Promise<number> {
+    return (await this.#components.recovered.disk.stat(path)).size
   }
 
   /** Verifies every byte of a received table file. Rejects if it is not the expected table. */

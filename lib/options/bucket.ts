@@ -2,6 +2,7 @@
 
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { invalid } from '../base/errors.ts'
+import { parseKey } from './values.ts'
 
 /** The credentials for S3. The providers of the AWS SDK return this shape. */
 export interface BucketCredentials {
@@ -90,17 +91,6 @@ export function parseEndpoint(what: string, given: unknown): URL {
 
 /** A region becomes a part of a host name. @internal */
 export const isRegion = (text: unknown): text is string => typeof text === 'string' && /^[\w-]{1,63}$/.test(text)
-
-/** @internal */
-export function parseKey(given: unknown): Buffer {
-  if (ArrayBuffer.isView(given) && given.byteLength === 32) {
-    return Buffer.from(new Uint8Array(given.buffer, given.byteOffset, 32))
-  }
-  const text = typeof given === 'string' ? given.trim() : ''
-  if (/^[\da-f]{64}$/i.test(text)) return Buffer.from(text, 'hex')
-  if (/^[\w+/-]{43}=?$/.test(text)) return Buffer.from(text, 'base64')
-  throw invalid('encryptionKey must be 32 random bytes, or their text in hex or base64: openssl rand -hex 32')
-}
 
 /** Removes the white space around the values. undefined if one is missing, or does not fit into a header. @internal */
 export function parseCredentials(given: unknown): BucketCredentials | undefined {

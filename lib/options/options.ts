@@ -14,7 +14,7 @@ import {
   type ValueEncoding
 } from '../bytes/encodings.ts'
 import { type ArchiveOptions, type ArchiveSettings, archiveSettingsOf } from './archive.ts'
-import { bytesOption, flag } from './values.ts'
+import { bytesOption, type EncryptionKey, flag, keyOf } from './values.ts'
 
 /** When a write resolves. The option `durability` of `open` explains the values. */
 export type Durability = 'interval' | 'sync' | 'os'
@@ -163,6 +163,11 @@ export interface OpenOptions<
   readonly createIfMissing?: boolean
   /** Rejects with VARVE_EXISTS if the directory already contains a database. Default false. */
   readonly errorIfExists?: boolean
+  /**
+   * Encrypts all files of a new database, and is needed to open it: 32 random bytes, also as hex or base64. Nothing can be
+   * read without this key. `rewrite` encrypts an existing database. Default: none.
+   */
+  readonly encryptionKey?: EncryptionKey | undefined
   /** Uploads the log every second, and base backups. It has no effect with `readOnly` or `attach`. Default: none. */
   readonly archive?: ArchiveOptions | undefined
   readonly limits?: LimitOptions
@@ -203,6 +208,7 @@ export interface Settings extends Encodings {
   readonly createIfMissing: boolean
   readonly errorIfExists: boolean
   readonly lockTimeoutMs: number
+  readonly encryptionKey: Buffer | undefined
   readonly archive: ArchiveSettings | undefined
   readonly limits: Limits
   readonly logger: Logger | undefined
@@ -295,6 +301,7 @@ export const optionNames: readonly string[] = [
   'createIfMissing',
   'errorIfExists',
   'lockTimeoutMs',
+  'encryptionKey',
   'archive',
   'limits',
   'logger',
@@ -329,6 +336,7 @@ export function settingsOf(options: OpenOptions = {}): Settings {
   const blockCacheBytes = bytesOption('blockCacheBytes', memory.blockCacheBytes, cacheBytesByDefault(), 0, 2 ** 40)
   const memoryByDefault = Math.max(256 * MiB, blockCacheBytes + memtableBytes * 5)
   const memoryBytes = bytesOption('memoryBytes', memory.memoryBytes, memoryByDefault, MiB, 2 ** 42)
+  const encryptionKey = keyOf(options)
   return Object.freeze({
     durability: choice('durability', options.durability, ['interval', 'sync', 'os'] as const, 'interval'),
     syncIntervalMs: bytesOption('syncIntervalMs', options.syncIntervalMs, 10, 1, 60_000),
@@ -343,7 +351,9 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     largeValueBytes: bytesOption('largeValueBytes', options.largeValueBytes, 4 * KiB, 0, 1024 * MiB),
     historyBytes: bytesOption('historyBytes', options.historyBytes, 0, 0, 2 ** 40),
     logExpiries: flag('logExpiries', options.logExpiries, false),
-    given: { ...options },
+    // The caller may wipe its key after the call.
+    given: { ...options, ...(encryptionKey && { encryptionKey }) },
+    encryptionKey,
     readThreads: bytesOption('readThreads', options.readThreads, readThreadsByDefault, 1, 64),
     ...encodingsOf(options, defaultEncodings),
     readOnly: flag('readOnly', options.readOnly, false),

@@ -21,3 +21,28 @@ export const maxBytesOf = (value: unknown): number =>
   value === Number.POSITIVE_INFINITY
     ? value
     : bytesOption('maxBytes', value, Number.POSITIVE_INFINITY, 1, Number.MAX_SAFE_INTEGER)
+
+/** 32 random bytes, or their text in hex or base64. */
+export type EncryptionKey = string | Uint8Array
+
+/** The option of the calls that read the files of a database. */
+export interface KeyOption {
+  /** The key of an encrypted database. */
+  readonly encryptionKey?: EncryptionKey | undefined
+}
+
+/** Returns a copy of the key's bytes. The error does not repeat the value. @internal */
+export function parseKey(given: unknown, name = 'encryptionKey'): Buffer {
+  // A buffer from the pool would share its memory with others.
+  const key = Buffer.alloc(32)
+  const text = typeof given === 'string' ? given.trim() : ''
+  if (ArrayBuffer.isView(given) && given.byteLength === 32) key.set(new Uint8Array(given.buffer, given.byteOffset, 32))
+  else if (/^[\da-f]{64}$/i.test(text)) key.write(text, 'hex')
+  else if (/^[\w+/-]{43}=?$/.test(text)) key.write(text, 'base64')
+  else throw invalid(`${name} must be 32 random bytes, or their text in hex or base64: openssl rand -hex 32`)
+  return key
+}
+
+/** @internal */
+export const keyOf = ({ encryptionKey }: KeyOption = {}): Buffer | undefined =>
+  encryptionKey === undefined ? undefined : parseKey(encryptionKey)

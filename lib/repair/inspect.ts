@@ -10,6 +10,7 @@ import { type Disk, isNotFound } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import { currentManifest, readManifest } from '../engine/tree/manifest.ts'
 import type { Version } from '../engine/tree/version.ts'
+import type { KeyOption } from '../options/values.ts'
 
 type Write = (line: string) => void
 
@@ -40,8 +41,8 @@ export async function loadVersion(
  * Writes one line for each record of the log.
  * @internal
  */
-export function inspectWal(path: string, write: Write): Promise<void> {
-  return withDatabase(path, async (disk, directory) => {
+export function inspectWal(path: string, write: Write, options: KeyOption = {}): Promise<void> {
+  return withDatabase(path, options, async (disk, directory) => {
     await loadVersion(disk, directory)
     const names = (await disk.list(directory)).filter((name) => parseName(name).kind === 'wal')
     for (const name of names) {
@@ -60,8 +61,8 @@ export function inspectWal(path: string, write: Write): Promise<void> {
  * Writes the lines of the current manifest without their checksums.
  * @internal
  */
-export function inspectManifest(path: string, write: Write): Promise<void> {
-  return withDatabase(path, async (disk, directory) => {
+export function inspectManifest(path: string, write: Write, options: KeyOption = {}): Promise<void> {
+  return withDatabase(path, options, async (disk, directory) => {
     const { name, bytes } = await loadVersion(disk, directory)
     write(name)
     for (const line of bytes.toString('utf8').split('\n')) if (line !== '') write(`  ${line.slice(9)}`)
@@ -72,8 +73,8 @@ export function inspectManifest(path: string, write: Write): Promise<void> {
  * Writes one line for each table, level by level.
  * @internal
  */
-export function inspectLevels(path: string, write: Write): Promise<void> {
-  return withDatabase(path, async (disk, directory) => {
+export function inspectLevels(path: string, write: Write, options: KeyOption = {}): Promise<void> {
+  return withDatabase(path, options, async (disk, directory) => {
     const { version } = await loadVersion(disk, directory)
     for (const line of describeVersion(version)) write(line)
   })
@@ -83,8 +84,12 @@ export function inspectLevels(path: string, write: Write): Promise<void> {
  * Writes the properties of each table, or of the table with the given name.
  * @internal
  */
-export function inspectTable(path: string, write: Write, options: { readonly file?: string } = {}): Promise<void> {
-  return withDatabase(path, async (disk, directory) => {
+export function inspectTable(
+  path: string,
+  write: Write,
+  options: KeyOption & { readonly file?: string } = {}
+): Promise<void> {
+  return withDatabase(path, options, async (disk, directory) => {
     const { version } = await loadVersion(disk, directory)
     const files = version.levels
       .flat()

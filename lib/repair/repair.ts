@@ -6,6 +6,7 @@ import { Cancellation, type CopyOptions, checkOptions } from '../backup/copies/c
 import { invalid } from '../base/errors.ts'
 import { checkPath } from '../disk/directory.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
+import type { KeyOption } from '../options/values.ts'
 import { type RepairedCollection, repairCollections } from './collections/repair.ts'
 import type { DamagedFile } from './files/lost.ts'
 import { repairFiles } from './files/repair.ts'
@@ -13,7 +14,7 @@ import { type IndexName, repairIndexes } from './indexes.ts'
 import { openAlone } from './verify.ts'
 
 /** Options of `repair`. */
-export interface RepairOptions extends CopyOptions {
+export interface RepairOptions extends CopyOptions, KeyOption {
   /** true: reports the damage and the losses of a repair, but changes nothing. Default false. */
   readonly dryRun?: boolean
   /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
@@ -45,7 +46,7 @@ export interface Repair {
  * replaces are kept in the subdirectory `lost/`.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_MEMBER, VARVE_UNSUPPORTED, VARVE_IO_ERROR, VARVE_DISK_FULL,
- * VARVE_ABORTED
+ * VARVE_ABORTED, VARVE_ENCRYPTION_KEY
  * @example
  * import { repair } from 'varve'
  * const { files, keptIn } = await repair('./data')
@@ -65,7 +66,7 @@ export async function repairIn(
   environmentOf: () => Environment
 ): Promise<Repair> {
   checkPath('repair', directory)
-  checkOptions('repair', options, ['dryRun', 'onCollectionProgress'])
+  checkOptions('repair', options, ['dryRun', 'onCollectionProgress', 'encryptionKey'])
   const { dryRun: isDryRun = false, onCollectionProgress: onProgress } = options
   if (typeof isDryRun !== 'boolean') throw invalid('dryRun must be true or false.')
   if (onProgress !== undefined && typeof onProgress !== 'function')
@@ -79,7 +80,7 @@ export async function repairIn(
   )
   if (isDryRun && !report.ok) return report
   const common = {
-    open: (readOnly: boolean) => openAlone(path, readOnly, environmentOf),
+    open: (readOnly: boolean) => openAlone(path, readOnly, environmentOf, options),
     isDryRun,
     checkGoesOn: () => cancellation.check()
   }

@@ -7,13 +7,15 @@ import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
 import { openComponents } from '../database/open.ts'
 import { lockDirectory } from '../disk/directory.ts'
-import { identityName, join, nameOf, parseName, positionName, tableName } from '../disk/files.ts'
+import { identityName, join, keyNames, nameOf, parseName, positionName, tableName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
 import { checkIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
+import { checkKeyCopy } from '../disk/key-files.ts'
 import { replay } from '../engine/log/replay.ts'
 import { bytesOf, type Version } from '../engine/tree/version.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
+import type { KeyOption } from '../options/values.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
 import { checkIndexes, type UncheckedIndex, type VerifiedIndex } from './indexes.ts'
 import { loadVersion } from './inspect.ts'
@@ -42,7 +44,7 @@ export interface Verification {
 }
 
 /** Options of `verify`. */
-export interface VerifyOptions {
+export interface VerifyOptions extends KeyOption {
   /** Called after each file with the number of verified bytes and the total number of bytes. */
   readonly onProgress?: (done: number, total: number) => void
   /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
@@ -53,7 +55,7 @@ export interface VerifyOptions {
  * Verifies every byte of a closed or shared database, and its collections and indexes by field. If there is damage, the call
  * does not reject; the result reports the damage.
  *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_ENCRYPTION_KEY; VARVE_CORRUPTION if no manifest describes the files
  * @example
  * import { verify } from 'varve'
  * const { ok, files } = await verify('./data')
@@ -74,6 +76,7 @@ export function verifyIn(
 ): Promise<Verification> {
   return withDatabase(
     directory,
+    options,
     async (disk, path) => {
       // The lock excludes other processes: changes during the verification would look like damage.
       const lock = await lockUnlessShared(disk, path)
@@ -81,7 +84,7 @@ export function verifyIn(
       try {
         const loaded = await loadVersion(disk, path)
         const files = await verifyFiles(disk, path, loaded, options)
-        return await withContents(files, loaded.version, options, () => openAlone(path, true, environmentOf))
+        return await withContents(files, loaded.version, options, () => openAlone(path, true, environmentOf, options))
       } finally {
         native.release(lock)
       }
@@ -109,7 +112,8 @@ async function verifyShared(
 ): Promise<Verification> {
   let components: Components
   try {
-    components = await openComponents(directory, { readOnly: true }, environmentOf, 'standalone')
+    const { encryptionKey } = options
+    components = await openComponents(directory, { readOnly: true, encryptionKey }, environmentOf, 'standalone')
   } catch (error) {
     if (!isCorruption(error) || error.file === undefined) throw error
     const name = nameOf(error.file)
@@ -144,7 +148,13 @@ async function verifyFiles(
   const walBytes = await Promise.all(wals.map(async (one) => (await disk.statIfThere(join(directory, one)))?.size ?? 0))
   const tables = version.levels.flat()
   const identity = await disk.statIfThere(join(directory, identityName))
-  const total = bytes.length + (identity?.size ?? 0) + bytesOf(tables) + walBytes.reduce((sum, one) => sum + one, 0)
+  const [copies, copyBytes] = disk.key === undefined ? [[], 0] : [keyNames, disk.key.line.length]
+  const total =
+    bytes.length +
+    copies.length * copyBytes +
+    (identity?.size ?? 0) +
+    bytesOf(tables) +
+    walBytes.reduce((sum, one) => sum + one, 0)
   const files: VerifiedFile[] = [{ name, bytes: bytes.length, ok: true }]
   let done = bytes.length
   const note = async (file: string, size: number, check: () => Promise<unknown>): Promise<void> => {
@@ -158,6 +168,7 @@ async function verifyFiles(
     options.onProgress?.(done, total)
   }
   if (identity !== undefined) await note(identityName, identity.size, () => checkIdentity(disk, directory))
+  for (const copy of copies) await note(copy, copyBytes, () => checkKeyCopy(disk, directory, copy))
   const engine = native.createEngine(disk.executor, disk.fs, 0)
   for (const table of tables) {
     await note(tableName(table.number), table.fileBytes, async () => {
@@ -202,10 +213,11 @@ async function replayOnly(
 export async function openAlone(
   path: string,
   readOnly: boolean,
-  environmentOf: () => Environment
+  environmentOf: () => Environment,
+  { encryptionKey }: KeyOption = {}
 ): Promise<Database<unknown, unknown>> {
   const options = readOnly ? { readOnly, lock: true } : { createIfMissing: false }
-  return new Database(await openComponents(path, options, environmentOf, 'standalone'))
+  return new Database(await openComponents(path, { ...options, encryptionKey }, environmentOf, 'standalone'))
 }
 
 async function withContents(

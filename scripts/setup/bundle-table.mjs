@@ -51,7 +51,7 @@ const rules = [
   // The functions that lib/index.ts exports, and the parts that every open database has.
   ['database', /^lib\/backup\/(backups|copies\/destroy)$/],
   ['database', /^lib\/(sharing\/(threads\/owner|rpc\/messages)|collections\/calls\/(collections|orphan-gc))$/],
-  ['database', /^lib\/repair\/(repair|verify)$/],
+  ['database', /^lib\/repair\/(keys|repair|verify)$/],
   ['database', /^lib\/indexes\/(local\/(catalog|indexed-space|store)|model\/(records|spans))$/],
   ['database', /^lib\/base\/(addon|events|timers)$/],
   // The client and the command line use these without the addon.
@@ -59,6 +59,7 @@ const rules = [
     'base',
     /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory|sub-entries|field-expiry\/trailer)$)/
   ],
+  ['encryption', /^lib\/disk\/(data-key|key-files|scratch-file)$/],
   ['eviction', /^lib\/(eviction\/|database\/evictor-of$)/],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/(counting|workspace)$)/],
   ['write-sets', /^lib\/engine\/write\/workspace\/(entry-run|key-index|member-run|run-table|write-set)$/],

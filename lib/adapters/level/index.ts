@@ -18,6 +18,7 @@ import {
   type Database,
   destroy,
   type ExpiryOptions,
+  type OpenOptions,
   open,
   type RangeOptions,
   type Repair,
@@ -107,9 +108,9 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   }
 
   /** Repairs a closed database, and resolves to the report of what was lost. */
-  static async repair(location: string): Promise<Repair> {
+  static async repair(location: string, { encryptionKey }: Pick<OpenOptions, 'encryptionKey'> = {}): Promise<Repair> {
     checkLocation(location)
-    return repair(location).catch(rethrow)
+    return repair(location, { encryptionKey }).catch(rethrow)
   }
 
   // The general paths of abstract-level cost a large part of what varve needs for a whole call. They are left out if

@@ -11,7 +11,7 @@ import type { BucketOptions } from '../../options/bucket.ts'
 import { openBucket } from '../buckets/bucket.ts'
 import type { Cancellation } from '../copies/cancellation.ts'
 import { type BackupRepository, withRepository } from '../copies/repository/repository.ts'
-import { Chain } from './log/chain.ts'
+import { Chain, type ChainKeys } from './log/chain.ts'
 
 export interface Archive {
   readonly chain: Chain
@@ -23,7 +23,7 @@ export interface Archive {
 export async function withArchive<Result>(
   disk: Disk,
   place: string,
-  options: BucketOptions,
+  options: BucketOptions & { readonly keys?: ChainKeys },
   cancellation: Cancellation,
   use: (archive: Archive) => Promise<Result>
 ): Promise<Result> {
@@ -31,7 +31,7 @@ export async function withArchive<Result>(
   const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options)
   try {
     return await withRepository(disk, bucket, 'read', { signal }, (repository) =>
-      use({ chain: new Chain(bucket, signal), repository, executor: disk.executor })
+      use({ chain: new Chain(bucket, signal, options.keys), repository, executor: disk.executor })
     )
   } catch (error) {
     throw cancellation.reason(error)

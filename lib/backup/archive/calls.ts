@@ -21,11 +21,13 @@ import {
 } from '../copies/backups.ts'
 import { Cancellation, checkOptions } from '../copies/cancellation.ts'
 import { withDisk } from '../copies/environment.ts'
+import { Keyring, storageKeyOptionNames } from '../copies/keyring.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
+import type { ChainKeys } from './log/chain.ts'
 import { pruneArchive } from './prune.ts'
-import { momentOf, Restoration } from './restore/restore.ts'
+import { baseOf, momentOf, Restoration } from './restore/restore.ts'
 import { listSpans, routeTo } from './restore/spans.ts'
 import type { ArchiveSpan } from './types.ts'
 import { verifyArchive } from './verify.ts'
@@ -40,7 +42,7 @@ interface Call<Result> {
 async function dispatch<Result>(
   disk: Disk,
   dest: string,
-  options: ListBackupsOptions,
+  options: ListBackupsOptions & { readonly keys?: ChainKeys },
   call: Call<Result>
 ): Promise<Result> {
   const cancellation = new Cancellation(call.what, options.signal)
@@ -64,28 +66,32 @@ export function restoreAny(
 ): Promise<Restored> {
   checkPath('restore', dest)
   checkPath('restore', directory)
-  checkOptions('restore', options, ['backup', 'time', 'sequence', ...bucketOptionNames])
+  checkOptions('restore', options, ['backup', 'time', 'sequence', ...storageKeyOptionNames, ...bucketOptionNames])
   const moment = momentOf(options)
+  const keyring = new Keyring(options)
   const { time, sequence, ...ofPlain } = options
   return withDisk((disk, { random }) => {
     const path = disk.absolute(directory)
-    return dispatch(disk, dest, options, {
+    const withKeys = { ...options, keys: { keyring, disk } }
+    return dispatch(disk, dest, withKeys, {
       what: 'The restore',
       plain: async (place) => {
         if (time === undefined && sequence === undefined)
           return restoreIn(place, path, ofPlain, realEnvironment, onlyKey)
-        await backupsIn(place, realEnvironment, ofPlain)
+        const { storageKey, allowPlain, ...ofBucket } = ofPlain
+        await backupsIn(place, realEnvironment, ofBucket)
         throw invalid(`${place} holds backups without a log, so it cannot restore a time or sequence. Choose a backup.`)
       },
       archive: async (archive, cancellation) => {
         if (options.backup !== undefined)
           return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
         const route = await routeTo(archive, moment)
-        const target = await Target.make(disk, path, 'restore')
+        const key = keyring.keyOfRestored(baseOf(route, archive, keyring).dataKey?.wrapped)
+        const target = await Target.make(disk, path, 'restore', key)
         try {
           const { onProgress } = options
           const restoration = new Restoration(
-            { archive, moment, target, random, cancellation, onProgress, onlyKey },
+            { archive, keyring, moment, target, random, cancellation, onProgress, onlyKey },
             route
           )
           await restoration.load()

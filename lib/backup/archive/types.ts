@@ -29,6 +29,8 @@ export interface ArchiveStats {
   readonly gaps: number
   /** How often an audit has found an object missing, truncated or cold. */
   readonly losses?: number
+  /** Only until the next base backup is complete: a restore also needs an earlier key, or has to accept plain objects. */
+  readonly needsOtherKey?: true
   /** The processed bytes of the base backup that is running, and their total. */
   readonly baseProgress?: { readonly done: number; readonly total: number } | undefined
   /** When the newest log object and the newest base backup were made, in milliseconds since 1970. */

@@ -37,7 +37,7 @@ export async function verifyArchive(
       const { link } = object
       checkFollows(chain, link, before)
       const unknown = { index: (link.records?.firstIndex ?? 1) - 1, term: 0, sequence: 0, timeMs: 0 }
-      if (link.kind === 'records') await unpack(chain, executor, object, before?.last ?? unknown)
+      if (link.kind === 'records' && !link.isSealed) await unpack(chain, executor, object, before?.last ?? unknown)
       files.push({ ...file, ok: true })
       before = link
     } catch (error) {

@@ -11,7 +11,7 @@
 
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import native from '#native'
-import { VarveError } from '../../base/errors.ts'
+import { keyError, VarveError } from '../../base/errors.ts'
 import { type Chunks, inParts, paced } from './chunks.ts'
 
 const magic = Buffer.from('varvenc1')
@@ -82,22 +82,24 @@ export async function* decrypt(key: Buffer, name: string, url: string, stored: C
 function keyOfHeader(key: Buffer, url: string, header: Buffer): Buffer {
   const hasCrc = header.length === headerBytes && header.readUInt32LE(crcOffset) === crcOf(header)
   if (!hasCrc && !hasMagic(header) && header.length >= magic.length) {
-    throw keyError(url, 'is not encrypted, but an encryption key was given. Leave the key out, or use a new prefix.')
+    throw bucketKeyError(
+      url,
+      'is not encrypted, but an encryption key was given. Leave the key out, or use a new prefix.'
+    )
   }
   if (!hasCrc || !hasMagic(header)) throw damaged(url, 0)
   const { objectKey, keyCheck } = derive(key, header.subarray(magic.length, checkOffset))
   if (keyCheck.equals(header.subarray(checkOffset, crcOffset))) return objectKey
-  throw keyError(url, 'is encrypted with another key. Give the encryption key that it was written with.')
+  throw bucketKeyError(url, 'is encrypted with another key. Give the encryption key that it was written with.')
 }
 
 /** For a reader without a key: throws if `start` is the beginning of an encrypted object. */
 export function refuseEncrypted(url: string, start: readonly Uint8Array[]): void {
   if (!hasMagic(Buffer.concat(start, magic.length))) return
-  throw keyError(url, 'is encrypted. Give the encryption key that it was written with.')
+  throw bucketKeyError(url, 'is encrypted. Give the encryption key that it was written with.')
 }
 
-const keyError = (url: string, what: string): VarveError =>
-  new VarveError('VARVE_ENCRYPTION_KEY', `${url} ${what}`, { file: url })
+const bucketKeyError = (url: string, what: string): VarveError => keyError(url, what, 'bucket')
 
 const damaged = (file: string, offset: number): VarveError =>
   new VarveError(

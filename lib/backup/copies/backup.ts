@@ -9,9 +9,10 @@ import { readIdentity } from '../../disk/identity.ts'
 import { bytesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
-import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
+import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { type CopySource, locationOf, withPinned } from './source.ts'
+import { storedTable } from './tables.ts'
 import { versionOfCopy } from './target.ts'
 
 /** Options of `backup`. */
@@ -115,13 +116,22 @@ class BackupRun {
       const database = await readIdentity(disk, directory)
       this.#cancellation.check()
       const { flushed, options, lineage, dataFormat } = versionOfCopy(version)
-      const described = { createdMs: clock(), database, flushed, options, lineage, dataFormat, tables }
+      const described = {
+        createdMs: clock(),
+        database,
+        flushed,
+        options,
+        lineage,
+        dataFormat,
+        tables,
+        dataKey: disk.key
+      }
       const location = this.#source.isTemporary ? undefined : locationOf(this.#source)
       for (; !(await this.#repository.add({ id, location, timeline: base.timeline, ...described })); id++) {
         if (base.id !== undefined)
           throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${id} already.`)
       }
-      const bytes = bytesOf(version.levels.flat())
+      const bytes = bytesOf(tables.map(storedOf))
       const { sequence } = version.flushed
       const copied = { tablesCopied: this.#tablesCopied, bytesCopied: this.#bytesCopied }
       return { id, tables: tables.length, bytes, ...copied, sequence }
@@ -139,9 +149,10 @@ class BackupRun {
     for (const [level, tables] of version.levels.entries()) {
       for (const table of tables) {
         this.#cancellation.check()
-        const isStored = (await faultOf(table)) === undefined
-        const checksum = await this.#checksumOf(table, known.get(idText(table.id)), isStored)
-        catalogued.push({ level, table, checksum })
+        const stored = await storedTable(this.#source, table)
+        const isStored = (await faultOf(stored)) === undefined
+        const checksum = await this.#checksumOf(table, stored, known.get(idText(stored.id)), isStored)
+        catalogued.push({ level, table, checksum, stored })
         progress.add(table.fileBytes)
       }
     }
@@ -149,13 +160,18 @@ class BackupRun {
   }
 
   // Makes sure that the table is in the repository, and returns the checksum of its file.
-  async #checksumOf(table: TableFile, known: CataloguedTable | undefined, isStored: boolean): Promise<number> {
-    if (isStored && known?.table.fileBytes === table.fileBytes && this.#options.incremental !== false)
+  async #checksumOf(
+    table: TableFile,
+    stored: TableFile,
+    known: CataloguedTable | undefined,
+    isStored: boolean
+  ): Promise<number> {
+    if (isStored && known?.table.fileBytes === stored.fileBytes && this.#options.incremental !== false)
       return known.checksum
-    const checksum = await this.#repository.addTable(this.#source, table, known?.checksum)
-    if (known === undefined && !isStored) this.#made.push(table)
+    const checksum = await this.#repository.addTable(this.#source, table, known?.checksum, stored)
+    if (known === undefined && !isStored) this.#made.push(stored)
     this.#tablesCopied++
-    this.#bytesCopied += table.fileBytes
+    this.#bytesCopied += stored.fileBytes
     return checksum
   }
 }

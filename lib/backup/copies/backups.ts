@@ -32,6 +32,8 @@ export interface BackupInfo {
   readonly sequence: number
   readonly tables: number
   readonly bytes: number
+  /** Only if the database was encrypted. A restore then needs `storageKey`. */
+  readonly isEncrypted?: true
   /** Why the description of the backup cannot be read. The other fields except `id` are 0 or empty in that case. */
   readonly error?: string
 }
@@ -44,6 +46,7 @@ const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
   tables: catalogue?.tables.length ?? 0,
   bytes: bytesOf((catalogue?.tables ?? []).map(({ table }) => table)),
   ...(catalogue?.location === undefined ? {} : { location: catalogue.location }),
+  ...(catalogue?.sealed && { isEncrypted: true }),
   ...(error === undefined ? {} : { error: error.message })
 })
 

@@ -5,10 +5,16 @@
 //
 // Each table has the fields of a manifest line (level, number, id, bounds, counts) and `checksum`, the crc32c of its
 // file.
+//
+// That of an encrypted database has the fields of a key line (disk/data-key.ts), and two more. `sealed` is the catalogue
+// above, sealed with the data key. `outline` is its associated data, and has what works without a key: no options, and
+// only the name, size and checksum of each stored file.
 
+import native from '#native'
 import { dataFormatOf, newestFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
+import { type DataKey, type KeyFields, keyFieldsOf, wrappedIn } from '../../disk/data-key.ts'
 import { formatOf, isKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
 import {
   applyEdit,
@@ -18,12 +24,17 @@ import {
   type TableFile,
   type Version
 } from '../../engine/tree/version.ts'
+import type { Keyring } from './keyring.ts'
 
 export interface CataloguedTable {
   readonly level: number
   readonly table: TableFile
   readonly checksum: number
+  /** Only with `Catalogue.dataKey`: the table with the identity and the size of its file in the repository. */
+  readonly stored?: TableFile | undefined
 }
+
+export const storedOf = ({ table, stored }: CataloguedTable): TableFile => stored ?? table
 
 export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'dataFormat'> {
   readonly id: number
@@ -36,6 +47,15 @@ export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'dataFo
   readonly timeline?: { readonly series: number; readonly line: string } | undefined
   readonly flushed: FlushedState
   readonly tables: readonly CataloguedTable[]
+  /** The key that seals the catalogue and its tables. A decoded catalogue has it after `openCatalogue`. */
+  readonly dataKey?: DataKey | undefined
+  /** Only if the other fields are the outline of an encrypted catalogue. */
+  readonly sealed?: { readonly path: string; readonly wrapped: string; readonly line: SealedLine } | undefined
+}
+
+interface SealedLine extends KeyFields {
+  readonly outline: Omit<CatalogueLine, 'format'>
+  readonly sealed: string
 }
 
 interface CatalogueLine extends Omit<Catalogue, 'tables' | 'dataFormat'> {
@@ -43,7 +63,22 @@ interface CatalogueLine extends Omit<Catalogue, 'tables' | 'dataFormat'> {
   readonly tables: readonly (TableLine & { readonly checksum: number })[]
 }
 
-export function encodeCatalogue({ tables, dataFormat, ...rest }: Catalogue): Buffer {
+const associatedOf = (outline: object): Buffer => Buffer.from(`varve catalogue${JSON.stringify(outline)}`)
+
+export function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Buffer {
+  const plain = encodePlain(catalogue)
+  if (dataKey === undefined) return plain
+  const { id, createdMs, database, location, timeline, flushed, lineage } = catalogue
+  const tables = catalogue.tables.map((one) => {
+    const { id, fileBytes } = lineOfTable({ level: 0, table: storedOf(one) })
+    return { id, fileBytes, checksum: one.checksum }
+  })
+  const outline = { id, createdMs, database, location, timeline, flushed, lineage, tables }
+  const sealed = native.seal(dataKey.secret, associatedOf(outline), plain).toString('base64url')
+  return checkedLine(Buffer.from(JSON.stringify({ ...keyFieldsOf(dataKey.wrapped), outline, sealed })))
+}
+
+function encodePlain({ tables, dataFormat, ...rest }: Catalogue): Buffer {
   const line: CatalogueLine = {
     format: formatOf(
       tables.map(({ table }) => table),
@@ -55,16 +90,16 @@ export function encodeCatalogue({ tables, dataFormat, ...rest }: Catalogue): Buf
   return checkedLine(Buffer.from(JSON.stringify(line)))
 }
 
-/** Decodes the bytes of a catalogue. `path` is named in errors. */
+const damagedCatalogue = (file: string): VarveError =>
+  new VarveError('VARVE_CORRUPTION', `The catalogue of a backup is damaged (${file} at 0).`, { file, offset: 0 })
+
+/** Decodes the bytes of a catalogue, or only its outline if it is encrypted. `path` is named in errors. */
 export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
   const content = contentOfFile(bytes)
-  if (content === undefined) {
-    throw new VarveError('VARVE_CORRUPTION', `The catalogue of a backup is damaged (${path} at 0).`, {
-      file: path,
-      offset: 0
-    })
-  }
-  const { format, tables, ...rest } = JSON.parse(content.toString('utf8')) as CatalogueLine
+  if (content === undefined) throw damagedCatalogue(path)
+  const parsed = JSON.parse(content.toString('utf8')) as CatalogueLine | SealedLine
+  if (parsed.format === 'encrypted') return outlineOf(path, parsed)
+  const { format, tables, ...rest } = parsed
   if (!isKnownFormat(format)) {
     throw new VarveError(
       'VARVE_UNSUPPORTED',
@@ -80,6 +115,28 @@ export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
     ...(format > 2 && { dataFormat: dataFormatOf(format) }),
     tables: tables.map(({ checksum, ...line }) => ({ ...tableOfLine(line), checksum }))
   }
+}
+
+function outlineOf(path: string, line: SealedLine): Catalogue {
+  const sealed = { path, wrapped: wrappedIn(line, path), line }
+  const tables = line.outline.tables.map(({ checksum, ...file }) => ({
+    ...tableOfLine({ ...file, keyFirst: '', keyLast: '' }),
+    checksum
+  }))
+  return { ...line.outline, tables, sealed }
+}
+
+/** Returns the whole catalogue for a restore, and authenticates its outline. `place` is that of the repository. */
+export function openCatalogue(catalogue: Catalogue, keyring: Keyring, place: string): Catalogue {
+  const { sealed } = catalogue
+  keyring.check(sealed?.wrapped, sealed?.path ?? `Backup ${catalogue.id} in ${place}`)
+  if (sealed === undefined) return catalogue
+  const { path, wrapped, line } = sealed
+  const dataKey = keyring.unwrap(wrapped) as DataKey
+  const plain = native.unseal(dataKey.secret, associatedOf(line.outline), Buffer.from(line.sealed, 'base64url'))
+  if (plain === undefined) throw damagedCatalogue(path)
+  const whole = decodeCatalogue(path, plain)
+  return { ...whole, dataKey, tables: whole.tables.map((one, at) => ({ ...one, stored: catalogue.tables[at]?.table })) }
 }
 
 /** With a stored key, leaves out the tables that cannot affect it. */

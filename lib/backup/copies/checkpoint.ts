@@ -43,7 +43,7 @@ export async function checkpoint(
       const tables = version.levels.flat()
       const bytes = bytesOf(tables)
       const progress = new Progress(bytes, options)
-      const target = await Target.make(source.outside, path, 'checkpoint')
+      const target = await Target.make(source.outside, path, 'checkpoint', source.disk.key)
       try {
         for (const table of tables) {
           cancellation.check()

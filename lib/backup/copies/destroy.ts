@@ -2,7 +2,16 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
-import { clusterFileName, isAttemptName, isSocketName, join, parseName, positionName } from '../../disk/files.ts'
+import {
+  clusterFileName,
+  isAttemptName,
+  isSocketName,
+  join,
+  keyNames,
+  parseName,
+  positionName,
+  withoutUsersKey
+} from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
 import { withDisk } from './environment.ts'
@@ -28,12 +37,13 @@ export async function destroy(directory: string): Promise<void> {
 }
 
 // The data goes before CURRENT, and CURRENT before the manifest. So after an interruption `open` reports damage, and
-// does not show a part of the entries.
+// does not show a part of the entries. The copies of the key line go last.
 const order = ['table', 'wal', 'current']
 
 function filesOf(names: readonly string[]): string[] {
-  const rankOf = (name: string): number => order.indexOf(parseName(name).kind) + 1 || order.length + 1
-  return names
+  const rankOf = (name: string): number =>
+    order.indexOf(parseName(name).kind) + 1 || order.length + 2 + keyNames.indexOf(name)
+  return withoutUsersKey(names)
     .filter(
       (name) =>
         isSocketName(name) ||

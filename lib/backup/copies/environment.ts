@@ -4,8 +4,10 @@
 import native from '#native'
 import { noDatabase } from '../../disk/directory.ts'
 import { Disk, isNotFound } from '../../disk/fs.ts'
+import { findKey } from '../../disk/key-files.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
 import { type Environment, realEnvironment } from '../../options/options.ts'
+import { type KeyOption, keyOf } from '../../options/values.ts'
 
 /** Calls `use` with a disk on the file system of the environment, and releases the environment afterwards. */
 export async function withDisk<Result>(
@@ -24,7 +26,7 @@ export async function withDisk<Result>(
  * Calls `use` with a disk that is bound to the directory of a database, and with its absolute path. Rejects with
  * VARVE_NOT_FOUND if the directory is missing, and with VARVE_OTHER_STORE if it is not one of varve.
  */
-export function withDatabase<Result>(
+export function withDirectory<Result>(
   directory: string,
   use: (disk: Disk, path: string, environment: Environment) => Promise<Result>,
   environmentOf: () => Environment = realEnvironment
@@ -41,4 +43,21 @@ export function withDatabase<Result>(
       disk.release()
     }
   }, environmentOf)
+}
+
+/** Like `withDirectory`, with a disk that has the data key. Rejects with VARVE_ENCRYPTION_KEY unless the key fits. */
+export async function withDatabase<Result>(
+  directory: string,
+  options: KeyOption,
+  use: (disk: Disk, path: string, environment: Environment) => Promise<Result>,
+  environmentOf: () => Environment = realEnvironment
+): Promise<Result> {
+  const key = keyOf(options)
+  const useWithKey = async (stored: Disk, path: string, environment: Environment): Promise<Result> => {
+    const names = await stored.list(path)
+    const found = await findKey(stored, path, names, key)
+    if (key !== undefined && found === undefined) throw noDatabase(path)
+    return stored.withKey(found, (disk) => use(disk, path, environment))
+  }
+  return withDirectory(directory, useWithKey, environmentOf)
 }

@@ -10,13 +10,14 @@ import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
 import { catalogueOf } from './backups.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
-import { type Catalogue, narrowed, versionOf } from './catalogue.ts'
+import { type Catalogue, narrowed, openCatalogue, versionOf } from './catalogue.ts'
 import { withDisk } from './environment.ts'
+import { Keyring, type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { Target } from './target.ts'
 
 /** Options of `restore`. */
-export interface RestoreOptions extends CopyOptions, BucketOptions {
+export interface RestoreOptions extends CopyOptions, BucketOptions, StorageKeyOptions {
   /** The number of the backup. Default: the newest backup. */
   readonly backup?: number
   /** Only for an archive: restores the writes up to this time. A text needs its zone, as in `2026-01-31T12:00:00Z`. */
@@ -58,7 +59,8 @@ export async function restoreIn(
 ): Promise<Restored> {
   checkDestination('restore', dest)
   checkPath('restore', directory)
-  checkOptions('restore', options, ['backup', ...bucketOptionNames])
+  checkOptions('restore', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
+  const keyring = new Keyring(options)
   const cancellation = new Cancellation('The restore', options.signal)
   cancellation.check()
   return withDisk(async (disk, environment) => {
@@ -67,7 +69,7 @@ export async function restoreIn(
       const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
       const progress = new Progress(repository.isLocal ? bytes * 2 : bytes, options)
       if (repository.isLocal) await repository.restoreTables(catalogue, undefined, progress, cancellation)
-      const target = await Target.make(disk, path, 'restore')
+      const target = await Target.make(disk, path, 'restore', keyring.keyOfRestored(catalogue.dataKey?.wrapped))
       try {
         await repository.restoreTables(catalogue, target, progress, cancellation)
         await target.finish(versionOf(catalogue), environment.random(16))
@@ -80,7 +82,8 @@ export async function restoreIn(
     return withRepository(disk, dest, 'read', options, async (repository) => {
       let listed = await repository.list()
       for (let attempt = 1; ; attempt++) {
-        const catalogue = narrowed(catalogueOf(repository.place, listed, options.backup), onlyKey)
+        const { place } = repository
+        const catalogue = narrowed(openCatalogue(catalogueOf(place, listed, options.backup), keyring, place), onlyKey)
         try {
           return await restoreOne(repository, catalogue)
         } catch (error) {

@@ -26,7 +26,21 @@ export async function linkFile(disk: Disk, from: string, target: Disk, to: strin
   }
 }
 
-/** Copies a table of the database to `target`, verifies the copy, and returns the checksum of the file. */
+/**
+ * The table with the identity and the size of its stored bytes. An encrypted table has other bytes each time it is sealed,
+ * so the random id with which its pages begin is part of that identity.
+ */
+export async function storedTable({ disk, directory }: CopySource, table: TableFile): Promise<TableFile> {
+  if (disk.key === undefined) return table
+  const fileId = await disk.stored.readRange(join(directory, tableName(table.number)), 0, 8)
+  return {
+    ...table,
+    id: table.id.map((byte, at) => byte ^ (fileId[at] ?? 0)),
+    fileBytes: disk.storedBytes(table.fileBytes)
+  }
+}
+
+/** Copies the stored bytes of a table to `target`, verifies the copy, and returns the checksum of the file. */
 export async function copyTable(
   source: CopySource,
   table: TableFile,
@@ -36,10 +50,10 @@ export async function copyTable(
 ): Promise<number> {
   const { disk, engine } = source
   const from = join(source.directory, tableName(table.number))
-  const { bytes, crc } = await disk.copyFile(from, target, to, cancellation.signal)
-  checkTableSize(from, table, bytes)
+  const { bytes, crc } = await disk.stored.copyFile(from, target.stored, to, cancellation.signal)
+  checkTableSize(from, disk.storedBytes(table.fileBytes), bytes)
   try {
-    await verifyTableOn(target, to, table, cancellation)
+    await target.withKey(disk.key, (copy) => verifyTableOn(copy, to, table, cancellation))
   } catch (error) {
     // If the original is damaged as well, the error names the original.
     await verifyTableFile(engine, from, table, cancellation)
@@ -48,7 +62,7 @@ export async function copyTable(
   return crc
 }
 
-export function checkTableSize(file: string, { fileBytes }: TableFile, bytes: number): void {
+export function checkTableSize(file: string, fileBytes: number, bytes: number): void {
   if (bytes === fileBytes) return
   const offset = Math.min(bytes, fileBytes)
   const message = `A table has ${bytes} bytes instead of ${fileBytes} (${file} at ${offset}).`

@@ -1,6 +1,6 @@
 // Target: turns an empty or missing directory into a database.
 //
-//   lock → tables (written by the caller) → IDENTITY → manifest → sync → CURRENT → sync
+//   lock → tables (written by the caller) → (KEY) → IDENTITY → manifest → sync → CURRENT → sync
 //
 // The directory is a database only once CURRENT exists, so `open` refuses the incomplete files that a crash leaves
 // behind. The copy is a separate database: it has its own identity, and its log begins after the last write in its
@@ -8,20 +8,25 @@
 
 import native from '#native'
 import { invalid } from '../../base/errors.ts'
+import type { DataKey } from '../../disk/data-key.ts'
 import { lockDirectory, makeDirectories, removeLock } from '../../disk/directory.ts'
 import {
   currentName,
   identityName,
   isIgnorable,
   join,
+  keyName,
+  keyNames,
   manifestName,
   parseName,
   restoringName,
   tableName,
-  temporaryName
+  temporaryName,
+  withoutUsersKey
 } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { writeIdentity } from '../../disk/identity.ts'
+import { renewKeyCopies } from '../../disk/key-files.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
 import { lineageOfCopy } from '../../engine/tree/lineage.ts'
 import { encodeState, putInForce } from '../../engine/tree/manifest.ts'
@@ -49,6 +54,7 @@ const manifestNumberOf = ({ levels }: Version): number => 1 + Math.max(0, ...lev
 /** Makes a locked directory with the tables of this version a database. */
 export async function finishCopy(disk: Disk, directory: string, version: Version, identity: Uint8Array): Promise<void> {
   const number = manifestNumberOf(version)
+  if (disk.key !== undefined) await renewKeyCopies(disk, directory)
   await writeIdentity(disk, directory, identity)
   await disk.writeFile(join(directory, manifestName(number)), encodeState(version, number + 1))
   await putInForce(disk, directory, manifestName(number))
@@ -59,7 +65,7 @@ const isRestored = (name: string): boolean =>
 
 /** Removes the files of an incomplete restore, except RESTORE.tmp. */
 export async function removeRestored(disk: Disk, directory: string): Promise<void> {
-  const names = (await disk.list(directory)).filter(isRestored)
+  const names = withoutUsersKey(await disk.list(directory)).filter(isRestored)
   if (names.includes(currentName)) {
     await disk.unlink(join(directory, currentName))
     await disk.syncDirectory(directory)
@@ -92,9 +98,9 @@ export class Target {
 
   /**
    * Creates the directory, or takes over an empty one. The path must be absolute. `what` is the name of the call, for
-   * errors.
+   * errors. With a key, the database is encrypted.
    */
-  static async make(outside: Disk, directory: string, what: 'restore' | 'checkpoint'): Promise<Target> {
+  static async make(outside: Disk, directory: string, what: 'restore' | 'checkpoint', key?: DataKey): Promise<Target> {
     await refuseOtherStore(outside, directory)
     const isThere = (await outside.statIfThere(directory)) !== undefined
     const made = { outside, directory, paths: isThere ? [] : await makeDirectories(outside, directory) }
@@ -102,6 +108,10 @@ export class Target {
     let target: Target | undefined
     try {
       disk = await outside.hold(directory)
+      if (key !== undefined) {
+        disk = disk.encrypted()
+        disk.useKey(key)
+      }
       target = new Target(disk, await lockDirectory(disk, directory, true), made)
       await target.#checkEmpty(what)
       if (what === 'restore') await target.#beginRestore()
@@ -140,6 +150,7 @@ export class Target {
     const { disk } = this
     const name = manifestName(manifestNumberOf(version))
     this.#names.push(identityName, name, temporaryName(identityName), temporaryName(currentName))
+    if (disk.key !== undefined) this.#names.push(temporaryName(keyName), ...keyNames)
     await finishCopy(disk, this.directory, versionOfCopy(version), identity)
     if (this.#isRestore) await disk.unlink(join(this.directory, restoringName))
     native.release(this.#lock)

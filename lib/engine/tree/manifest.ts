@@ -15,9 +15,9 @@
 
 import native from '#native'
 import { type DataFormat, dataFormatOf, newestFormat } from '../../base/data-format.ts'
-import { VarveError } from '../../base/errors.ts'
+import { missingKey, VarveError } from '../../base/errors.ts'
 import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
-import { currentName, join, manifestName, temporaryName } from '../../disk/files.ts'
+import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
 import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
 import { finishable, outcome } from '../../disk/jobs.ts'
 import {
@@ -60,7 +60,8 @@ export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'
 }
 
 interface EditLine extends Pick<VersionEdit, 'options' | 'lineage'> {
-  readonly format?: number
+  /** 'encrypted' is that of a key line, which an encrypted disk does not show. */
+  readonly format?: number | 'encrypted'
   readonly add?: readonly TableLine[]
   readonly remove?: readonly { readonly level: number; readonly number: number }[]
   readonly garbage?: Readonly<Record<number, number>>
@@ -127,7 +128,7 @@ function editOf(line: EditLine): VersionEdit {
     ...(line.member === undefined ? {} : { member: line.member }),
     options: line.options,
     lineage: line.lineage,
-    dataFormat: dataFormatOf(line.format)
+    dataFormat: dataFormatOf(Number(line.format))
   }
 }
 
@@ -157,6 +158,7 @@ export function readManifest(path: string, bytes: Buffer): ManifestContents {
         offset: at
       })
     }
+    if (line.format === 'encrypted') throw missingKey(parentOf(path))
     if (edits === 0 && !isKnownFormat(line.format)) {
       throw new VarveError(
         'VARVE_UNSUPPORTED',

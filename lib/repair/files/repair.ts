@@ -18,9 +18,10 @@ import { withDatabase } from '../../backup/copies/environment.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { lockDirectory, noDatabase } from '../../disk/directory.ts'
-import { clusterFileName, identityName, join, parseName, walName } from '../../disk/files.ts'
+import { clusterFileName, identityName, join, keyName, keyNames, parseName, walName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { checkIdentity } from '../../disk/identity.ts'
+import { applyKey, checkKeyCopy } from '../../disk/key-files.ts'
 import { newLineage } from '../../engine/tree/lineage.ts'
 import {
   emptyVersion,
@@ -31,6 +32,7 @@ import {
   withoutMembership
 } from '../../engine/tree/version.ts'
 import type { Environment } from '../../options/options.ts'
+import { type KeyOption, keyOf } from '../../options/values.ts'
 import { type ExaminedLog, examineLog, type SavedLog, saveLog } from './log.ts'
 import type { DamagedFile } from './lost.ts'
 import { damageOf, type FoundState, findState, twice } from './state.ts'
@@ -38,7 +40,7 @@ import { switchTo } from './switch.ts'
 import { type Examined, examineTable, mergeTables, type RepairContext } from './tables.ts'
 import { dropLostReferences, holdsValues, withUncountedGarbage } from './values.ts'
 
-export interface FileRepairOptions extends CopyOptions {
+export interface FileRepairOptions extends CopyOptions, KeyOption {
   readonly isDryRun: boolean
   readonly cancellation: Cancellation
 }
@@ -62,11 +64,14 @@ export function repairFiles(
   const { isDryRun, cancellation } = options
   return withDatabase(
     directory,
+    options,
     async (disk, path, environment) => {
       await checkIsDatabase(disk, path)
       const lock = await lockDirectory(disk, path, !isDryRun)
       const engine = native.createEngine(disk.executor, disk.fs, 0)
       try {
+        // The key may have changed before the lock was taken.
+        if (disk.key !== undefined) await applyKey(disk, path, keyOf(options))
         const names = await disk.list(path)
         let number = 0
         const context: RepairContext = {
@@ -150,8 +155,9 @@ class RepairRun {
     const examined = await this.#examineTables(options)
     const isLossy = examined.some((one) => (one.damaged?.lost.length ?? 0) > 0)
     const log = await this.#saveLog(examined, isLossy, found)
+    if (!this.#state.hasEdits && log.saved?.upTo.sequence === 0) this.#checkIsPlain()
     const tables = examined.flatMap((one) => one.damaged ?? [])
-    const files = [...damaged, ...identity, ...tables, ...log.damaged]
+    const files = [...damaged, ...identity, ...(await this.#examineKeyCopies()), ...tables, ...log.damaged]
     const report = {
       ok: files.length === 0,
       files,
@@ -188,6 +194,26 @@ class RepairRun {
     } catch (error) {
       return [{ name: identityName, error: damageOf(error).message, lost: [] }]
     }
+  }
+
+  async #examineKeyCopies(): Promise<DamagedFile[]> {
+    const { disk, directory } = this.#context
+    const damaged: DamagedFile[] = []
+    for (const name of disk.key === undefined ? [] : keyNames) {
+      await twice(() => checkKeyCopy(disk, directory, name)).catch((error: unknown) =>
+        damaged.push({ name, error: damageOf(error).message, lost: [] })
+      )
+    }
+    return damaged
+  }
+
+  // If nothing at all can be read, the files of an encrypted database may be intact under another data key.
+  #checkIsPlain(): void {
+    const { disk, directory } = this.#context
+    if (disk.key === undefined) return
+    const file = join(directory, keyName)
+    const text = `The data key in ${file} fits no file with data, so nothing was changed. Copy KEY from a checkpoint or a restored backup that was made since the last rewrite, and repair again.`
+    throw new VarveError('VARVE_CORRUPTION', text, { file, offset: 0 })
   }
 
   async #examineTables(options: CopyOptions): Promise<readonly Examined[]> {

@@ -4,7 +4,7 @@
 // manifest the levels are unknown. All tables are then considered live, except those that a readable line removes.
 
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
-import { VarveError } from '../../base/errors.ts'
+import { isKeyError, VarveError } from '../../base/errors.ts'
 import { currentName, join, parseName, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { currentManifest, readableEdits, readManifest } from '../../engine/tree/manifest.ts'
@@ -17,6 +17,8 @@ export interface FoundState {
   readonly version: Version | undefined
   /** The live tables. `file` is undefined for tables that no readable line describes. */
   readonly tables: readonly { readonly number: number; readonly file: TableFile | undefined }[]
+  /** Whether any line of a manifest is readable. */
+  readonly hasEdits: boolean
   /** The highest flushed sequence that any readable line names. */
   readonly flushedSequence: number
   /** The options that the readable lines have. */
@@ -83,6 +85,7 @@ export async function findState(disk: Disk, directory: string, names: readonly s
       return {
         version,
         tables,
+        hasEdits: true,
         flushedSequence: version.flushed.sequence,
         options: version.options,
         dataFormat: version.dataFormat ?? 1,
@@ -116,6 +119,8 @@ async function readManifests(
       bytes = await twice(() => disk.readFile(path))
       read.push({ name, bytes, contents: readManifest(path, bytes) })
     } catch (error) {
+      // An interrupted rewrite leaves a manifest of its other state.
+      if (isKeyError(error) && name !== (await currentManifest(disk, directory).catch(() => undefined))) continue
       note(name, damageOf(error).message)
       read.push({ name, bytes, contents: undefined })
     }
@@ -154,13 +159,14 @@ const tablesOf = (names: readonly string[]): number[] =>
 function guessState(
   manifests: readonly ReadManifest[],
   names: readonly string[]
-): Pick<FoundState, 'tables' | 'flushedSequence' | 'options' | 'dataFormat'> {
+): Pick<FoundState, 'tables' | 'hasEdits' | 'flushedSequence' | 'options' | 'dataFormat'> {
   const live = new Map<number, TableFile | undefined>()
   const removed = new Set<number>()
   let flushedSequence = 0
   let options: StoredOptions | undefined
   let dataFormat: DataFormat = 1
-  for (const edit of [...manifests].reverse().flatMap(({ bytes }) => readableEdits(bytes))) {
+  const edits = [...manifests].reverse().flatMap(({ bytes }) => readableEdits(bytes))
+  for (const edit of edits) {
     for (const { number } of edit.remove) {
       removed.add(number)
       live.delete(number)
@@ -174,5 +180,6 @@ function guessState(
     dataFormat = laterFormat(dataFormat, edit.dataFormat)
   }
   for (const number of tablesOf(names)) if (!removed.has(number) && !live.has(number)) live.set(number, undefined)
-  return { tables: [...live].map(([number, file]) => ({ number, file })), flushedSequence, options, dataFormat }
+  const tables = [...live].map(([number, file]) => ({ number, file }))
+  return { tables, hasEdits: edits.length > 0, flushedSequence, options, dataFormat }
 }

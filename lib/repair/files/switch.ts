@@ -7,9 +7,10 @@
 // repair finds the complete new manifest in it.
 
 import { linkFile } from '../../backup/copies/tables.ts'
-import { currentName, join, manifestName, parseName, tableName } from '../../disk/files.ts'
+import { currentName, join, keyName, manifestName, parseName, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { writeIdentity } from '../../disk/identity.ts'
+import { renewKeyCopies } from '../../disk/key-files.ts'
 import { encodeState, putInForce } from '../../engine/tree/manifest.ts'
 import type { Version } from '../../engine/tree/version.ts'
 import type { RepairContext } from './tables.ts'
@@ -54,6 +55,7 @@ export async function switchTo(context: RepairContext, to: Switch): Promise<stri
     }
     if (to.replacesIdentity) await writeIdentity(disk, directory, random(16))
     await putInForce(disk, directory, name)
+    if (disk.key !== undefined) await renewKeyCopies(disk, directory)
     const live = new Set(to.version.levels.flat().map(({ number }) => tableName(number)))
     const scaffolding = made.filter((one) => parseName(one).kind === 'table' && !live.has(one))
     for (const one of scaffolding) await disk.unlink(join(directory, one)).catch(() => undefined)
@@ -65,8 +67,12 @@ export async function switchTo(context: RepairContext, to: Switch): Promise<stri
   }
 }
 
-// Links or copies the originals to a new directory lost/<n>.
-async function keepOriginals(disk: Disk, directory: string, originals: readonly string[]): Promise<string> {
+// Links or copies the originals to a new directory lost/<n>, with the key line that they need.
+async function keepOriginals(
+  { stored: disk, key }: Disk,
+  directory: string,
+  originals: readonly string[]
+): Promise<string> {
   const lost = join(directory, 'lost')
   await disk.makeDirectory(lost)
   await disk.syncDirectory(directory)
@@ -78,6 +84,7 @@ async function keepOriginals(disk: Disk, directory: string, originals: readonly 
       const isLinked = await linkFile(disk, join(directory, name), disk, join(kept, name))
       if (!isLinked) await disk.copyFile(join(directory, name), disk, join(kept, name))
     }
+    if (key !== undefined) await disk.writeFile(join(kept, keyName), key.line)
     await disk.syncDirectory(kept)
     await disk.syncDirectory(lost)
     return kept

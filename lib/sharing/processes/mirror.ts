@@ -11,7 +11,7 @@
 
 import native from '#native'
 import { noBytes, noop } from '../../base/empty.ts'
-import { VarveError } from '../../base/errors.ts'
+import { asRewritten, VarveError } from '../../base/errors.ts'
 import { currentName, join, parseName, tableName, walName } from '../../disk/files.ts'
 import { attempt, type Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
@@ -129,7 +129,7 @@ export class Mirror {
         this.#closeTail()
         errors = failed === this.#manifest ? errors + 1 : 1
         failed = this.#manifest
-        if (errors === sameErrorsMax) throw error
+        if (errors === sameErrorsMax) throw asRewritten(error, this.#context.directory)
       }
     }
   }

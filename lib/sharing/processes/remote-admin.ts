@@ -117,11 +117,11 @@ export class RemoteAdmin implements Admin {
     const { owned } = this.#process
     const local = this.#local.stats()
     const owner = owned?.admin.stats() ?? structuredClone(this.#ownerStats) ?? local
-    const { reads, levels, values, spaces, transactions, snapshots, iterators } = local
+    const { reads, levels, values, spaces, transactions, snapshots, iterators, encryption } = local
     const { walBytesAppended, walSyncs } = owner.reads
     const own = { reads: { ...reads, walBytesAppended, walSyncs }, transactions, snapshots, iterators }
     const shared = { ...this.#process.ownership, isOwner: owned !== undefined }
-    return { ...owner, ...own, levels, values, spaces, shared }
+    return { ...owner, ...own, levels, values, spaces, encryption, shared }
   }
 
   logState(): native.LogState {

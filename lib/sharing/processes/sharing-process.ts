@@ -11,10 +11,10 @@ import { closeComponents } from '../../components/closing.ts'
 import { Components } from '../../components/components.ts'
 import { createEngine } from '../../components/memory-budget.ts'
 import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
-import { enter } from '../../components/recovery.ts'
+import { checkDirectory, enter } from '../../components/recovery.ts'
 import type { Stats } from '../../components/stats.ts'
 import { Disk } from '../../disk/fs.ts'
-import { refuseOtherStore } from '../../disk/other-stores.ts'
+import { applyKey } from '../../disk/key-files.ts'
 import type { Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import { IndexedSpace, logWarning } from '../../indexes/local/indexed-space.ts'
@@ -43,7 +43,7 @@ export async function openSharingProcess(path: string, settings: Settings, candi
   try {
     const outside = new Disk(environment.fs, environment.executor)
     const directory = outside.absolute(path)
-    await refuseOtherStore(outside, directory)
+    await checkDirectory(outside, directory, settings)
     const disk = await enter(outside, directory, settings)
     const empty = emptyState(disk, createEngine(disk, settings))
     components = new Components(directory, { ...settings, attach: true }, environment, empty, createMode)
@@ -111,6 +111,9 @@ class SharingProcess implements AccessRules {
 
   async #load(): Promise<void> {
     await this.#election.start()
+    // The first owner creates the data key.
+    const { recovered, directory, settings } = this.#components
+    if (settings.encryptionKey !== undefined) await applyKey(recovered.disk, directory, settings.encryptionKey)
     await this.#source.greet()
     await this.#followInSlices()
     this.#alarm.set(followMs.busy)

@@ -3,7 +3,7 @@
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'
-import { VarveError } from '../../base/errors.ts'
+import { asRewritten, VarveError } from '../../base/errors.ts'
 import { History } from '../../changes/history.ts'
 import { LocalSource } from '../../changes/source.ts'
 import { Components } from '../../components/components.ts'
@@ -14,6 +14,7 @@ import { enter, type Role, unlocked } from '../../components/recovery.ts'
 import { identityName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import { checkIdentity } from '../../disk/identity.ts'
+import { applyKey } from '../../disk/key-files.ts'
 import { KeptView } from '../../engine/read/kept-view.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
 import { IndexedSpace } from '../../indexes/local/indexed-space.ts'
@@ -40,6 +41,7 @@ export async function openLiveReader(
   }
   let components: Components | undefined
   try {
+    if (settings.encryptionKey !== undefined) await applyKey(disk, directory, settings.encryptionKey)
     if ((await disk.list(directory)).includes(identityName)) await checkIdentity(disk, directory)
     const state = await new LiveRecovery(context).run()
     if (state === 'member') return undefined
@@ -48,7 +50,10 @@ export async function openLiveReader(
     components = new Components(directory, settings, environment, recovered, (own) => new LiveReader(own, context).mode)
     return components
   } finally {
-    if (components === undefined) for (const handle of [engine, disk.fs]) native.release(handle)
+    if (components === undefined) {
+      native.release(engine)
+      disk.release()
+    }
   }
 }
 
@@ -86,7 +91,9 @@ class LiveReader {
     const { engine, directory, tree, time, log, spaces } = this.#components
     this.#components.checkOpen()
     const tables = tree.openFiles().map((file) => [file, tree.table(file.number)] as const)
-    const state = await new LiveRecovery(this.#context, tables).run()
+    const state = await new LiveRecovery(this.#context, tables).run().catch((error: unknown) => {
+      throw asRewritten(error, directory)
+    })
     if (state === 'member') {
       const text = `${directory} has become the directory of a cluster member. Read it through the server.`
       throw new VarveError('VARVE_MEMBER', text, { file: directory })

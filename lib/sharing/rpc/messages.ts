@@ -64,6 +64,7 @@ export interface SentError {
   readonly code?: ErrorCode
   readonly file?: string | undefined
   readonly offset?: number | undefined
+  readonly key?: VarveError['key']
 }
 
 export type Result = boolean | number | string | null
@@ -141,7 +142,7 @@ export function sentError(cause: unknown): SentError {
   const error = toVarveError(cause)
   const { message } = error
   return error instanceof VarveError
-    ? { message, code: error.code, file: error.file, offset: error.offset }
+    ? { message, code: error.code, file: error.file, offset: error.offset, key: error.key }
     : { message }
 }
 

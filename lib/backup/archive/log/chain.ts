@@ -4,18 +4,22 @@
 // millions of them. So listings begin at a base or at a log object that is known to exist.
 
 import { isCorruption, VarveError } from '../../../base/errors.ts'
+import type { Disk } from '../../../disk/fs.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
+import type { Keyring } from '../../copies/keyring.ts'
 import { cataloguePattern, digitsOf } from '../../copies/repository/files.ts'
 import {
   damagedLogObject,
   decodeLogObject,
+  type EncodedObject,
   encodeLogObject,
   type Link,
   type LogObject,
   type LogObjectHeader
 } from './log-object.ts'
+import { isSealedBodyIntact, sealLogObject, unsealLogObject } from './sealing.ts'
 
 export interface ListedObject {
   readonly number: number
@@ -60,11 +64,21 @@ export function unlessDamagedOrCold(error: unknown): undefined {
   return undefined
 }
 
+export interface ChainKeys {
+  /** Opens the log objects that are read. */
+  readonly keyring: Keyring
+  /** Its data key, if it has one, seals the log objects that are created. */
+  readonly disk: Pick<Disk, 'key' | 'executor'>
+}
+
 export class Chain {
   readonly bucket: Bucket
   readonly signal: AbortSignal
+  readonly keys: ChainKeys | undefined
 
-  constructor(bucket: Bucket, signal: AbortSignal) {
+  /** Without keys, it reads only the headers of encrypted log objects. */
+  constructor(bucket: Bucket, signal: AbortSignal, keys?: ChainKeys) {
+    this.keys = keys
     this.bucket = bucket
     this.signal = signal
   }
@@ -157,7 +171,19 @@ export class Chain {
     const name = logObjectName(number)
     const bytes = await this.bucket.get(name, { signal: this.signal })
     if (bytes === undefined) throw this.damage(number, 'is missing')
-    return decodeLogObject(this.bucket.urlOf(name), number, bytes)
+    const object = decodeLogObject(this.bucket.urlOf(name), number, bytes)
+    if (object.link.key === undefined) return object
+    if (!isSealedBodyIntact(object)) throw this.damage(number, 'does not match its checksum')
+    const key = this.keys?.keyring.unwrap(object.link.key)
+    if (this.keys === undefined || key === undefined) return object
+    const unsealed = await unsealLogObject(this.keys.disk.executor, key, object)
+    if (unsealed === undefined) throw this.damage(number, 'is not authentic')
+    return unsealed
+  }
+
+  /** Throws if the log object needs another key, or is plain although the keys require authentic ones. */
+  checkKey({ number, key }: Link): void {
+    this.keys?.keyring.check(key, this.bucket.urlOf(logObjectName(number)))
   }
 
   /** The header of the last log object. If that is damaged, the error says what to do. */
@@ -214,9 +240,12 @@ export class Chain {
   }
 
   /** Resolves to undefined if the log object exists already. */
-  async create(header: LogObjectHeader, packed?: Buffer): Promise<ReturnType<typeof encodeLogObject> | undefined> {
+  async create(header: LogObjectHeader, packed?: Buffer): Promise<EncodedObject | undefined> {
     const options = { signal: this.signal }
-    const object = encodeLogObject(header, packed)
+    const disk = this.keys?.disk
+    const object = disk?.key
+      ? await sealLogObject(disk.executor, disk.key, header, packed)
+      : encodeLogObject(header, packed)
     await this.bucket.checkConditionalWrites(options)
     return (await this.bucket.create(logObjectName(header.number), object.bytes, options)) ? object : undefined
   }

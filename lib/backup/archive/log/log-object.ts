@@ -10,6 +10,12 @@
 // it has `allowsCollections`. With data format 4 it has `"format":2`, and with 5 `"format":3`, so that earlier versions
 // refuse to replay it.
 //
+// An encrypted database adds 100 to the format, because earlier versions take anything but a number for damage. The header
+// then has the wrapped `key`, and zeros for the checksums of the records. In objects of all kinds, the body is
+//
+//   sealed := seal(data key, "varve log" · JSON, fixed32 bodyCrc · fixed32 contentsCrc · packed records)
+//   body   := sealed · fixed32 CRC-32C of `sealed`
+//
 // 1. A log object is only created if its name is free, and never changes. So only one writer can continue a log object.
 // 2. Each header has the checksum of the header before it, and that of its own records.
 // 3. Each header has all that a writer needs to continue, because earlier log objects may be pruned.
@@ -130,19 +136,28 @@ export interface LogObjectHeader {
 /** A header with the checksum that the next log object names. */
 export interface Link extends LogObjectHeader {
   readonly checksum: number
+  /** The wrapped key, if the writer was encrypted. */
+  readonly key?: string | undefined
+  /** The reader lacks that key. So the header is not authenticated, and the records are unknown. */
+  readonly isSealed?: boolean | undefined
 }
 
 export interface LogObject {
   readonly link: Link
   readonly body: Buffer
+  /** The text of the header. */
+  readonly json: Buffer
 }
 
 /** Enough for a header with all sessions of a lineage. */
 export const headerBytesMax: number = 12 << 10
+/** A wrapped key adds less than this to a header. */
+const keyBytesMax = 128
+const encryptedFormats = 100
 
 /** The header that follows `link` and changes nothing else. */
 export function following(link: Link, kind: LogObjectHeader['kind'], createdMs: number): LogObjectHeader {
-  const { checksum, records: _, ...rest } = link
+  const { checksum, records: _, key: _key, isSealed: _isSealed, ...rest } = link
   return { ...rest, number: link.number + 1, previous: checksum, kind, createdMs: Math.floor(createdMs) }
 }
 
@@ -176,15 +191,20 @@ export function datesOf({ records }: LogObjectHeader): DateRange[] {
   return ranges
 }
 
+export interface EncodedObject {
+  readonly link: Link
+  readonly bytes: Buffer
+}
+
+/** `key` is the wrapped key of an encrypted writer. */
+export function jsonOf({ dataFormat, ...rest }: LogObjectHeader, key?: string): Buffer {
+  const format = Math.max(1, dataFormat - 2) + (key === undefined ? 0 : encryptedFormats)
+  return Buffer.from(JSON.stringify({ format, key, ...rest, allowsCollections: dataFormat > 1 }))
+}
+
 /** `packed` has `headerBytesMax` free bytes before the body, so that the body is not copied. */
-export function encodeLogObject(
-  header: LogObjectHeader,
-  packed?: Buffer
-): { readonly link: Link; readonly bytes: Buffer } {
-  const { dataFormat, ...rest } = header
-  const json = Buffer.from(
-    JSON.stringify({ format: Math.max(1, dataFormat - 2), ...rest, allowsCollections: dataFormat > 1 })
-  )
+export function encodeLogObject(header: LogObjectHeader, packed?: Buffer): EncodedObject {
+  const json = jsonOf(header)
   const line = checkedLine(json)
   assert(line.length <= headerBytesMax, `the header of a log object has ${line.length} bytes`)
   const bytes = packed?.subarray(headerBytesMax - line.length) ?? line
@@ -195,30 +215,30 @@ export function encodeLogObject(
 export const damagedLogObject = (url: string, fault: string): VarveError =>
   new VarveError('VARVE_CORRUPTION', `A log object of the archive ${fault} (${url}).`, { file: url })
 
-/** Checks the header. The records are checked when they are unpacked. `url` is named in errors. */
+/** Checks the header. The records are checked when they are unpacked, and an encrypted body when it is unsealed. `url` is named in errors. */
 export function decodeLogObject(url: string, number: number, bytes: Buffer): LogObject {
-  const end = bytes.subarray(0, headerBytesMax).indexOf(10)
+  const end = bytes.subarray(0, headerBytesMax + keyBytesMax).indexOf(10)
   const json = end < 0 ? undefined : contentOf(bytes.subarray(0, end))
   if (json === undefined) throw damagedLogObject(url, 'does not match its checksum')
-  const { format, allowsCollections, ...rest } = parsed(json)
+  const { format: stated, allowsCollections, key, isSealed: _, ...rest } = parsed(json)
+  const isSealed = typeof key === 'string'
+  const format = isCount(stated) && isSealed ? (stated as number) - encryptedFormats : stated
   if (isCount(format) && (format < 1 || format > 3)) {
-    const text = `The archive has format ${format}; this varve reads 1 to 3 (${url}).`
+    const text = `The archive has format ${stated}; this varve reads 1 to 3 (${url}).`
     throw new VarveError('VARVE_UNSUPPORTED', text, { file: url })
   }
   const body = bytes.subarray(end + 1)
   const dataFormat = format === 3 ? 5 : format === 2 ? 4 : allowsCollections ? 3 : 1
   const header: Partial<LogObjectHeader> = { ...rest, dataFormat }
   const statesFormat = isCount(format) && typeof allowsCollections === 'boolean'
-  if (!statesFormat || !isHeader(header) || (header.kind === 'records') !== body.length > 0) {
+  if (!statesFormat || !isHeader(header) || (isSealed || header.kind === 'records') !== body.length > 0) {
     throw damagedLogObject(url, 'is malformed')
   }
   if (header.number !== number) throw damagedLogObject(url, `is a copy of log object ${header.number}`)
-  return { link: { ...header, checksum: native.crc32c(json) >>> 0 }, body }
+  return { link: { ...header, checksum: native.crc32c(json) >>> 0, ...(isSealed && { key, isSealed }) }, body, json }
 }
 
-function parsed(
-  json: Buffer
-): Partial<LogObjectHeader> & { readonly format?: unknown; readonly allowsCollections?: unknown } {
+function parsed(json: Buffer): Partial<Link> & { readonly format?: unknown; readonly allowsCollections?: unknown } {
   try {
     return JSON.parse(json.toString('utf8')) ?? {}
   } catch {

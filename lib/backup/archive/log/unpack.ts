@@ -24,6 +24,7 @@ export function unpack(
 
 /** Checks all records of a log object, and returns them decompressed. */
 export async function contentsOf(chain: Chain, executor: native.Executor, object: LogObject): Promise<Buffer> {
+  chain.checkKey(object.link)
   const { records } = object.link
   if (records === undefined) return noBytes
   const after = { index: records.firstIndex - 1, term: 0, sequence: 0, timeMs: 0 }
@@ -37,6 +38,7 @@ async function runJob(
   { link, body }: LogObject,
   asked: Omit<native.UnpackRequest, 'bodyCrc'>
 ): Promise<native.UnpackedRecords> {
+  if (link.isSealed) chain.checkKey(link)
   const request = { ...asked, bodyCrc: link.records?.bodyCrc ?? 0 }
   const unpacked = await outcome(native.unpackRecords(executor, body, request)).catch((cause: unknown) => {
     const error = toVarveError(cause)

@@ -7,27 +7,30 @@
 
 import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
-import { currentName, join, parentOf, parseName, restoringName, tableName } from '../../../disk/files.ts'
+import { currentName, holdsData, join, parentOf, restoringName, tableName } from '../../../disk/files.ts'
 import { Disk } from '../../../disk/fs.ts'
+import { applyKey, checkKeyNameIsFree } from '../../../disk/key-files.ts'
 import { lineageOf, withNewLineage } from '../../../engine/tree/lineage.ts'
 import { currentManifest, readManifest } from '../../../engine/tree/manifest.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
 import { parseLocation } from '../../../options/bucket.ts'
 import type { Environment, Settings } from '../../../options/options.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
+import { Keyring } from '../../copies/keyring.ts'
 import { beginRestore, finishCopy, removeRestored, versionOfCopy } from '../../copies/target.ts'
 import { type Archive, withArchive } from '../archive.ts'
 import { RestoredHistory } from '../history/history.ts'
 import type { SegmentsContext } from '../history/segments.ts'
 import type { Chain } from '../log/chain.ts'
 import { busyWriter, Fence, fenceTimeoutMs } from '../writer/fence.ts'
-import { Restoration } from './restore.ts'
+import { baseOf, Restoration } from './restore.ts'
 import { routeTo } from './spans.ts'
 
 /** Limits the rounds that catch up with the writer, both before and after the fence. */
 const roundsMax = 4
 
-const holdsData = (name: string): boolean => ['table', 'wal', 'manifest'].includes(parseName(name).kind)
+const keyAdvice =
+  'restoreIfMissing has only the key of open. Restore the archive with restore() or varve restore, which take several keys and can accept plain objects.'
 
 /** Changes nothing if the directory has a database, or if the archive is empty. */
 export async function restoreMissing(
@@ -37,12 +40,14 @@ export async function restoreMissing(
   { fs, executor, random }: Environment
 ): Promise<void> {
   const names = await disk.list(directory)
-  if (names.includes(currentName) && !(names.includes(restoringName) && (await isUnopened(disk, directory)))) return
+  if (names.includes(currentName) && !(names.includes(restoringName) && (await isUnopened(disk, directory, settings))))
+    return
   const options = settings.archive as ArchiveSettings
   const outside = new Disk(fs, executor)
   const cancellation = new Cancellation('The restore', options.signal)
+  const keyring = new Keyring({ storageKey: settings.encryptionKey }, keyAdvice)
   const unlessEmpty = (use: (archive: Archive) => Promise<void>): Promise<void> =>
-    withArchive(outside, options.url, options, cancellation, async (archive) =>
+    withArchive(outside, options.url, { ...options, keys: { keyring, disk } }, cancellation, async (archive) =>
       (await archive.chain.findEnd()).number === 0 ? checkMounted(outside, options.url) : use(archive)
     )
   // These files may have writes that the archive lacks. If that is empty, the first `open` was interrupted.
@@ -50,9 +55,10 @@ export async function restoreMissing(
     const text = `${directory} holds files of a database but no CURRENT. Repair it, or empty it to restore the archive.`
     return unlessEmpty(() => Promise.reject(new VarveError('VARVE_CORRUPTION', text, { file: directory })))
   }
+  if (settings.encryptionKey !== undefined) await checkKeyNameIsFree(disk, directory)
   await beginRestore(disk, directory)
   try {
-    await unlessEmpty((archive) => takeOver(archive, { disk, directory, random }, settings, cancellation))
+    await unlessEmpty((archive) => takeOver(archive, keyring, { disk, directory, random }, settings, cancellation))
   } catch (error) {
     await cleanUp(disk, directory).catch(() => undefined)
     throw error
@@ -61,7 +67,8 @@ export async function restoreMissing(
 }
 
 // A restore that no `open` has completed has no writes of its own, and the former writer may have continued since.
-async function isUnopened(disk: Disk, directory: string): Promise<boolean> {
+async function isUnopened(disk: Disk, directory: string, { encryptionKey }: Settings): Promise<boolean> {
+  await applyKey(disk, directory, encryptionKey)
   const path = join(directory, (await currentManifest(disk, directory)) as string)
   const { fork, sessions } = lineageOf(readManifest(path, await disk.readFile(path)).version)
   return fork?.seal !== undefined && sessions.length === 0
@@ -69,12 +76,15 @@ async function isUnopened(disk: Disk, directory: string): Promise<boolean> {
 
 async function takeOver(
   archive: Archive,
+  keyring: Keyring,
   place: SegmentsContext,
   settings: Settings,
   cancellation: Cancellation
 ): Promise<void> {
   const [{ chain }, { disk, directory, random }] = [archive, place]
   const route = await routeTo(archive, {})
+  const key = keyring.keyOfRestored(baseOf(route, archive, keyring).dataKey?.wrapped)
+  if (key !== undefined) disk.useKey(key)
   // Credentials that cannot write fail before the download.
   await chain.bucket.checkConditionalWrites({ signal: chain.signal })
   const target = { disk, directory, pathOf: ({ number }: { number: number }) => join(directory, tableName(number)) }
@@ -84,7 +94,8 @@ async function takeOver(
   const onProgress = (done: number, total: number): void => {
     if (!fence.isSet) settings.archive?.onProgress?.(done, total)
   }
-  const restoration = new Restoration({ archive, moment: {}, target, random, cancellation, onProgress, history }, route)
+  const context = { archive, keyring, moment: {}, target, random, cancellation, onProgress, history }
+  const restoration = new Restoration(context, route)
   try {
     await restoration.load()
     const seal = await catchUpToFence(chain, restoration, fence)

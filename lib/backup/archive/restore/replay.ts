@@ -46,6 +46,7 @@ export async function replay(context: ReplayContext, listed: readonly ListedObje
     let before: Link | undefined
     for (const [{ bytes }, read] of chain.readAhead(listed)) {
       const object = await read
+      chain.checkKey(object.link)
       checkFollows(chain, object.link, before)
       before = object.link
       if (await state.add(object)) break

@@ -5,7 +5,8 @@ import { invalid, isCorruption, VarveError } from '../../../base/errors.ts'
 import { join, parseName } from '../../../disk/files.ts'
 import { bytesOf, emptyVersion, type Version } from '../../../engine/tree/version.ts'
 import { type Cancellation, type CopyOptions, Progress } from '../../copies/cancellation.ts'
-import { type Catalogue, idText, narrowed } from '../../copies/catalogue.ts'
+import { type Catalogue, idText, narrowed, openCatalogue } from '../../copies/catalogue.ts'
+import type { Keyring } from '../../copies/keyring.ts'
 import { attemptsMax, prunedMeanwhile, type Restored, type RestoreOptions } from '../../copies/restore.ts'
 import type { Target } from '../../copies/target.ts'
 import type { Archive } from '../archive.ts'
@@ -13,7 +14,7 @@ import type { RestoredHistory } from '../history/history.ts'
 import { bytesOfObjects, type ListedObject } from '../log/chain.ts'
 import { clockOf, type Link } from '../log/log-object.ts'
 import { type ReplayContext, replay } from './replay.ts'
-import { type Moment, type Route, routeTo } from './spans.ts'
+import { emptyBase, type Moment, type Route, routeTo } from './spans.ts'
 
 /** Without a zone, the moment would depend on the machine. */
 const timePattern = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i
@@ -43,6 +44,7 @@ export function momentOf({ time, sequence, backup }: RestoreOptions): Moment {
 
 export interface RestorationContext extends Pick<ReplayContext, 'moment' | 'random'> {
   readonly archive: Archive
+  readonly keyring: Keyring
   readonly target: Pick<Target, 'disk' | 'directory' | 'pathOf'>
   readonly cancellation: Cancellation
   readonly onProgress: CopyOptions['onProgress']
@@ -50,6 +52,10 @@ export interface RestorationContext extends Pick<ReplayContext, 'moment' | 'rand
   /** A stored key. The result is valid only for that key. */
   readonly onlyKey?: Buffer | undefined
 }
+
+/** The whole catalogue of a route's base. The empty database with which a log may begin needs no key. */
+export const baseOf = ({ base }: Route, { repository }: Archive, keyring: Keyring): Catalogue =>
+  base === emptyBase ? base : openCatalogue(base, keyring, repository.place)
 
 /** Fills a directory with the tables of a moment. The caller makes it a database, or removes its files. */
 export class Restoration {
@@ -108,8 +114,8 @@ export class Restoration {
   }
 
   async #loadRoute(): Promise<void> {
-    const { archive, target, cancellation, history, onlyKey } = this.#context
-    const base = narrowed(this.#route.base, onlyKey)
+    const { archive, target, cancellation, history, onlyKey, keyring } = this.#context
+    const base = narrowed(baseOf(this.#route, archive, keyring), onlyKey)
     await this.#removeTablesExcept(base)
     const lacking = base.tables.filter(({ table }) => !this.#downloaded.has(table.number))
     const listed = await archive.chain.listExpected(Math.max(1, base.id), this.lastNumber)
@@ -118,7 +124,7 @@ export class Restoration {
         await archive.repository.restoreTables({ ...base, tables: [one] }, target, progress, cancellation)
         this.#downloaded.set(one.table.number, idText(one.table.id))
       }
-      await history?.begin(this.#route)
+      await history?.begin({ ...this.#route, base })
       await this.#replay(base, listed, progress)
     })
   }

@@ -35,7 +35,7 @@ export interface Route {
   readonly timeMs?: number | undefined
 }
 
-const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
+export const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
 
 /** Whether the times of the records and bases may differ from their dates, or from their order. */
 const isIrregular = ({ link }: Pick<Span, 'link'>): boolean => clockOf(link).irregular >= link.stretch.number

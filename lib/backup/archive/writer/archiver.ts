@@ -12,6 +12,7 @@ import { readIdentity } from '../../../disk/identity.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import type { Backup } from '../../copies/backup.ts'
+import type { Keyring } from '../../copies/keyring.ts'
 import { type CopySource, locationOf } from '../../copies/source.ts'
 import { Chain } from '../log/chain.ts'
 import type { ArchiveState, ArchiveStats } from '../types.ts'
@@ -25,6 +26,8 @@ export interface ArchiverContext {
   readonly bucketAt: (url: string) => Bucket
   readonly local: LocalLog
   readonly source: CopySource
+  /** Has the key of the database, if there is one. */
+  readonly keyring: Keyring
   readonly emit: Emit
 }
 
@@ -101,8 +104,9 @@ export class Archiver {
   }
 
   #placeAt(url: string): Place {
-    const { local, source, emit, bucketAt, settings } = this.#context
+    const { local, source, emit, bucketAt, settings, keyring } = this.#context
     const uploader = new Uploader({
+      keyring,
       local,
       clock: source.clock,
       identity: () => readIdentity(source.disk, source.directory),
@@ -209,6 +213,7 @@ export class Archiver {
       bases: bases.counts.bases,
       bytes: counts.bytes + bases.counts.bytes,
       baseProgress: bases.progress,
+      ...(this.#place.uploader.needsOtherKey && { needsOtherKey: true }),
       failures: this.#failures,
       lastUploadMs: tail?.createdMs,
       lastBaseMs: bases.newestMs,
@@ -217,12 +222,13 @@ export class Archiver {
   }
 
   async #run(): Promise<void> {
-    const { local } = this.#context
+    const { local, keyring, source } = this.#context
+    const keys = { keyring, disk: source.disk }
     while (!this.#isClosed) {
       const { signal } = this.#role
       this.#round++
       this.#isWoken = false
-      const waitMs = await this.#work(new Chain(this.#place.bucket, signal)).catch((error: unknown) =>
+      const waitMs = await this.#work(new Chain(this.#place.bucket, signal, keys)).catch((error: unknown) =>
         signal.aborted ? 0 : this.#noteFailure(toVarveError(error))
       )
       // The next flush drops these segments, too, and reports a fault of the disk.

@@ -43,7 +43,14 @@ export class Audit {
   #endedMs: number | undefined
   #listings = 0
   /** The sizes of the tables of the catalogue that was read last, by their names. */
-  #catalogue: { readonly stamp: string; readonly tables: ReadonlyMap<string, number> } | undefined
+  #catalogue:
+    | { readonly stamp: string; readonly wrapped: string | undefined; readonly tables: ReadonlyMap<string, number> }
+    | undefined
+
+  /** The wrapped key of the catalogue that was read last; undefined if that is plain. */
+  get wrapped(): string | undefined {
+    return this.#catalogue?.wrapped
+  }
 
   expire(): void {
     this.#endedMs = undefined
@@ -115,8 +122,9 @@ export class Audit {
     if (this.#catalogue?.stamp !== stamp) {
       const bytes = await bucket.get(name, { signal })
       if (bytes === undefined) throw missingCatalogue(chain, idOf(catalogue))
-      const { tables } = decodeCatalogue(bucket.urlOf(name), bytes)
-      this.#catalogue = { stamp, tables: new Map(tables.map(({ table }) => [storedName(table), table.fileBytes])) }
+      const { tables, sealed } = decodeCatalogue(bucket.urlOf(name), bytes)
+      const sizes = new Map(tables.map(({ table }) => [storedName(table), table.fileBytes]))
+      this.#catalogue = { stamp, wrapped: sealed?.wrapped, tables: sizes }
     }
     return this.#catalogue.tables
   }
@@ -150,7 +158,7 @@ async function checkLog(
   const unknown = log.slice(from - first, last - first + 1)
   for (const [{ number }, read] of chain.readAhead(unknown)) {
     const { link, body } = await read
-    if (link.records !== undefined && native.crc32c(body) >>> 0 !== link.records.bodyCrc)
+    if (link.records !== undefined && link.key === undefined && native.crc32c(body) >>> 0 !== link.records.bodyCrc)
       throw chain.damage(number, 'does not match its checksum')
   }
   if (bytes === sized.bytes) return { first, last, bytes: bytesOf(first, last) }

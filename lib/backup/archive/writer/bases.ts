@@ -116,7 +116,7 @@ export class Bases {
   #isDue(tail: Link): boolean {
     const { number, announced, announcedMs, logBytes } = tail
     const { uploader, local, source, settings } = this.#context
-    if (!uploader.isCovered || uploader.base < Math.max(1, announced)) return true
+    if (!uploader.isCovered || uploader.base < Math.max(1, announced) || uploader.needsOtherKey) return true
     // The age of the last base is unknown then. The announcement also tells the archive of the setback.
     if (local.dates.isSetBack(tail)) return true
     if (logBytes === 0) return false

@@ -55,7 +55,7 @@ export class Fence {
     const timeout = new AbortController()
     const cancel = timers.after(liftTimeoutMs, () => timeout.abort(), true)
     try {
-      const chain = new Chain(this.#chain.bucket, timeout.signal)
+      const chain = new Chain(this.#chain.bucket, timeout.signal, this.#chain.keys)
       const { link } = await chain.read(this.#number)
       if (link.kind === 'seal') await chain.create(following(link, 'base', this.#clock()))
     } catch {

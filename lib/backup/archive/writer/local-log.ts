@@ -107,11 +107,16 @@ export class LocalLog {
   /**
    * Whether the log object belongs to the history of this database. Its records are compared if the log still has them.
    */
-  async has({ lineage, last, records }: Pick<Link, 'lineage' | 'last' | 'records'>): Promise<boolean> {
+  async has({
+    lineage,
+    last,
+    records,
+    isSealed
+  }: Pick<Link, 'lineage' | 'last' | 'records' | 'isSealed'>): Promise<boolean> {
     const { end } = this
     if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence))
       return false
-    const all = records && (await this.pack(records.firstIndex, last.index))
+    const all = isSealed ? undefined : records && (await this.pack(records.firstIndex, last.index))
     if (all?.last.index === last.index) return all.contentsCrc === records?.contentsCrc
     const own = (await this.pack(last.index, last.index))?.last ?? last
     return own.term === last.term && own.timeMs === last.timeMs

@@ -7,17 +7,18 @@
 // If log objects are lost, it continues after them, and a new base makes them unnecessary. A number that was used twice
 // could join a base with the wrong log.
 
-import native from '#native'
-import { VarveError } from '../../../base/errors.ts'
+import { keyError, VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import { isInHistory, pointAt } from '../../../engine/tree/lineage.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { isColdClass } from '../../buckets/cold.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
 import { type Catalogue, decodeCatalogue } from '../../copies/catalogue.ts'
+import type { Keyring } from '../../copies/keyring.ts'
 import { catalogueName } from '../../copies/repository/repository.ts'
 import { type Chain, damagedMax, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from '../log/log-object.ts'
+import { freeIfLong } from '../log/sealing.ts'
 import { Audit, stampOf } from './audit.ts'
 import { FenceWait } from './fence.ts'
 import { Lag } from './lag.ts'
@@ -28,8 +29,10 @@ import { takenBack, Writers, type WritersContext } from './writers.ts'
 export interface UploaderContext extends WritersContext {
   /** Whole milliseconds since 1970. */
   readonly clock: () => number
+  /** Has the key of the database, if there is one. */
+  readonly keyring: Keyring
   readonly identity: () => Promise<string>
-  /** Some moments cannot be restored. The upload goes on. */
+  /** Some moments cannot be restored, or are not encrypted. The upload goes on. */
   readonly onLoss: (error: VarveError) => void
   readonly onTakenBack: (error: VarveError) => void
   /** @see ArchivingCluster.catchUp */
@@ -41,8 +44,6 @@ export interface UploaderContext extends WritersContext {
  * These requests and the audits make up most of what an idle archive costs.
  */
 const checkMs = { writer: 120_000, idleFollower: 3_600_000 } as const
-/** A longer log object has memory of its own. */
-const freedBytesMin = 256 << 10
 
 export class Uploader {
   readonly #context: UploaderContext
@@ -61,6 +62,8 @@ export class Uploader {
   #logSize: LogSize | undefined
   /** The tail and the base at the last audit. */
   #audited: { readonly number: number; readonly base: number } | undefined
+  /** The last known log object that the key of this database does not open. */
+  #otherKeyNumber = 0
   #damage: VarveError | undefined
   #restorable: Position | undefined
   readonly #lag: Lag
@@ -89,6 +92,16 @@ export class Uploader {
   /** Whether the log leads from a base, or from an empty database, to the tail. */
   get isCovered(): boolean {
     return this.#tail !== undefined && this.#base >= this.#tail.basesFrom && this.#damage === undefined
+  }
+
+  /** Whether a restore of the newest moment needs another key than that of this database. A new base ends that. */
+  get needsOtherKey(): boolean {
+    if (!this.isBaseAudited || this.#base === 0) return false
+    return this.#otherKeyNumber >= this.#base || !this.#context.keyring.accepts(this.#audit.wrapped)
+  }
+
+  #noteKeyOf({ number, key }: Link): void {
+    if (!this.#context.keyring.accepts(key)) this.#otherKeyNumber = number
   }
 
   /** Why the last audit has failed. */
@@ -131,6 +144,7 @@ export class Uploader {
 
   #reach(tail: Link): void {
     this.#tail = tail
+    this.#noteKeyOf(tail)
     this.#context.local.keepFrom(tail.last.index + 1)
     if (!this.isCovered) return
     this.#restorable = tail.last
@@ -166,6 +180,7 @@ export class Uploader {
     const { number, base } = await chain.findEnd(known)
     if (!this.hasAudited) this.#base = base
     if (number < (known ?? 0)) this.#tail = this.#restorable = this.#logSize = undefined
+    if (number < this.#otherKeyNumber) this.#otherKeyNumber = 0
     const tail = number === 0 ? undefined : await chain.readLast(number)
     if (!this.hasAudited) this.#logSize = tail?.logSize
     return tail
@@ -349,13 +364,20 @@ export class Uploader {
     this.#checkedMs = checkedMs
     this.counts.chunks++
     this.counts.bytes += created.bytes.length
-    // Log objects that wait for the garbage collector would cause a full collection several times a second.
-    if (created.bytes.length > freedBytesMin) native.freeBuffer(created.bytes.buffer as ArrayBuffer)
+    freeIfLong(created.bytes)
+    if (before !== undefined) this.#noteKeyOf(before)
+    if (before?.key !== undefined && created.link.key === undefined) this.#context.onLoss(continuedInPlain(chain))
     this.writers.noteCreated(created.link)
     this.#reach(created.link)
     return true
   }
 }
+
+const continuedInPlain = ({ bucket }: Chain): VarveError =>
+  keyError(
+    bucket.url,
+    'was written by an encrypted database. This one has no key, so it continues the archive in plain text. Encrypt it, unless that is intended.'
+  )
 
 interface LostEnd {
   /** The highest number that is known to be used. */

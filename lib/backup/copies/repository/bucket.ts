@@ -93,13 +93,14 @@ export class BucketFiles implements RepositoryFiles {
   async addTable(name: string, source: CopySource, table: TableFile, check: (crc: number) => void): Promise<number> {
     const path = join(source.directory, tableName(table.number))
     await verifyTableOn(source.disk, path, table, this.#options)
+    const fileBytes = source.disk.storedBytes(table.fileBytes)
     const sum = { bytes: 0, crc: 0 }
     async function* checked(): AsyncGenerator<Uint8Array> {
-      yield* summing(readChunks(source.disk, path), sum)
-      checkTableSize(path, table, sum.bytes)
+      yield* summing(readChunks(source.disk.stored, path), sum)
+      checkTableSize(path, fileBytes, sum.bytes)
       check(sum.crc)
     }
-    await this.#adding().whileValid((options) => this.#bucket.upload(name, table.fileBytes, checked(), options))
+    await this.#adding().whileValid((options) => this.#bucket.upload(name, fileBytes, checked(), options))
     return sum.crc
   }
 

@@ -4,7 +4,7 @@
 import native from '#native'
 import { invalid } from '../../../base/errors.ts'
 import { lockDirectory, makeDirectories } from '../../../disk/directory.ts'
-import { join, parseName, temporaryName } from '../../../disk/files.ts'
+import { join, parseName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
 import { type Disk, isNotFound } from '../../../disk/fs.ts'
 import { otherStoreAt, otherStoreError } from '../../../disk/other-stores.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
@@ -128,7 +128,9 @@ async function checkPlace(outside: Disk, path: string): Promise<void> {
 }
 
 async function checkNoDatabase(disk: Disk, path: string): Promise<void> {
-  const found = (await disk.list(path)).find((name) => !['foreign', 'lock'].includes(parseName(name).kind))
+  const found = withoutUsersKey(await disk.list(path)).find(
+    (name) => !['foreign', 'lock'].includes(parseName(name).kind)
+  )
   if (found === undefined) return
   throw invalid(`${path} holds a database (${found}): keep backups in a directory of their own.`)
 }

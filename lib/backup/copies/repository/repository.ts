@@ -9,9 +9,12 @@
 //     that writes removes them. While a catalogue is damaged nothing is removed, because it may refer to any table.
 
 import { pathToFileURL } from 'node:url'
+import { noop } from '../../../base/empty.ts'
 import { VarveError } from '../../../base/errors.ts'
 import { isUrl } from '../../../base/urls.ts'
+import type { DataKey } from '../../../disk/data-key.ts'
 import { checkPath } from '../../../disk/directory.ts'
+import { join, loadName, parentOf } from '../../../disk/files.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import { type BucketOptions, parseLocation } from '../../../options/bucket.ts'
@@ -19,7 +22,14 @@ import { Bucket, openBucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
 import type { Cancellation, Progress } from '../cancellation.ts'
-import { type Catalogue, type CataloguedTable, decodeCatalogue, encodeCatalogue, idText } from '../catalogue.ts'
+import {
+  type Catalogue,
+  type CataloguedTable,
+  decodeCatalogue,
+  encodeCatalogue,
+  idText,
+  storedOf
+} from '../catalogue.ts'
 import type { CopySource } from '../source.ts'
 import type { Target } from '../target.ts'
 import { BucketFiles } from './bucket.ts'
@@ -149,8 +159,8 @@ export class BackupRepository {
   }
 
   /** Copies a table of the database, and returns its checksum. `known` is the checksum in an earlier catalogue. */
-  addTable(source: CopySource, table: TableFile, known: number | undefined): Promise<number> {
-    const name = storedName(table)
+  addTable(source: CopySource, table: TableFile, known: number | undefined, stored = table): Promise<number> {
+    const name = storedName(stored)
     return this.#files.addTable(name, source, table, (crc) => {
       if (crc === (known ?? crc)) return
       throw damaged('A table is not the one that was backed up before', this.#files.placeOf(name))
@@ -161,7 +171,7 @@ export class BackupRepository {
   async add(catalogue: Catalogue): Promise<boolean> {
     // A lease does not stop the lifecycle rules of a bucket, and runs out unnoticed on a suspended machine.
     const faultOf = await this.tableFaults()
-    for (const { table } of catalogue.tables) {
+    for (const table of catalogue.tables.map(storedOf)) {
       const fault = await faultOf(table)
       if (fault === 'missing')
         throw damaged('A table was removed during the backup', this.#files.placeOf(storedName(table)))
@@ -200,28 +210,44 @@ export class BackupRepository {
   }
 
   /** Reads a table, and copies it if there is a target. Throws VARVE_CORRUPTION if it differs from its catalogue. */
-  async checkTable({ table, checksum }: CataloguedTable, target?: Pick<Target, 'disk' | 'pathOf'>): Promise<void> {
+  async checkTable(one: CataloguedTable, target?: Pick<Target, 'disk' | 'pathOf'>): Promise<void> {
+    const table = storedOf(one)
     const name = storedName(table)
     const file = this.#files.placeOf(name)
-    const sum = await this.#files.checksum(name, target && { disk: target.disk, path: target.pathOf(table) })
+    const sum = await this.#files.checksum(name, target && { disk: target.disk, path: target.pathOf(one.table) })
     if (sum === undefined) throw damaged('A table of the backup is missing', file)
     if (sum.bytes !== table.fileBytes) {
       const what = `A table of the backup has ${sum.bytes} bytes instead of ${table.fileBytes}`
       throw damaged(what, file, Math.min(sum.bytes, table.fileBytes))
     }
-    if (sum.crc !== checksum) throw damaged('A table of the backup does not match its checksum', file)
+    if (sum.crc !== one.checksum) throw damaged('A table of the backup does not match its checksum', file)
+  }
+
+  // A table under another data key than the target's passes through a temporary file.
+  async #restoreSealed(one: CataloguedTable, key: DataKey, target: Pick<Target, 'disk' | 'pathOf'>): Promise<void> {
+    const [{ disk }, path] = [target, target.pathOf(one.table)]
+    const copyTo = (to: string): Promise<void> => this.checkTable(one, { disk: disk.stored, pathOf: () => to })
+    if (disk.key?.secret.equals(key.secret)) return copyTo(path)
+    const temporary = join(parentOf(path), loadName(one.table.number))
+    try {
+      await copyTo(temporary)
+      await disk.withKey(key, (from) => from.copyFile(temporary, disk, path))
+    } finally {
+      await disk.unlink(temporary).catch(noop)
+    }
   }
 
   /** Checks and copies all tables of a backup. Without a target, it only checks them. */
   async restoreTables(
-    { tables }: Catalogue,
+    { tables, dataKey }: Catalogue,
     target: Pick<Target, 'disk' | 'pathOf'> | undefined,
     progress: Progress,
     cancellation: Cancellation
   ): Promise<void> {
     for (const one of tables) {
       cancellation.check()
-      await this.checkTable(one, target)
+      if (target === undefined || dataKey === undefined) await this.checkTable(one, target)
+      else await this.#restoreSealed(one, dataKey, target)
       progress.add(one.table.fileBytes)
     }
     cancellation.check()

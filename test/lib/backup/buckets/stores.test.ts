@@ -9,8 +9,9 @@ import { partSizeFor } from '../../../../lib/backup/buckets/aws/s3-store.ts'
 import type { Bucket } from '../../../../lib/backup/buckets/bucket.ts'
 import { gather } from '../../../../lib/backup/buckets/chunks.ts'
 import { decrypt, encrypt } from '../../../../lib/backup/buckets/encryption.ts'
-import { checkBucketOptions, parseKey, parseLocation } from '../../../../lib/options/bucket.ts'
+import { checkBucketOptions, parseLocation } from '../../../../lib/options/bucket.ts'
 import { realEnvironment } from '../../../../lib/options/options.ts'
+import { parseKey } from '../../../../lib/options/values.ts'
 import {
   bucketAt,
   bucketContract,

@@ -1,0 +1,65 @@
+// Keyring: the user's keys with which a restore, or the writer of an archive, opens catalogues and log objects.
+
+import { invalid, keyError } from '../../base/errors.ts'
+import { type DataKey, unwrap, wrap } from '../../disk/data-key.ts'
+import { type EncryptionKey, flag, parseKey } from '../../options/values.ts'
+
+/** The options of `restore` for the backups of an encrypted database. */
+export interface StorageKeyOptions {
+  /**
+   * The `encryptionKey` that the database had when the backup was made. A moment of an archive may need several keys. The
+   * restored database gets the first.
+   */
+  readonly storageKey?: EncryptionKey | readonly EncryptionKey[] | undefined
+  /** With `storageKey`: also accepts backups and log objects in plain text, which anyone could forge. Default false. */
+  readonly allowPlain?: boolean | undefined
+}
+
+/** @internal */
+export const storageKeyOptionNames: readonly string[] = ['storageKey', 'allowPlain']
+
+/** @internal */
+export class Keyring {
+  readonly #keys: readonly Buffer[]
+  readonly #allowsPlain: boolean
+  readonly #advice: string | undefined
+
+  /** `advice` ends the errors, in place of the advice about the options of `restore`. */
+  constructor({ storageKey, allowPlain }: StorageKeyOptions, advice?: string) {
+    const given: readonly unknown[] = storageKey === undefined ? [] : [storageKey].flat()
+    if (given.length === 0 && storageKey !== undefined) throw invalid('storageKey must have at least one key.')
+    this.#keys = given.map((key) => parseKey(key, 'storageKey'))
+    this.#allowsPlain = flag('allowPlain', allowPlain, false) || given.length === 0
+    this.#advice = advice
+  }
+
+  /** undefined if no key fits. */
+  unwrap(wrapped: string): DataKey | undefined {
+    return this.#keys.map((key) => unwrap(key, wrapped)).find((found) => found !== undefined)
+  }
+
+  /** Whether it may read an object with this wrapped key, or a plain one. */
+  accepts(wrapped: string | undefined): boolean {
+    return wrapped === undefined ? this.#allowsPlain : this.unwrap(wrapped) !== undefined
+  }
+
+  /** Throws unless it `accepts` the object at this path or URL. */
+  check(wrapped: string | undefined, place: string): void {
+    if (this.accepts(wrapped)) return
+    if (wrapped === undefined) {
+      const advice = this.#advice ?? 'Leave storageKey out, or set allowPlain if you trust it.'
+      throw keyError(place, `is not encrypted, but a key of the database was given. ${advice}`)
+    }
+    const what = this.#keys.length === 0 ? 'an encrypted database' : 'a database with another key'
+    throw keyError(place, `was written by ${what}. ${this.#advice ?? 'Give the key that it had then as storageKey.'}`)
+  }
+
+  /**
+   * The data key of a restored database; undefined without keys. It is that of the backup only if the first key opens it,
+   * because the other keys may have leaked.
+   */
+  keyOfRestored(wrapped: string | undefined): DataKey | undefined {
+    const [first] = this.#keys
+    return first && ((wrapped === undefined ? undefined : unwrap(first, wrapped)) ?? wrap(first))
+  }
+}
