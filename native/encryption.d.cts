@@ -21,9 +21,9 @@ declare module './index.cjs' {
   function seal(key: Uint8Array, associated: Uint8Array, plain: Uint8Array): Buffer
   /** undefined if the bytes are not authentic. */
   function unseal(key: Uint8Array, associated: Uint8Array, sealed: Uint8Array): Buffer | undefined
-  /** `seal` on lane `compact`. The last argument is used until the job ends. */
+  /** `seal` on lane `read`. The last argument is used until the job ends. */
   function sealJob(executor: Executor, key: Uint8Array, associated: Uint8Array, plain: Uint8Array): Job<Buffer>
-  /** `unseal` on lane `compact`. The last argument is used until the job ends. */
+  /** `unseal` on lane `read`. The last argument is used until the job ends. */
   function unsealJob(
     executor: Executor,
     key: Uint8Array,

@@ -106,7 +106,7 @@ napi_value MessageJob(napi_env env, napi_callback_info info) {
   if (!work.Read(env, &arguments, 1)) return nullptr;
   work.input_reference = HoldForJob(env, arguments[3]);
   if (!work.input_reference) return nullptr;
-  return StartJob(&arguments.environment(), executor->executor, Lane::kCompact, std::move(work));
+  return StartJob(&arguments.environment(), executor->executor, Lane::kRead, std::move(work));
 }
 
 napi_value IsCipherAccelerated(napi_env env, napi_callback_info) {

@@ -62,6 +62,9 @@ export function machineTime(): EngineTime {
   return time
 }
 
+/** The option that all machines pass to their databases. `encryptMachines` in encryption.ts sets it. */
+export const machineKey: { encryptionKey?: Uint8Array } = {}
+
 /** Thrown by `run` when the work cannot end: there is no job and no timer left, or there were too many timers. */
 export class Waits extends Error {}
 
@@ -88,11 +91,15 @@ export class Machine {
   }
 
   open(options: OpenOptions): Promise<Database> {
-    return openIn<string, string>(directory, { clock: () => 1_700_000_000_000, ...options }, this.environment)
+    return openIn<string, string>(
+      directory,
+      { clock: () => 1_700_000_000_000, ...machineKey, ...options },
+      this.environment
+    )
   }
 
   verify(): Promise<Verification> {
-    return verifyIn(directory, {}, this.environment)
+    return verifyIn(directory, machineKey, this.environment)
   }
 
   /** Runs one task of each executor and everything that follows from it. Returns false if there was no work. */

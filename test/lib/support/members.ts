@@ -12,7 +12,7 @@ import {
   type MemberOptions,
   openMember
 } from '../../../lib/member/member.ts'
-import { directory, Machine } from './machine.ts'
+import { directory, Machine, machineKey } from './machine.ts'
 
 export const memberOptions: MemberOptions = {
   memtableBytes: 16 << 10,
@@ -37,7 +37,7 @@ export const noop: EntryBody = emptyBody
 export const at = (index: number, term: number, body: EntryBody): LogEntry => ({ ...body, index, term })
 
 export const become = (machine: Machine, path = directory): Promise<unknown> =>
-  machine.run(becomeMember(path, newMember, memberOptions, machine.environment))
+  machine.run(becomeMember(path, newMember, { ...memberOptions, ...machineKey }, machine.environment))
 
 /** A machine whose directory is the storage of a member without entries. */
 export async function started(): Promise<Machine> {
@@ -47,7 +47,7 @@ export async function started(): Promise<Machine> {
 }
 
 export const enter = (machine: Machine, path = directory, options: MemberOptions = {}): Promise<Member> =>
-  machine.run(openMember(path, { ...memberOptions, ...options }, machine.environment))
+  machine.run(openMember(path, { ...memberOptions, ...machineKey, ...options }, machine.environment))
 
 /** The entries `from` to `to`. Each puts a value of 400 bytes at a key of its own. */
 export const entriesOf = (term: number, from: number, to: number, value: string): LogEntry[] =>

@@ -105,12 +105,14 @@ export class Archiving {
     await world.crash('kill')
     world.tell(`restore ${JSON.stringify(asked)} of ${this.#place}`)
     const [archive, target] = [host.realPath(await host.imageOf(this.#place)), host.realPath()]
-    const failure = await host.really(() => restore(archive, target, asked).then(() => undefined, String))
+    const failure = await host.really(() =>
+      restore(archive, target, { ...asked, ...world.restoreKeys }).then(() => undefined, String)
+    )
     const isAfterJump = this.#hasJumped && asked.time !== undefined
     check(promised, failure === undefined || (isAfterJump && failure.includes('has jumped')), `${failure}`)
     if (isAfterJump) world.count(`a time is ${failure === undefined ? 'restored' : 'refused'} after a jump`)
     if (failure === undefined) {
-      const options = { readOnly: true, valueEncoding: 'json' } as const
+      const options = { readOnly: true, valueEncoding: 'json', encryptionKey: world.encryptionKey } as const
       const copy = await host.run(
         openIn<string, unknown>(await host.takeBack(target), options, host.machine.environment)
       )
@@ -130,7 +132,9 @@ export class Archiving {
     const [place, directory] = [host.realPath(await host.imageOf(this.#place)), host.realPath()]
     const archive = { url: pathToFileURL(place).href, restoreIfMissing: true, closeTimeoutMs: 600_000, ...kept }
     rmSync(join(place, 'locks'), { recursive: true, force: true })
-    await host.really(async () => (await open(directory, { archive, clock: this.#clock })).close())
+    await host.really(async () =>
+      (await open(directory, { archive, clock: this.#clock, encryptionKey: world.encryptionKey })).close()
+    )
     this.#place = await host.takeBack(place)
     world.path = this.#directory = await host.takeBack(directory)
     world.excuseAll('a restore')

@@ -17,6 +17,7 @@ import { someEntry, someKey, someSpace, textOf } from './writes.ts'
 interface Moment {
   readonly state: State
   readonly stored: Stored
+  readonly encryptionKey: Buffer | undefined
   /** The positions after which feeds must continue in the copy. */
   readonly valid: ReadonlyMap<Mirror, Mirror['since']>
 }
@@ -37,15 +38,15 @@ export class Copies {
 
   /** `sequence`: the only position that the copy knows. */
   #moment(sequence?: number): Moment {
-    const { state, stored, mirrors } = this.#world
+    const { state, stored, encryptionKey, mirrors } = this.#world
     const known = mirrors.filter((one) => one.excuse === undefined && one.position === (sequence ?? one.position))
-    return { state, stored, valid: new Map(known.map((one) => [one, one.since])) }
+    return { state, stored, encryptionKey, valid: new Map(known.map((one) => [one, one.since])) }
   }
 
   /** REQUIRES: the database is closed. */
-  async #continueWith(path: string, { state, stored, valid }: Moment, excuse: string): Promise<void> {
+  async #continueWith(path: string, { state, stored, encryptionKey, valid }: Moment, excuse: string): Promise<void> {
     const world = this.#world
-    Object.assign(world, { path, state, stored })
+    Object.assign(world, { path, state, stored, encryptionKey })
     for (const mirror of world.mirrors) mirror.excuse = valid.get(mirror) === mirror.since ? undefined : excuse
     await world.open()
   }
@@ -98,7 +99,9 @@ export class Copies {
     let path = user === 'library' ? host.newPath() : host.realPath()
     world.tell(`restore backup ${backup.id}`)
     if (user === 'library')
-      await host.run(restoreIn(this.#repository, path, { backup: backup.id }, host.machine.environment))
+      await host.run(
+        restoreIn(this.#repository, path, { backup: backup.id, ...world.restoreKeys }, host.machine.environment)
+      )
     else {
       await this.#varve([
         'restore',
@@ -109,7 +112,7 @@ export class Copies {
       ])
       path = await host.takeBack(path)
     }
-    await this.#continueWith(path, backup, 'a restore')
+    await this.#continueWith(path, { ...backup, encryptionKey: world.encryptionKey }, 'a restore')
   }
 
   async checkpoint(user: User): Promise<void> {
@@ -160,7 +163,7 @@ export class Copies {
     )
     if (user === 'library') {
       world.path = await host.place(image)
-      await host.run(repairIn(world.path, {}, host.machine.environment))
+      await host.run(repairIn(world.path, { encryptionKey: world.encryptionKey }, host.machine.environment))
     } else {
       const directory = host.realPath(image)
       // Without a manifest, the sequences that a restore has skipped may be reported as lost writes.

@@ -1,5 +1,7 @@
 // One run of the mixed model test: random steps of all kinds, and the checks between them.
+
 import { openIn } from '../../../../lib/database/open.ts'
+import { changeKeyIn, rewriteIn } from '../../../../lib/repair/rewrite.ts'
 import { Archiving } from './archive.ts'
 import { Copies } from './copies.ts'
 import { evict } from './eviction.ts'
@@ -22,6 +24,7 @@ type Step = readonly [
 export interface Run {
   readonly seed: number
   readonly steps: number
+  readonly isEncrypted?: boolean
   /** Receives how often each kind of step and each notable outcome has occurred. */
   readonly counts?: Map<string, number>
 }
@@ -94,13 +97,24 @@ const steps: readonly Step[] = [
 
 export const stepNames: readonly string[] = steps.map(([, name]) => name)
 
+const usesCommandLine = /command line|import and export|mistake a directory/
+
+const encryptedSteps: readonly Step[] = [
+  ...steps.filter(([, name]) => !usesCommandLine.test(name)),
+  [2, 'change the key', (world) => useNewKey(world, 'changeKey')],
+  [2, 'rewrite', (world) => useNewKey(world, 'rewrite')],
+  [1, 'decrypt and encrypt', (world) => useNewKey(world, 'decrypt and encrypt')]
+]
+
+export const encryptedStepNames: readonly string[] = encryptedSteps.map(([, name]) => name)
+
 const cardsOf = <Choice extends readonly [number, ...unknown[]]>(choices: readonly Choice[]): Choice[] =>
   choices.flatMap((choice) => new Array<Choice>(choice[0]).fill(choice))
 
 /** The length of a round, in which each step occurs as often as its weight says. */
 export const roundSteps: number = cardsOf(steps).length
 
-function* roundsOf(world: World): Generator<Step, never> {
+function* roundsOf(world: World, steps: readonly Step[]): Generator<Step, never> {
   for (;;) {
     for (const cards = cardsOf(steps); cards.length > 0; ) yield* cards.splice(world.below(cards.length), 1)
   }
@@ -153,7 +167,7 @@ async function checkAll(world: World): Promise<void> {
 async function readBeside(world: World): Promise<void> {
   const { host } = world
   await checkIndexes(world)
-  const options = { readOnly: true, valueEncoding: 'json' } as const
+  const options = { readOnly: true, valueEncoding: 'json', encryptionKey: world.encryptionKey } as const
   const reader = await host.run(openIn<string, unknown>(world.path, options, host.machine.environment))
   try {
     await world.checkContent(reader, 'The content of a reader')
@@ -185,6 +199,23 @@ async function restart(world: World): Promise<void> {
     return world.open({ historyBytes, logExpiries: world.below(2) === 0 })
   }
   await world.open(oneOf([{}, {}, ...changes]))
+}
+
+/** The feeds and the archive continue afterwards. */
+async function useNewKey(world: World, way: 'changeKey' | 'rewrite' | 'decrypt and encrypt'): Promise<void> {
+  const { host, path } = world
+  const { environment } = host.machine
+  await (world.below(2) === 0 ? world.close() : world.crash(world.oneOf(['kill', 'power cut'] as const)))
+  const [encryptionKey, newEncryptionKey] = [world.encryptionKey as Buffer, world.newKey()]
+  if (way === 'decrypt and encrypt') {
+    await host.run(rewriteIn(path, { encryptionKey, newEncryptionKey: null }, environment))
+    await host.run(rewriteIn(path, { newEncryptionKey }, environment))
+  } else
+    await host.run(
+      (way === 'rewrite' ? rewriteIn : changeKeyIn)(path, { encryptionKey, newEncryptionKey }, environment)
+    )
+  world.encryptionKey = newEncryptionKey
+  await world.open()
 }
 
 /** Only a database without history lets a load bypass the log. */
@@ -267,13 +298,14 @@ async function startManyTimes(world: World): Promise<void> {
   await world.open()
 }
 
-export async function runMixed({ seed, steps: stepCount, counts = new Map() }: Run): Promise<Outcome> {
+export async function runMixed({ seed, steps: stepCount, isEncrypted, counts = new Map() }: Run): Promise<Outcome> {
   const world = new World(seed, counts)
+  if (isEncrypted) world.encryptionKey = world.newKey()
   const copies = new Copies(world)
   const archiving = new Archiving(world)
   try {
     await world.open({ historyBytes, logExpiries: world.logsAllExpiries })
-    const rounds = roundsOf(world)
+    const rounds = roundsOf(world, isEncrypted ? encryptedSteps : steps)
     for (let i = 1; i <= stepCount; i++) {
       const [, name, run] = rounds.next().value
       world.story.push(`${i}. ${name}`)

@@ -16,7 +16,8 @@ async function withProcesses(world: World, use: (processes: [Db, Db]) => Promise
   await host.really(async () => {
     const processes: Db[] = []
     try {
-      for (let i = 0; i < 2; i++) processes.push(await openRelease(directory, { logger: world.logger }))
+      for (let i = 0; i < 2; i++)
+        processes.push(await openRelease(directory, { logger: world.logger, encryptionKey: world.encryptionKey }))
       await use(processes as [Db, Db])
     } finally {
       await Promise.all(processes.map((db) => db.close()))

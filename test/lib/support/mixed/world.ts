@@ -54,6 +54,9 @@ export class World {
   readonly logger = { info: this.tell.bind(this), warn: this.tell.bind(this), error: this.tell.bind(this) }
   path: string
   stored: Stored = {}
+  /** Only in an encrypted run: the key of the directory, and all keys so far. */
+  encryptionKey: Buffer | undefined
+  readonly keys: Buffer[] = []
   /** Called before each open. */
   moreOptions = async (): Promise<OpenOptions> => ({})
   /** Whether `logExpiries` was on for every put. */
@@ -87,6 +90,16 @@ export class World {
   /** REQUIRES: the database is closed. */
   set state(state: State) {
     this.#life = { states: [state], written: 0, durable: 0 }
+  }
+
+  /** The options with which a restore gets the present key. */
+  get restoreKeys(): { storageKey?: Buffer[] } {
+    return this.encryptionKey === undefined ? {} : { storageKey: [this.encryptionKey, ...this.keys] }
+  }
+
+  newKey(): Buffer {
+    this.keys.push(Buffer.alloc(32, `key ${this.keys.length}.`))
+    return this.keys.at(-1) as Buffer
   }
 
   count(event: string): void {
@@ -148,11 +161,12 @@ export class World {
       memtableBytes: this.oneOf([16, 16, 64, 1024]) * KiB,
       blockCacheBytes: this.oneOf([0, 256 * KiB]),
       events: { flush: () => this.count('a flush'), compaction: () => this.count('a compaction') },
+      encryptionKey: this.encryptionKey,
       ...(await this.moreOptions()),
       ...given
     }
     if (Object.keys(given).length === 0 && this.below(5) === 0) await this.#crashInOpen(options)
-    this.tell(`open ${this.path} ${JSON.stringify({ ...options, events: undefined })}`)
+    this.tell(`open ${this.path} ${JSON.stringify({ ...options, events: undefined, encryptionKey: undefined })}`)
     const opening = openIn<string, unknown>(
       this.path,
       { ...options, valueEncoding: 'json', logger: this.logger },

@@ -7,7 +7,15 @@ import type { Database } from '../../../../lib/database/database.ts'
 import { parseName } from '../../../../lib/disk/files.ts'
 import { VarveError } from '../../../../lib/index.ts'
 import type { OpenOptions } from '../../../../lib/options/options.ts'
-import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import {
+  directory,
+  type Files,
+  filesOf,
+  Machine,
+  machineKey,
+  machineWith,
+  useMachineTime
+} from '../../../lib/support/machine.ts'
 import { campaign, report, seedOf } from '../../../support/campaign.ts'
 import {
   after,
@@ -184,9 +192,19 @@ function offsetsOf(bytes: Buffer): number[] {
   return offsets
 }
 
+const allKinds = [
+  'current',
+  'identity',
+  'lock',
+  'manifest',
+  'table',
+  'wal',
+  ...(machineKey.encryptionKey ? ['key'] : [])
+]
+
 test('the test database has a file of every kind', () => {
   const kinds = [...files.keys()].map((name) => parseName(name).kind)
-  expect(new Set(kinds)).toEqual(new Set(['current', 'identity', 'lock', 'manifest', 'table', 'wal']))
+  expect(new Set(kinds)).toEqual(new Set(allKinds))
   expect(kinds.filter((kind) => kind === 'table').length).toBe(4)
 })
 
@@ -197,7 +215,7 @@ test('without damage everything is read as written', async () => {
   expect(await refusal(machine, false)).toBeUndefined()
 })
 
-test.each(['current', 'identity', 'lock', 'manifest', 'table', 'wal'] as const)('%s', async (kind) => {
+test.each(allKinds)('%s', async (kind) => {
   const machine = machineWith(files)
   for (const [name, bytes] of files) {
     if (parseName(name).kind !== kind) continue

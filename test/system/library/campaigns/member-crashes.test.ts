@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { becomeMember, ownerOf } from '../../../../lib/member/member.ts'
-import { directory, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { directory, filesOf, Machine, machineKey, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
 import { MemberRun } from '../../../lib/support/member-run.ts'
 import { contentOf, enter, memberOptions, newMember } from '../../../lib/support/members.ts'
 import { campaign, report, seedOf } from '../../../support/campaign.ts'
@@ -79,7 +79,7 @@ test('turning a database into a member', async () => {
     const machine = machineWith(files)
     native.memoryFaults(machine.fs, { atCall: n, forever: true })
     const made = await machine
-      .run(becomeMember(directory, newMember, memberOptions, machine.environment))
+      .run(becomeMember(directory, newMember, { ...memberOptions, ...machineKey }, machine.environment))
       .catch((error: { name: string }) => {
         expect(error.name).toBe('VarveError')
         return undefined
@@ -88,7 +88,7 @@ test('turning a database into a member', async () => {
     native.memoryFaults(machine.fs, null)
     if (powerCut === undefined) native.memoryKill(machine.fs)
     else native.memoryCrash(machine.fs, powerCut)
-    const owner = await machine.run(ownerOf(directory, machine.environment))
+    const owner = await machine.run(ownerOf(directory, machine.environment, machineKey))
     counts.becoming++
     if (made !== undefined || owner?.member !== undefined) {
       expect(owner?.member).toMatchObject({ clusterId: 'lakes', memberId: 7 })
@@ -104,7 +104,7 @@ test('turning a database into a member', async () => {
       expect(await machine.run(alone.iterator().all())).toEqual(entries)
       await machine.run(alone.close())
       // The directory can still become a member's afterwards.
-      await machine.run(becomeMember(directory, newMember, memberOptions, machine.environment))
+      await machine.run(becomeMember(directory, newMember, { ...memberOptions, ...machineKey }, machine.environment))
     }
     machine.release()
     return isOver

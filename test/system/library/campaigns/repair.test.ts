@@ -7,7 +7,15 @@ import { parseName } from '../../../../lib/disk/files.ts'
 import type { Lost, OpenOptions, Repair } from '../../../../lib/index.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
 import { lineOf } from '../../../lib/support/databases.ts'
-import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import {
+  directory,
+  type Files,
+  filesOf,
+  Machine,
+  machineKey,
+  machineWith,
+  useMachineTime
+} from '../../../lib/support/machine.ts'
 import { campaign, report, seedOf } from '../../../support/campaign.ts'
 import { format1, layoutAt } from '../../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
@@ -137,7 +145,7 @@ async function check(machine: Machine, { files: damaged }: Repair): Promise<void
 }
 
 async function repaired(machine: Machine): Promise<Repair> {
-  return machine.run(repairIn(directory, {}, machine.environment))
+  return machine.run(repairIn(directory, machineKey, machine.environment))
 }
 
 type Damage = (bytes: Buffer) => Buffer
@@ -179,7 +187,7 @@ async function damageOnce(kinds: readonly string[], from: Files = files): Promis
   }
   const machine = machineWith(damaged)
   try {
-    const plan = await machine.run(repairIn(directory, { dryRun: true }, machine.environment))
+    const plan = await machine.run(repairIn(directory, { ...machineKey, dryRun: true }, machine.environment))
     const result = await repaired(machine)
     expect(plan.files).toEqual(result.files)
     await check(machine, result)
