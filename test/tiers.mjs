@@ -21,6 +21,7 @@ export const features = {
   caches: 'lib/eviction/caches',
   'threads and processes': 'lib/sharing/attach lib/sharing/shared lib/sharing/refresh',
   'backups and repair': 'lib/backup/copies/backup lib/backup/archive/new-container lib/repair/',
+  encryption: 'lib/database/encryption',
   adapters: 'lib/adapters/keyv lib/adapters/level lib/adapters/unstorage',
   'the built server': 'server/built-server server/start/serve server/base/config/config',
   protocols: 'server/base/protocol/resp server/base/protocol/line-client server/base/net/unix-socket',
@@ -62,6 +63,9 @@ export const longOnly = `long/
   system/library/campaigns/archive-healing system/library/campaigns/archive-writers
   system/library/campaigns/busy-crashes system/library/campaigns/collection-models
   system/library/campaigns/copy-faults system/library/campaigns/disk-full system/library/campaigns/random-indexes
+  system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/faults
+  system/library/campaigns/encrypted/member-crashes system/library/campaigns/encrypted/mixed-model
+  system/library/campaigns/encrypted/repair
   system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
   system/library/release-orders system/library/sharing
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
@@ -88,6 +92,11 @@ export const longParts = {
   simulation: { tests: 'server/cli/simulation/ system/cluster/simulation' },
   server: { tests: 'server/' },
   'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/member-crashes' },
+  'encrypted-faults': {
+    tests: 'system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/member-crashes'
+  },
+  'encrypted-damage': { tests: 'system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/repair' },
+  encryption: { tests: 'system/library/campaigns/encrypted/' },
   damage: { tests: 'system/library/campaigns/' },
   processes: { tests: 'system/library/ system/processes/ system/adapters/' },
   'shard-simulation': { tests: 'system/shards/simulation system/cluster/campaigns/' },

@@ -23,6 +23,7 @@ export const suites = {
   micro: { file: './micro.mjs', names: ['crc32c', 'bloom', 'memtable', 'skiplist', 'block', 'merge', 'micro'] },
   amplification: { file: './amplification.mjs', names: ['amplification'], entries: 2_000_000 },
   compression: { file: './compression.mjs', names: ['compression'], entries: 150_000 },
+  encryption: { file: './encryption.mjs', names: ['encryption'], entries: 200_000 },
   opening: { file: './opening.mjs', names: ['opening'], entries: 2_000_000 },
   databases: { file: './databases.mjs', names: ['databases'] },
   serve: { file: './serve.mjs', names: ['serve'] },

@@ -17,6 +17,7 @@ import native from '#native'
 import { noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
+import { blinded } from './blinding.ts'
 import { attemptName, join, stoppedName } from './files.ts'
 import type { Disk } from './fs.ts'
 
@@ -71,7 +72,7 @@ export class Attempts {
     if (names?.includes(attemptName) !== true) return
     const [mark = 0, previous = 0, earlier = 0] = this.#read()
     if (mark === 0 || (mark !== previous && mark !== earlier)) return this.#marks.set([0, mark, previous])
-    const name = stoppedName(Math.floor(mark / 2 ** placeBits))
+    const name = this.#nameOf(Math.floor(mark / 2 ** placeBits))
     this.#stoppedNames.add(name)
     await disk
       .rename(this.#pathOf(attemptName), this.#pathOf(name))
@@ -82,7 +83,8 @@ export class Attempts {
   /** `subject` begins a sentence. With `id` it identifies the work across starts. `otherWay` also ends a stop. */
   of(subject: string, id = '', otherWay = ''): Work {
     const hash = hashOf(`${subject}\0${id}`)
-    const name = stoppedName(hash)
+    // With a key, a name costs the load of node:crypto. So it is left out if no work can be stopped.
+    const name = this.#marksAllPlaces ? this.#nameOf(hash) : ''
     return {
       stopReason: () => (this.#stoppedNames.has(name) ? this.#explain(name, subject, otherWay) : undefined),
       visit: (place, bytes = largeBytes) => {
@@ -123,6 +125,11 @@ export class Attempts {
     if (this.#file !== undefined) native.release(this.#file)
     await this.#removals
     if (hasFile && isOwner) await this.#remove(attemptName)
+  }
+
+  #nameOf(hash: number): string {
+    const { key } = this.#context.disk
+    return stoppedName(key === undefined ? hash : blinded(key, hash))
   }
 
   #explain(name: string, subject: string, otherWay: string): string {

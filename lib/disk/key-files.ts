@@ -16,6 +16,8 @@ import { type Disk, isNotFound } from './fs.ts'
 export interface Form {
   readonly isEncrypted: boolean | undefined
   readonly wrapped?: string | undefined
+  /** Why a file could not be read. */
+  readonly error?: VarveError | undefined
 }
 
 const pageBytes = 2048
@@ -53,7 +55,7 @@ export async function formsOf(disk: Disk, directory: string, names: readonly str
 }
 
 function unlessUnreadable(error: unknown): Form {
-  if (error instanceof VarveError && error.code === 'VARVE_IO_ERROR') return { isEncrypted: undefined }
+  if (error instanceof VarveError && error.code === 'VARVE_IO_ERROR') return { isEncrypted: undefined, error }
   throw error
 }
 
@@ -67,13 +69,12 @@ export async function formOfDatabase(
   if (current.wrapped !== undefined || current.isEncrypted === false) return current
   if (!names.includes(currentName) && (names.includes(restoringName) || !names.some(holdsData))) return undefined
   // An interrupted rewrite leaves files of both forms. It changes the copies only when the new files are complete.
-  const [copies, files] = [
-    await formsOf(disk, directory, names.filter(isKeyCopy)),
-    await formsOf(disk, directory, names.filter(holdsData))
-  ]
+  const copies = await formsOf(disk, directory, names.filter(isKeyCopy))
+  const files = await formsOf(disk, directory, names.filter(holdsData))
   const [hasSealed, hasPlain] = [true, false].map((form) => files.some(({ isEncrypted }) => isEncrypted === form))
   const isEncrypted = copies.length > 0 ? hasSealed || !hasPlain : hasSealed && !hasPlain
-  return { isEncrypted, wrapped: [...copies, ...files].find(({ wrapped }) => isEncrypted && wrapped)?.wrapped }
+  const wrapped = [...copies, ...files].find((form) => isEncrypted && form.wrapped)?.wrapped
+  return { isEncrypted, wrapped, error: [current, ...copies].find(({ error }) => error)?.error }
 }
 
 const isKeyCopy = (name: string): boolean => keyNames.includes(name)
@@ -96,6 +97,7 @@ export async function findKey(
   const form = await formOfDatabase(disk, directory, names)
   if (form === undefined || (!form.isEncrypted && key === undefined)) return undefined
   if (key === undefined) throw missingKey(directory)
+  if (form.wrapped === undefined && form.error !== undefined) throw form.error
   if (!form.isEncrypted) {
     throw keyError(directory, 'is not encrypted. Leave encryptionKey out, or encrypt the database with rewrite().')
   }

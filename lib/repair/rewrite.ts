@@ -16,9 +16,9 @@ import { loadState, numbersOf } from '../components/recovery.ts'
 import { type DataKey, wrap } from '../disk/data-key.ts'
 import { checkPath, lockDirectory, noDatabase } from '../disk/directory.ts'
 import {
-  attemptName,
   currentName,
   holdsData,
+  isAttemptName,
   join,
   keyNames,
   manifestName,
@@ -169,7 +169,7 @@ class Rewrite {
     await putInForce(to, directory, manifest)
     if (to.key !== undefined) await renewKeyCopies(to, directory)
     else await this.#remove(keyNames.filter((name) => withoutUsersKey(names).includes(name)))
-    if (copies) await this.#remove(names.filter((name) => name === attemptName || isOfKind(name, 'table', 'wal')))
+    if (copies) await this.#remove(names.filter((name) => isAttemptName(name) || isOfKind(name, 'table', 'wal')))
     await this.#remove(names.filter((name) => isOfKind(name, 'manifest', 'temporary')))
     return copies ? version.levels.flat() : []
   }

@@ -77,7 +77,7 @@ const rules = [
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],
   ['s3', /^lib\/backup\/buckets\/aws\//],
-  ['buckets', /^lib\/(backup\/buckets\/|options\/bucket$)/],
+  ['buckets', /^lib\/(backup\/buckets\/|options\/bucket$|disk\/blinding$)/],
   ['copies', /^lib\/(backup\/|repair\/|components\/copying$|database\/(checkpoint-copies|describe|other-stores)$)/],
   ['processes', /^lib\/sharing\/processes\//],
   ['sharing', /^lib\/(sharing\/|database\/inspector$|engine\/(read\/kept-view|tree\/manifest-tail)$)/],

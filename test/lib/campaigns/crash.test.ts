@@ -8,7 +8,10 @@ import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { openMemory } from '../support/databases.ts'
 
-test('a crash loses no write that was acknowledged after a sync', async () => {
+test.each([
+  ['plain', undefined],
+  ['encrypted', new Uint8Array(32)]
+])('a crash loses no write that was acknowledged after a sync: %s', async (_, encryptionKey) => {
   const random = randomOf(seedOf('library crashes'))
   const { below } = drawsOf(random)
   const fs = native.memoryFileSystem()
@@ -19,6 +22,7 @@ test('a crash loses no write that was acknowledged after a sync', async () => {
       memtableBytes: 16 << 10,
       tableBytes: 32 << 10,
       syncIntervalMs: 1,
+      encryptionKey,
       ...layoutAt(crash)
     })
     for (const [key, value] of synced) expect(await db.get(key), key).toBe(value)
@@ -36,7 +40,7 @@ test('a crash loses no write that was acknowledged after a sync', async () => {
     native.memoryCrash(fs, crash === 0 ? 0 : 1 + below(2 ** 31))
     await db.close().catch(() => undefined)
   }
-  await using db = await openMemory(fs)
+  await using db = await openMemory(fs, { encryptionKey })
   expect(await db.getMany([...synced.keys()])).toEqual([...synced.values()])
   expect(collections).toBeGreaterThan(0)
 })

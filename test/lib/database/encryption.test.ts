@@ -1,9 +1,12 @@
 // A database with `encryptionKey`: which key each call accepts, and what damage of the key lines and planted files cause.
+
 import { copyFileSync, cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
+import { Database } from '../../../lib/database/database.ts'
+import { Attempts } from '../../../lib/disk/attempts.ts'
 import { throwawayKey } from '../../../lib/disk/data-key.ts'
 import { parseName } from '../../../lib/disk/files.ts'
 import { ScratchFile } from '../../../lib/disk/scratch-file.ts'
@@ -287,6 +290,24 @@ describe('rewrite', () => {
       message: expect.stringContaining('was rewritten')
     })
   })
+})
+
+test('the name of stopped work depends on the data key, so it confirms no guess of an index', async () => {
+  const nameIn = async (encryptionKey: Key): Promise<string | undefined> => {
+    await using db = await open(scratch(), { encryptionKey })
+    const [{ disk }, directory] = [Database.componentsOf(db).recovered, db.path]
+    // Each round stands for a process that ends at the same place.
+    for (let round = 0; ; round++) {
+      const attempts = new Attempts({ disk, directory, emit: () => {}, names: round > 0 ? ['.attempt'] : [] })
+      await attempts.load()
+      const work = attempts.of('The build of an index')
+      const reason = work.stopReason()
+      if (reason === undefined) work.visit('a document')
+      await attempts.close(false)
+      if (round === 2) return reason?.match(/\.stopped-\w+/)?.[0] ?? expect.fail('The work is not stopped.')
+    }
+  }
+  expect(new Set([await nameIn(undefined), await nameIn(keyA), await nameIn(keyA)]).size).toBe(3)
 })
 
 test('a scratch file has no plain bytes, and needs its key', () => {

@@ -199,7 +199,8 @@ async function damageOnce(kinds: readonly string[], from: Files = files): Promis
 
 test('the test database has a file of every kind', () => {
   const kinds = [...files.keys()].map((name) => parseName(name).kind)
-  expect(new Set(kinds)).toEqual(new Set(['current', 'identity', 'lock', 'manifest', 'table', 'wal']))
+  const ofKey = machineKey.encryptionKey ? ['key'] : []
+  expect(new Set(kinds)).toEqual(new Set(['current', 'identity', 'lock', 'manifest', 'table', 'wal', ...ofKey]))
   expect(kinds.filter((kind) => kind === 'table').length).toBeGreaterThan(3)
 })
 
@@ -268,8 +269,9 @@ test('entries of a lost table are restored from the log', async () => {
 })
 
 test('a newer format is refused, and no file is changed', async () => {
-  const [name = ''] = [...files.keys()].filter((one) => one.startsWith('MANIFEST'))
-  const machine = machineWith(new Map(files).set(name, Buffer.from(lineOf('{"format":99}'))))
+  const [name = ''] = [...files.keys()].filter((one) => parseName(one).kind === 'manifest')
+  const newer = machineKey.encryptionKey ? '{"format":"encrypted","version":99}' : '{"format":99}'
+  const machine = machineWith(new Map(files).set(name, Buffer.from(lineOf(newer))))
   const before = native.memoryDigest(machine.fs)
   await expect(repaired(machine)).rejects.toMatchObject({ code: 'VARVE_UNSUPPORTED' })
   expect(native.memoryDigest(machine.fs)).toBe(before)

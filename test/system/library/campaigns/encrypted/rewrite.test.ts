@@ -22,7 +22,7 @@ import { drawsOf, randomOf } from '../../../../support/random.mjs'
 type Key = Buffer | undefined
 
 /** Tests one in `step` calls. */
-const { step } = campaign('rewrite', { short: { step: 24 }, long: { step: 1 } })
+const { step } = campaign('rewrite', { short: { step: 60 }, long: { step: 1 } })
 const { below } = drawsOf(randomOf(seedOf('rewrite')))
 const mark = 'a marked value'
 
