@@ -132,11 +132,28 @@ const mayHaveKey = (names: readonly string[], { encryptionKey }: Settings): bool
   encryptionKey !== undefined || names.includes(keyName)
 
 // Gives the disk the data key of the locked directory. A new database gets a new one.
-async function chooseKey(disk: Disk, directory: string, names: string[], { encryptionKey }: Settings): Promise<void> {
+async function chooseKey(
+  disk: Disk,
+  directory: string,
+  names: string[],
+  { encryptionKey }: Settings,
+  { random }: Environment
+): Promise<void> {
   const found = await findKey(disk, directory, names, encryptionKey)
   if (encryptionKey === undefined) return
   if (found === undefined) await checkKeyNameIsFree(disk, directory)
-  disk.useKey(found ?? wrap(encryptionKey))
+  disk.useKey(found ?? wrap(encryptionKey, random))
+}
+
+// These precede the first segment. Without the key line, an open without the key would remove it as unused.
+async function writeKeyAndIdentity(
+  disk: Disk,
+  directory: string,
+  names: string[],
+  { random }: Environment
+): Promise<void> {
+  if (disk.key !== undefined) await renewKeyCopies(disk, directory)
+  if (!names.includes(identityName)) await writeIdentity(disk, directory, random(16))
 }
 
 async function recoverLocked(
@@ -147,9 +164,8 @@ async function recoverLocked(
   { role, lock, engine, held }: Locked
 ): Promise<Recovered> {
   const names = await disk.list(directory)
-  if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked)
-  const hasIdentity = names.includes(identityName)
-  if (hasIdentity) await checkIdentity(disk, directory)
+  if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked, environment)
+  if (names.includes(identityName)) await checkIdentity(disk, directory)
   let state = await loadState(disk, directory, names, asked, role)
   checkRole(role, state.version.member, directory, asked)
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
@@ -164,9 +180,7 @@ async function recoverLocked(
 
   let copyTo: native.ReplayRequest['copyTo'] = null
   if (!settings.readOnly) {
-    // Without the key line, an open without the key would take the first segment for unused, and remove it.
-    if (disk.key !== undefined) await renewKeyCopies(disk, directory)
-    if (!hasIdentity) await writeIdentity(disk, directory, environment.random(16))
+    await writeKeyAndIdentity(disk, directory, names, environment)
     const place = { engine, disk, directory, held }
     copyTo = await newSegment(place, nextNumber++, segmentBytes, state.version, settings, environment)
   }

@@ -22,6 +22,8 @@ export interface KeyFields {
   readonly key: string
 }
 
+export type Random = (bytes: number) => Uint8Array
+
 const idBytes = 16
 
 export const keyFieldsOf = (wrapped: string): KeyFields => ({ format: 'encrypted', version: 1, key: wrapped })
@@ -47,15 +49,9 @@ const dataKeyOf = (secret: Buffer, wrapped: string): DataKey => ({
   line: checkedLine(Buffer.from(JSON.stringify(keyFieldsOf(wrapped))))
 })
 
-/** Always from the system, also where the environment of a database has a seeded source. */
-const randomBytes = (count: number): Buffer => crypto.getRandomValues(Buffer.alloc(count))
-
-/** A key for a temporary file. It exists only in this process. */
-export const throwawayKey = (): Uint8Array => randomBytes(32)
-
 /** Wraps a data key with the user's key. Without `secret`, it is a new one. */
-export function wrap(key: Buffer, secret: Buffer = randomBytes(32)): DataKey {
-  const id = randomBytes(idBytes)
+export function wrap(key: Buffer, random: Random, secret: Buffer = Buffer.alloc(32, random(32))): DataKey {
+  const id = random(idBytes)
   return dataKeyOf(secret, Buffer.concat([id, native.seal(key, associatedOf(id), secret)]).toString('base64url'))
 }
 

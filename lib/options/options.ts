@@ -277,6 +277,9 @@ export function randomBytes(count: number): Uint8Array {
   return native.fillRandom(bytes) ? bytes : crypto.getRandomValues(bytes)
 }
 
+/** A key for one temporary file. It exists only in this process. @internal */
+export const throwawayKey = (): Uint8Array => randomBytes(32)
+
 /** The names of the options of `open`. @internal */
 export const optionNames: readonly string[] = [
   'durability',

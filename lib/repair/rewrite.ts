@@ -109,7 +109,7 @@ async function run(path: string, change: Change, environmentOf: () => Environmen
       if (before === undefined && newKey !== undefined) await checkKeyNameIsFree(disk, directory)
       // An interrupted call may have renamed CURRENT. That has to be durable before the former files are removed.
       await disk.syncDirectory(directory)
-      const after = newKey && wrap(newKey, keepsDataKey ? before?.secret : undefined)
+      const after = newKey && wrap(newKey, random, keepsDataKey ? before?.secret : undefined)
       const copies = !keepsDataKey && (before ?? after) !== undefined
       const context = { directory, random, cancellation, options, copies }
       const tables = await disk.withKey(before, (from) =>

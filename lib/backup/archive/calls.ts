@@ -86,7 +86,7 @@ export function restoreAny(
         if (options.backup !== undefined)
           return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
         const route = await routeTo(archive, moment)
-        const key = keyring.keyOfRestored(baseOf(route, archive, keyring).dataKey?.wrapped)
+        const key = keyring.keyOfRestored(baseOf(route, archive, keyring), random)
         const target = await Target.make(disk, path, 'restore', key)
         try {
           const { onProgress } = options

@@ -1,7 +1,7 @@
 // Keyring: the user's keys with which a restore, or the writer of an archive, opens catalogues and log objects.
 
 import { invalid, keyError } from '../../base/errors.ts'
-import { type DataKey, unwrap, wrap } from '../../disk/data-key.ts'
+import { type DataKey, type Random, unwrap, wrap } from '../../disk/data-key.ts'
 import { type EncryptionKey, flag, parseKey } from '../../options/values.ts'
 
 /** The options of `restore` for the backups of an encrypted database. */
@@ -58,8 +58,8 @@ export class Keyring {
    * The data key of a restored database; undefined without keys. It is that of the backup only if the first key opens it,
    * because the other keys may have leaked.
    */
-  keyOfRestored(wrapped: string | undefined): DataKey | undefined {
+  keyOfRestored({ dataKey }: { readonly dataKey?: DataKey | undefined }, random: Random): DataKey | undefined {
     const [first] = this.#keys
-    return first && ((wrapped === undefined ? undefined : unwrap(first, wrapped)) ?? wrap(first))
+    return first && ((dataKey && unwrap(first, dataKey.wrapped)) ?? wrap(first, random))
   }
 }

@@ -69,7 +69,7 @@ export async function restoreIn(
       const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
       const progress = new Progress(repository.isLocal ? bytes * 2 : bytes, options)
       if (repository.isLocal) await repository.restoreTables(catalogue, undefined, progress, cancellation)
-      const target = await Target.make(disk, path, 'restore', keyring.keyOfRestored(catalogue.dataKey?.wrapped))
+      const target = await Target.make(disk, path, 'restore', keyring.keyOfRestored(catalogue, environment.random))
       try {
         await repository.restoreTables(catalogue, target, progress, cancellation)
         await target.finish(versionOf(catalogue), environment.random(16))

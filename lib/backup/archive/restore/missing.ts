@@ -83,7 +83,7 @@ async function takeOver(
 ): Promise<void> {
   const [{ chain }, { disk, directory, random }] = [archive, place]
   const route = await routeTo(archive, {})
-  const key = keyring.keyOfRestored(baseOf(route, archive, keyring).dataKey?.wrapped)
+  const key = keyring.keyOfRestored(baseOf(route, archive, keyring), random)
   if (key !== undefined) disk.useKey(key)
   // Credentials that cannot write fail before the download.
   await chain.bucket.checkConditionalWrites({ signal: chain.signal })
