@@ -1,10 +1,13 @@
 // Installing the snapshot of another cluster member, which replaces the log and the tables.
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { outcome } from '../../../lib/disk/jobs.ts'
 import type { LogEntry, Member } from '../../../lib/member/member.ts'
+import { rewriteIn } from '../../../lib/repair/rewrite.ts'
+import { keyA, keyB } from '../support/encryption.ts'
 import { directory, type Machine, useMachineTime } from '../support/machine.ts'
-import { at, contentOf, enter, entriesOf, filled, put, ship } from '../support/members.ts'
+import { at, contentOf, enter, entriesOf, filled, put, ship, started } from '../support/members.ts'
 
 beforeAll(useMachineTime)
 
@@ -198,4 +201,32 @@ test('a snapshot is installed completely or not at all, whichever disk call fail
   expect(ends.after).toBeGreaterThan(1)
   await leader.machine.run(leader.member.close())
   leader.machine.release()
+})
+
+test('members with different keys, or none, pass on a snapshot as plain bytes', async () => {
+  let source = await filled(1, 20, 'a marked value', true)
+  const wanted = await contentOf(source.machine, source.member)
+  for (const encryptionKey of [keyA, keyB, undefined]) {
+    const machine = await started()
+    await machine.run(rewriteIn(directory, { newEncryptionKey: encryptionKey ?? null }, machine.environment))
+    const member = await enter(machine, directory, { encryptionKey })
+    const { version, unpin } = source.member.pin()
+    const tables = version.levels.flatMap((files, level) =>
+      files.map((table) => ({ level, table, path: `${directory}/${table.number}.part` }))
+    )
+    for (const { table, path } of tables) {
+      for (let offset = 0; offset < table.fileBytes; offset += 3000) {
+        const part = await source.machine.run(source.member.readPart(source.member.pathOf(table), offset, 3000))
+        await machine.run(member.appendTo(path, offset > 0, part))
+      }
+      expect(await machine.run(member.sizeOf(path))).toBe(table.fileBytes)
+      expect(native.memoryDump(machine.fs, path).includes('a marked value')).toBe(encryptionKey === undefined)
+    }
+    unpin()
+    await machine.run(member.install({ flushed: version.flushed, tables }))
+    expect(await contentOf(machine, member)).toEqual(wanted)
+    await source.machine.run(source.member.close())
+    source = { machine, member }
+  }
+  await source.machine.run(source.member.close())
 })

@@ -16,7 +16,8 @@ const program = `
   const encryptionKey = form === 'plain' ? undefined : Buffer.alloc(32, 1)
   const url = (name) => require('node:url').pathToFileURL(name).href
   const options = { encryptionKey, compression: 'none', memtableBytes: 64 << 10 }
-  const archive = { url: url('archive'), closeTimeoutMs: 600000 }
+  // The key of a mutant never fits its archive, so it would go on making bases.
+  const archive = { url: url('archive'), closeTimeoutMs: form === 'mutant' ? 1 : 600000 }
   const write = async (db, round) => {
     const space = db.space('marked-space', { valueEncoding: 'json' })
     await space.index('marked-index', 'name').ready
@@ -43,6 +44,7 @@ const program = `
     await db.backup('backups')
     await db.backupToArchive()
     await write(db, 2)
+    await db.flushArchive()
     await db.close()
     if (form !== 'mutant') {
       await restore('backups', 'restored', { storageKey: encryptionKey })
@@ -84,7 +86,7 @@ test('without a key, each mark is found, and each kind of file has one', async (
 })
 
 test.for([
-  ['catalogues', 'copies', /if \(dataKey === void 0\) return plain/, 'return plain', /^backups\/backups\//m],
+  ['catalogues', 'copies', /const outline = \{/, '$& plain: plain.toString(),', /^backups\/backups\//m],
   ['log objects', 'archive', /disk\?\.key \?/, 'false ?', /^archive\/log\//m],
   [
     'the manifest of a checkpoint',
