@@ -19,12 +19,17 @@
 #include "testing/memory_disk.h"
 #include "testing/stepped_executor.h"
 
+namespace varve {
+class DescriptorPool;
+}
+
 namespace varve::binding {
 
 struct DiskHandle {
   std::shared_ptr<FileSystem> fs;
   MemoryFileSystem* memory = nullptr;        // the same object, if it is a memory file system
   EncryptedFileSystem* encrypted = nullptr;  // the same object, if it is encrypted
+  std::shared_ptr<DescriptorPool> pool;      // keeps the limit of a memory file system
 };
 
 struct ExecutorHandle {
