@@ -7,13 +7,11 @@ declare module './index.cjs' {
 
   /**
    * Wraps `fs`, which the caller may release afterwards. Until `setFileKey`, opening a file that is not plain fails with
-   * ENCRYPTION_KEY. Reads, writes and copies see plain bytes, but the stored bytes of segments.
+   * ENCRYPTION_KEY. Reads, writes and copies see plain bytes, but the stored bytes of segments. It holds no directory.
    */
   function encryptedFileSystem(fs: FileSystem): FileSystem
   /** Applies to the files that are opened afterwards. `keyLine`, with its newline, begins each new manifest. */
   function setFileKey(fs: FileSystem, key: Uint8Array, keyLine: Uint8Array): void
-  /** A new handle of the file system below an encrypted one, or of `fs` itself if that is plain. */
-  function storedFileSystem(fs: FileSystem): FileSystem
   /** The stored size of an encrypted table. */
   function pagedBytes(plainBytes: number): number
 

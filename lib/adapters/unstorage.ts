@@ -31,7 +31,8 @@ export function varveDriver(options: VarveDriverOptions): Driver<VarveDriverOpti
     expiryAfter((call?.['ttl'] ?? ttl ?? 0) * 1000)
   return {
     name: 'varve',
-    options,
+    // Tools show these options.
+    options: place.open?.encryptionKey ? { ...options, open: { ...place.open, encryptionKey: undefined } } : options,
     flags: { ttl: true },
     getInstance: () => source.space(),
     hasItem: async (key) => (await source.space()).has(toWellFormed(key)),

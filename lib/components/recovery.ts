@@ -10,11 +10,12 @@ import { wrap } from '../disk/data-key.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {
   currentName,
+  holdsData,
   identityName,
   isAttemptName,
   isSocketName,
   join,
-  keyName,
+  keyNames,
   manifestName,
   parseName,
   restoringName,
@@ -127,9 +128,12 @@ export async function checkDirectory(outside: Disk, directory: string, settings:
   if (mayHaveKey(names, settings)) await findKey(outside, directory, names, settings.encryptionKey)
 }
 
-// A plain open reads no further file. If KEY is lost, the manifest reveals that a key is missing.
+// A plain open reads no further file. If both copies of the key line are lost, the current manifest reveals that a key is
+// missing. Without CURRENT, recovery would begin a new database, and remove the sealed log as unused.
 const mayHaveKey = (names: readonly string[], { encryptionKey }: Settings): boolean =>
-  encryptionKey !== undefined || names.includes(keyName)
+  encryptionKey !== undefined ||
+  keyNames.some((name) => names.includes(name)) ||
+  (!names.includes(currentName) && names.some(holdsData))
 
 // Gives the disk the data key of the locked directory. A new database gets a new one.
 async function chooseKey(

@@ -24,7 +24,9 @@ export async function leftoversIn(disk: Disk, directory: string): Promise<Leftov
     if ((await disk.statIfThere(path))?.isDirectory !== true) return
     const names = await disk.list(path)
     const forms = await formsOf(disk, path, names)
-    const isPlain = forms.some(({ isEncrypted }) => isEncrypted === false)
+    // Damage can hide that a file is plain, but the folder of an encrypted database has a key line.
+    const isUnmarked = forms.length > 0 && !forms.some(({ isEncrypted, error }) => isEncrypted || error)
+    const isPlain = isUnmarked || forms.some(({ isEncrypted }) => isEncrypted === false)
     if (isPlain || forms.some(({ wrapped = own.wrapped }) => wrapped !== own.wrapped)) leftovers.push({ path, isPlain })
     if (depth > 0) for (const name of names) await visit(join(path, name), depth - 1)
   }

@@ -112,10 +112,9 @@ async function run(path: string, change: Change, environmentOf: () => Environmen
       const after = newKey && wrap(newKey, random, keepsDataKey ? before?.secret : undefined)
       const copies = !keepsDataKey && (before ?? after) !== undefined
       const context = { directory, random, cancellation, options, copies }
-      const tables = await disk.withKey(before, (from) =>
+      return await disk.withKey(before, (from) =>
         disk.withKey(after, (to) => new Rewrite({ ...context, from, to }).run())
       )
-      return { tables: tables.length, bytes: bytesOf(tables), leftovers: await leftoversIn(disk, directory) }
     } finally {
       native.release(lock)
     }
@@ -146,6 +145,11 @@ interface RewriteContext {
 
 const isOfKind = (name: string, ...kinds: string[]): boolean => kinds.includes(parseName(name).kind)
 
+function withAdvice(cause: unknown, advice: string): unknown {
+  if (!(cause instanceof VarveError)) return cause
+  return new VarveError(cause.code, `${cause.message} ${advice}`, { cause, file: cause.file, offset: cause.offset })
+}
+
 class Rewrite {
   readonly #context: RewriteContext
   readonly #made: string[] = []
@@ -155,23 +159,28 @@ class Rewrite {
     this.#context = context
   }
 
-  /** Returns the tables that were written. */
-  async run(): Promise<TableFile[]> {
-    const { from, to, directory, copies } = this.#context
+  async run(): Promise<Rewritten> {
+    const { from, directory } = this.#context
     const names = await from.list(directory)
     const { version, manifest } = await this.#prepare(names).catch(async (error: unknown) => {
       for (const name of this.#made) await from.unlink(join(directory, name)).catch(noop)
-      if (!isCorruption(error)) throw error
-      const text = `${error.message} The key was not changed. Repair the database first.`
-      throw new VarveError(error.code, text, { cause: error, file: error.file, offset: error.offset })
+      throw isCorruption(error) ? withAdvice(error, 'The key was not changed. Repair the database first.') : error
     })
     // A failure from here on may follow the commit, so the new files stay.
+    return this.#commit(names, version, manifest).catch((error: unknown) => {
+      throw withAdvice(error, 'The change may be in force already, so keep both keys, and repeat it.')
+    })
+  }
+
+  async #commit(names: readonly string[], version: Version, manifest: string): Promise<Rewritten> {
+    const { to, directory, copies } = this.#context
     await putInForce(to, directory, manifest)
     if (to.key !== undefined) await renewKeyCopies(to, directory)
     else await this.#remove(keyNames.filter((name) => withoutUsersKey(names).includes(name)))
     if (copies) await this.#remove(names.filter((name) => isAttemptName(name) || isOfKind(name, 'table', 'wal')))
     await this.#remove(names.filter((name) => isOfKind(name, 'manifest', 'temporary')))
-    return copies ? version.levels.flat() : []
+    const tables = copies ? version.levels.flat() : []
+    return { tables: tables.length, bytes: bytesOf(tables), leftovers: await leftoversIn(to, directory) }
   }
 
   // Writes all files of the new state.

@@ -137,9 +137,6 @@ struct HoldWork : DiskWork {
   napi_value Result(Environment* environment) {
     auto handle = std::make_shared<DiskHandle>();
     if (is_memory) handle->memory = static_cast<MemoryFileSystem*>(held.get());
-    if (held->stored() != held.get()) {
-      handle->encrypted = static_cast<EncryptedFileSystem*>(held.get());
-    }
     handle->fs = std::move(held);
     return GiveHandle(environment, std::move(handle));
   }

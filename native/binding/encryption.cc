@@ -44,14 +44,6 @@ napi_value SetFileKey(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-napi_value StoredFiles(napi_env env, napi_callback_info info) {
-  Arguments<1> arguments(env, info);
-  const DiskHandle* disk = arguments.Handle<DiskHandle>(0, "fs");
-  if (arguments.failed()) return nullptr;
-  const DiskHandle stored = disk->encrypted ? DiskHandle{disk->encrypted->shared_stored()} : *disk;
-  return GiveHandle(&arguments.environment(), std::make_shared<DiskHandle>(stored));
-}
-
 napi_value PagedBytes(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
   const uint64_t size = arguments.Integer(0, "plainBytes");
@@ -172,7 +164,6 @@ napi_value WriteAtNow(napi_env env, napi_callback_info info) {
 constexpr Export kEncryptionExports[] = {
     {"encryptedFileSystem", EncryptedFiles},
     {"setFileKey", SetFileKey},
-    {"storedFileSystem", StoredFiles},
     {"pagedBytes", PagedBytes},
     {"seal", MessageNow<true>},
     {"unseal", MessageNow<false>},

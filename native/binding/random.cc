@@ -5,9 +5,10 @@
 #include <chrono>
 
 #if defined(_WIN32)
-#include <windows.h>
+#include "binding/libuv.h"
 #else
 #include <sys/random.h>
+#include <unistd.h>
 #endif
 
 #include "core/util/coding.h"

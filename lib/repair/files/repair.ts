@@ -155,7 +155,7 @@ class RepairRun {
     const examined = await this.#examineTables(options)
     const isLossy = examined.some((one) => (one.damaged?.lost.length ?? 0) > 0)
     const log = await this.#saveLog(examined, isLossy, found)
-    if (!this.#state.hasEdits && log.saved?.upTo.sequence === 0) this.#checkIsPlain()
+    if (!this.#state.hasEdits && log.saved?.upTo.sequence === 0) this.#refuseUnprovenKey()
     const tables = examined.flatMap((one) => one.damaged ?? [])
     const files = [...damaged, ...identity, ...(await this.#examineKeyCopies()), ...tables, ...log.damaged]
     const report = {
@@ -208,7 +208,7 @@ class RepairRun {
   }
 
   // If nothing at all can be read, the files of an encrypted database may be intact under another data key.
-  #checkIsPlain(): void {
+  #refuseUnprovenKey(): void {
     const { disk, directory } = this.#context
     if (disk.key === undefined) return
     const file = join(directory, keyName)

@@ -29,25 +29,13 @@ void EncryptedFileSystem::SetKey(Key key) {
   key_ = std::move(key);
 }
 
-EncryptedFileSystem::Key EncryptedFileSystem::key() const {
-  const std::lock_guard lock(mutex_);
-  return key_;
-}
-
-Status EncryptedFileSystem::Hold(const std::string& directory, std::shared_ptr<FileSystem>* held) {
-  std::shared_ptr<FileSystem> stored;
-  VARVE_TRY(fs_->Hold(directory, &stored));
-  auto encrypted = std::make_shared<EncryptedFileSystem>(std::move(stored));
-  encrypted->SetKey(key());
-  *held = std::move(encrypted);
-  return Status::Ok();
-}
-
 Status EncryptedFileSystem::Open(const std::string& path, OpenMode mode,
                                  std::unique_ptr<File>* file) {
   const StoredForm form = StoredFormOf(path);
   if (form == StoredForm::kPlain) return fs_->Open(path, mode, file);
-  auto [cipher, line] = key();
+  std::unique_lock lock(mutex_);
+  auto [cipher, line] = key_;
+  lock.unlock();
   if (cipher == nullptr) {
     return Status(Code::kEncryptionKey, "the key of the file is not known").InFile(path);
   }

@@ -31,11 +31,11 @@ class EncryptedFileSystem final : public FileSystem {
   // Applies to the files that are opened afterwards. Without a key only plain files can be opened,
   // and the others give kEncryptionKey.
   void SetKey(Key key);
-  const std::shared_ptr<FileSystem>& shared_stored() const { return fs_; }
 
   FileSystem* stored() override { return fs_.get(); }
-  // The result is an EncryptedFileSystem with the current key.
-  Status Hold(const std::string& directory, std::shared_ptr<FileSystem>* held) override;
+  Status Hold(const std::string&, std::shared_ptr<FileSystem>*) override {
+    return Status::Unsupported("a directory has to be held before it is encrypted");
+  }
   Status Open(const std::string& path, OpenMode mode, std::unique_ptr<File>* file) override;
   Status Stat(const std::string& path, FileStat* stat) override;
 
@@ -65,10 +65,8 @@ class EncryptedFileSystem final : public FileSystem {
   const void* backend() const override { return fs_->backend(); }
 
  private:
-  Key key() const;
-
   const std::shared_ptr<FileSystem> fs_;
-  mutable std::mutex mutex_;
+  std::mutex mutex_;
   Key key_;
 };
 

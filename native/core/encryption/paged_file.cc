@@ -124,7 +124,8 @@ Status PagedFile::Read(StoredRead read_stored, uint64_t offset, size_t size, cha
 Status PagedFile::AddPage(const Salt& salt, uint64_t offset, Slice part, size_t* filled) {
   const size_t skipped = offset % kPageBytes;
   char merged[kPageBytes];
-  if (part.size() < kPageBytes) {
+  // A page that is replaced whole may be damaged.
+  if (skipped > 0 || (part.size() < kPageBytes && offset + part.size() < plain_size())) {
     size_t old_size = 0;
     VARVE_TRY(ReadAt(offset - skipped, kPageBytes, merged, &old_size));
     std::memcpy(merged + skipped, part.data(), part.size());

@@ -1,9 +1,14 @@
 // Checkpoints, backups and the archive of a database with `encryptionKey`.
+import { randomBytes } from 'node:crypto'
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { decodeLogObject, headerBytesMax, type LogObject } from '../../../lib/backup/archive/log/log-object.ts'
+import { sealLogObject, unsealLogObject } from '../../../lib/backup/archive/log/sealing.ts'
+import { withDisk } from '../../../lib/backup/copies/environment.ts'
 import { checkedLine } from '../../../lib/disk/checked-line.ts'
+import { type DataKey, unwrap, wrap } from '../../../lib/disk/data-key.ts'
 import {
   archiveSpans,
   backups,
@@ -117,6 +122,7 @@ describe('backups', () => {
     await expect(restored(dest, { storageKey: keyA })).rejects.toMatchObject(storageKeyError)
     expect(await restored(dest, { storageKey: keyA, allowPlain: true })).toEqual(['a'])
     await backUp(scratch(), keyA, dest, 'b')
+    expect((await backups(dest)).map(({ isEncrypted }) => isEncrypted)).toEqual([undefined, true])
     forge(join(dest, 'backups', '000002.catalogue'), /"createdMs":\d+/, '"createdMs":1')
     await expect(restored(dest, { storageKey: keyA })).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
   })
@@ -154,13 +160,7 @@ describe('an archive', () => {
     await write(undefined, 'a')
     await rewrite(path, { newEncryptionKey: keyA })
     await write(keyA, 'b')
-    const sequence = await write(
-      keyA,
-      'c',
-      Buffer.from(crypto.getRandomValues(new Uint8Array(60_000)))
-        .toString('hex')
-        .repeat(20)
-    )
+    const sequence = await write(keyA, 'c')
     await changeKey(path, { encryptionKey: keyA, newEncryptionKey: keyB })
     await write(keyB, 'd')
     expect(await restored(place, { storageKey: keyB })).toEqual(['a', 'b', 'c', 'd'])
@@ -179,6 +179,33 @@ describe('an archive', () => {
     expect(errors).toMatchObject([{ ...storageKeyError, message: expect.stringContaining('in plain text') }])
     await pruneBackups(place, { keep: 1 })
     expect(await restored(place, {})).toHaveLength(6)
+  })
+
+  test('restores a log object whose buffers were freed early', { tags: 'long' }, async () => {
+    const { place, write } = world()
+    await write(keyA, 'a')
+    await write(keyA, 'b', randomBytes(600_000).toString('hex'))
+    expect(await restored(place, { storageKey: keyA })).toEqual(['a', 'b'])
+  })
+
+  test('gets a new base if only a log object has another key', async () => {
+    const { path, place, archive, write, newest } = world()
+    await write(keyA, 'a')
+    await write(keyA, 'b')
+    // A member with another key has written the last log object, and has announced no base.
+    await withDisk(async ({ executor }, { random }) => {
+      const file = newest('log')
+      const object = decodeLogObject(file, Number.parseInt(basename(file), 10), readFileSync(file))
+      const key = unwrap(keyA, object.link.key as string) as DataKey
+      const { link, body } = (await unsealLogObject(executor, key, object)) as LogObject
+      const { checksum, key: _, isSealed, ...header } = link
+      const packed = Buffer.concat([Buffer.alloc(headerBytesMax), body])
+      writeFileSync(file, (await sealLogObject(executor, wrap(keyB, random), header, packed)).bytes)
+    })
+    await expect(restored(place, { storageKey: keyA })).rejects.toMatchObject(storageKeyError)
+    expect(await restored(place, { storageKey: [keyA, keyB] })).toEqual(['a', 'b'])
+    await using(path, { encryptionKey: keyA, archive }, (db) => db.put('c', 'c'))
+    expect(await restored(place, { storageKey: keyA })).toEqual(['a', 'b', 'c'])
   })
 
   test('restores a missing database, which continues it, and says how to restore with other keys', async () => {

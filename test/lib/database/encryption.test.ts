@@ -1,10 +1,12 @@
 // A database with `encryptionKey`: which key each call accepts, and what damage of the key lines and planted files cause.
 
-import { copyFileSync, cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
+import { varveDriver } from '../../../lib/adapters/unstorage.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { Attempts } from '../../../lib/disk/attempts.ts'
 import { parseName } from '../../../lib/disk/files.ts'
@@ -90,6 +92,17 @@ describe('a wrong, missing or needless key', () => {
     }
   })
 
+  test.each(['KEY CURRENT', 'KEY MANIFEST-000000 CURRENT'])(
+    'is refused by open if all data is in the log, and files are lost: %s',
+    async (lost) => {
+      const path = copyOf()
+      for (const file of [...filesOf(path, 'table'), ...lost.split(' ').map((name) => join(path, name))]) rmSync(file)
+      const before = imageOf(path)
+      await expect(open(path)).rejects.toMatchObject(storageKeyError)
+      expect(imageOf(path)).toEqual(before)
+    }
+  )
+
   test('is refused by an adapter whose database is open already', async () => {
     const path = scratch()
     const [first, second] = [keyA, keyB].map((encryptionKey) => new KeyvVarve({ path, open: { encryptionKey } }))
@@ -107,6 +120,16 @@ test('a key is 32 bytes, or their text, and an error does not repeat it', async 
   for (const encryptionKey of ['a password', '', null, new Uint8Array(16)] as never[])
     await expect(open(scratch(), { encryptionKey })).rejects.toThrow(/^encryptionKey must be 32 random bytes[^"']*$/)
   await expect(rewrite(copyOf(), withA as never)).rejects.toThrow('needs newEncryptionKey')
+})
+
+test('no object shows the key', async () => {
+  const [path, options] = [scratch(), { encryptionKey: keyA.toString('hex') }]
+  await using db = await open(path, options)
+  const adapters = [new KeyvVarve({ path, open: options }), varveDriver({ path, open: options })]
+  const level = new VarveLevel(scratch(), options)
+  const shown = inspect([db, db.space('a'), db.stats(), level, ...adapters], { depth: null })
+  await level.close()
+  expect(shown).not.toMatch(/(01 ?){32}/)
 })
 
 test('threads, readers, shared processes and tools work with the key, which the caller may wipe', async () => {
@@ -279,6 +302,21 @@ describe('rewrite', () => {
     expect(await entriesIn(path, withA)).toEqual(entries)
   })
 
+  test('reports originals in plain text whose damage hides their form', async () => {
+    const path = copyOf(originals.plain)
+    flip(fileOf(path, 'manifest'), 12)
+    const { keptIn = '' } = await repair(path)
+    for (const kind of ['table', 'wal']) for (const file of filesOf(keptIn, kind)) flip(file, 0)
+    expect((await rewrite(path, { newEncryptionKey: keyA })).leftovers).toEqual([{ path: keptIn, isPlain: true }])
+  })
+
+  test('says that the new key may be in force if it fails after the commit', async () => {
+    const path = copyOf()
+    mkdirSync(join(path, 'KEY.tmp'))
+    await expect(changeKey(path, { ...withA, newEncryptionKey: keyB })).rejects.toThrow('keep both keys')
+    expect(await entriesIn(path, { encryptionKey: keyB, readOnly: true })).toEqual(entries)
+  })
+
   test('ends a reader, which continues after changeKey', async () => {
     const path = copyOf()
     await using reader = await open(path, { ...withA, readOnly: true })
@@ -296,9 +334,10 @@ test('the name of stopped work depends on the data key, so it confirms no guess 
   const nameIn = async (encryptionKey: Key): Promise<string | undefined> => {
     await using db = await open(scratch(), { encryptionKey })
     const [{ disk }, directory] = [Database.componentsOf(db).recovered, db.path]
-    // Each round stands for a process that ends at the same place.
+    // A power cut has left zeros. Each round stands for a process that ends at the same place.
+    writeFileSync(join(directory, '.attempt'), Buffer.alloc(disk.storedBytes(28)))
     for (let round = 0; ; round++) {
-      const attempts = new Attempts({ disk, directory, emit: () => {}, names: round > 0 ? ['.attempt'] : [] })
+      const attempts = new Attempts({ disk, directory, emit: () => {}, names: ['.attempt'] })
       await attempts.load()
       const work = attempts.of('The build of an index')
       const reason = work.stopReason()

@@ -185,7 +185,6 @@ export const validArguments: Record<FunctionName, Make> = {
   sharedPins: ({ port }) => [port, 1],
   encryptedFileSystem: ({ fs }) => [fs],
   setFileKey: ({ encrypted }) => [encrypted, bytes(32), bytes(10)],
-  storedFileSystem: ({ encrypted }) => [encrypted],
   pagedBytes: () => [5000],
   seal: () => [bytes(32), bytes(3), bytes(10)],
   unseal: () => [bytes(32), bytes(3), bytes(40)],

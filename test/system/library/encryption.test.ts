@@ -1,11 +1,17 @@
 // A process writes marks through the features of the library, and is killed during a load. With a key, no file has a mark.
+// Another process shares a database, and is paused while that is rewritten.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
+import { open, rewrite } from '../../../lib/index.ts'
+import { keyA } from '../../lib/support/encryption.ts'
 import { scratch, scratchInMemory } from '../../support/directory.ts'
 import { copyLibrary } from '../../support/fresh-copy.ts'
 import { filesBelow, findMarks } from '../../support/marks.ts'
-import { root, runNode } from '../../support/varve.ts'
+import { root, runNode, tracked } from '../../support/varve.ts'
 
 const marks = ['key', 'value', 'large', 'space', 'index', 'field', 'member', 'loaded'].map((word) => `marked-${word}`)
 
@@ -77,7 +83,7 @@ test('no file of an encrypted database has a mark', async () => {
   expect(await run('encrypted')).toBe('')
 })
 
-test('without a key, each mark is found, and each kind of file has one', async () => {
+test('without a key, each mark is found, and each kind of file has one', { tags: 'long' }, async () => {
   const found = await run('plain')
   for (const mark of marks) expect(found).toContain(mark)
   const kinds = String.raw`data/\d+.sst data/MANIFEST data/lost/1/ successor/\d+.wal loading/LOAD checkpoint/MANIFEST
@@ -106,9 +112,45 @@ test.for([
       `module.exports = require(${JSON.stringify(join(root, 'native/index.cjs'))})`
     )
     const path = join(library, 'dist/bundles', `${bundle}.cjs`)
-    const text = readFileSync(path, 'utf8')
-    expect(find.test(text)).toBe(true)
-    writeFileSync(path, text.replace(find, replacement))
+    const code = readFileSync(path, 'utf8')
+    expect(find.test(code)).toBe(true)
+    writeFileSync(path, code.replace(find, replacement))
     expect(await run('mutant', library)).toMatch(file)
   }
 )
+
+const pausedProgram = `
+  const fs = require('node:fs')
+  const [library, path, encryptionKey] = process.argv.slice(1)
+  async function main() {
+    const db = await require(library).open(path, { encryptionKey, shared: true, ownerTimeoutMs: 600000 })
+    fs.writeSync(2, 'paused')
+    fs.readSync(0, Buffer.alloc(1))
+    const ending = encryptionKey
+      ? db.put('b', 'marked-value').then(() => db.get('b'))
+      : new Promise((_, reject) => db.on('background-error', ({ error }) => reject(error)))
+    const alive = setInterval(() => {}, 1000)
+    await ending.catch(({ code, message }) => console.log(code, message))
+    clearInterval(alive)
+    await db.close()
+  }
+  main()`
+
+test.for([
+  ['is refused the directory if it lacks the key', undefined, 'is encrypted', ['a']],
+  ['loses no write with the right key, but has to open it again to read', keyA, 'was rewritten', ['a', 'b']]
+] as const)('a shared process that outlasts a rewrite %s', { tags: 'long' }, async ([, encryptionKey, words, keys]) => {
+  const path = scratchInMemory()
+  const owner = await open(path, { encryptionKey, shared: true })
+  await owner.put('a', 'marked-value')
+  const args = [join(root, 'dist/lib/index.cjs'), path, encryptionKey?.toString('hex') ?? []].flat()
+  const child = tracked(spawn(process.execPath, ['-e', pausedProgram, ...args]))
+  expect(String(await once(child.stderr, 'data'))).toBe('paused')
+  await owner.close()
+  await rewrite(path, { encryptionKey, newEncryptionKey: keyA })
+  child.stdin.end('\n')
+  expect(await text(child.stdout)).toMatch(new RegExp(`^VARVE_ENCRYPTION_KEY .* ${words}`))
+  expect(findMarks(path, marks)).toEqual([])
+  await using db = await open(path, { encryptionKey: keyA })
+  expect(await db.keys().all()).toEqual(keys)
+})

@@ -34,6 +34,7 @@ const rewrite = (machine: Machine, encryptionKey: Key, to: Key) =>
 
 const standalone = {
   name: 'a database',
+  inCi: ['decrypting', 'changeKey'],
   async fill(machine: Machine): Promise<void> {
     const options = { historyBytes: 1 << 20, compression: 'none', largeValueBytes: 500 } as const
     for (let round = 0; round < 3; round++) {
@@ -56,6 +57,7 @@ const standalone = {
 
 const member = {
   name: 'a member',
+  inCi: ['encrypting'],
   async fill(machine: Machine): Promise<void> {
     await become(machine)
     const opened = await enter(machine)
@@ -93,7 +95,7 @@ const ways: readonly { name: string; from: Key; to: Key; call: typeof rewrite }[
   }
 ]
 
-describe.each([standalone, member])('$name', ({ fill, stateOf }) => {
+describe.each([standalone, member])('$name', ({ inCi, fill, stateOf }) => {
   /** The state of a copy of the files; undefined if the key does not fit. */
   async function stateWith(files: Files, key: Key): Promise<unknown> {
     const copy = machineWith(files)
@@ -103,7 +105,7 @@ describe.each([standalone, member])('$name', ({ fill, stateOf }) => {
       .finally(() => copy.release())
   }
 
-  test.each(ways)('$name', async ({ from, to, call }) => {
+  async function check({ from, to, call }: (typeof ways)[number]): Promise<void> {
     const first = new Machine(1)
     await fill(first)
     const wanted = await stateWith(await filesOf(first), undefined)
@@ -143,5 +145,7 @@ describe.each([standalone, member])('$name', ({ fill, stateOf }) => {
         }
       )
     }
-  })
+  }
+
+  for (const way of ways) test(way.name, { tags: inCi.includes(way.name) ? [] : 'long' }, () => check(way))
 })
