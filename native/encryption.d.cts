@@ -7,13 +7,11 @@ declare module './index.cjs' {
 
   /**
    * Wraps `fs`, which the caller may release afterwards. Until `setFileKey`, opening a file that is not plain fails with
-   * ENCRYPTION_KEY. Reads, writes and copies see plain bytes, but the stored bytes of segments.
+   * ENCRYPTION_KEY. Reads, writes and copies see plain bytes, but the stored bytes of segments. It holds no directory.
    */
   function encryptedFileSystem(fs: FileSystem): FileSystem
   /** Applies to the files that are opened afterwards. `keyLine`, with its newline, begins each new manifest. */
   function setFileKey(fs: FileSystem, key: Uint8Array, keyLine: Uint8Array): void
-  /** A new handle of the file system below an encrypted one, or of `fs` itself if that is plain. */
-  function storedFileSystem(fs: FileSystem): FileSystem
   /** The stored size of an encrypted table. */
   function pagedBytes(plainBytes: number): number
 
@@ -21,9 +19,9 @@ declare module './index.cjs' {
   function seal(key: Uint8Array, associated: Uint8Array, plain: Uint8Array): Buffer
   /** undefined if the bytes are not authentic. */
   function unseal(key: Uint8Array, associated: Uint8Array, sealed: Uint8Array): Buffer | undefined
-  /** `seal` on lane `compact`. The last argument is used until the job ends. */
+  /** `seal` on lane `read`. The last argument is used until the job ends. */
   function sealJob(executor: Executor, key: Uint8Array, associated: Uint8Array, plain: Uint8Array): Job<Buffer>
-  /** `unseal` on lane `compact`. The last argument is used until the job ends. */
+  /** `unseal` on lane `read`. The last argument is used until the job ends. */
   function unsealJob(
     executor: Executor,
     key: Uint8Array,

@@ -28,8 +28,8 @@ namespace varve::binding {
 struct DiskHandle {
   std::shared_ptr<FileSystem> fs;
   MemoryFileSystem* memory = nullptr;        // the same object, if it is a memory file system
-  std::shared_ptr<DescriptorPool> pool;      // keeps the limit of a memory file system
   EncryptedFileSystem* encrypted = nullptr;  // the same object, if it is encrypted
+  std::shared_ptr<DescriptorPool> pool;      // keeps the limit of a memory file system
 };
 
 struct ExecutorHandle {

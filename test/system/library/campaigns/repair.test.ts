@@ -7,7 +7,15 @@ import { parseName } from '../../../../lib/disk/files.ts'
 import type { Lost, OpenOptions, Repair } from '../../../../lib/index.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
 import { lineOf } from '../../../lib/support/databases.ts'
-import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import {
+  directory,
+  type Files,
+  filesOf,
+  Machine,
+  machineKey,
+  machineWith,
+  useMachineTime
+} from '../../../lib/support/machine.ts'
 import { campaign, report, seedOf } from '../../../support/campaign.ts'
 import { format1, layoutAt } from '../../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
@@ -137,7 +145,7 @@ async function check(machine: Machine, { files: damaged }: Repair): Promise<void
 }
 
 async function repaired(machine: Machine): Promise<Repair> {
-  return machine.run(repairIn(directory, {}, machine.environment))
+  return machine.run(repairIn(directory, machineKey, machine.environment))
 }
 
 type Damage = (bytes: Buffer) => Buffer
@@ -179,7 +187,7 @@ async function damageOnce(kinds: readonly string[], from: Files = files): Promis
   }
   const machine = machineWith(damaged)
   try {
-    const plan = await machine.run(repairIn(directory, { dryRun: true }, machine.environment))
+    const plan = await machine.run(repairIn(directory, { ...machineKey, dryRun: true }, machine.environment))
     const result = await repaired(machine)
     expect(plan.files).toEqual(result.files)
     await check(machine, result)
@@ -191,7 +199,8 @@ async function damageOnce(kinds: readonly string[], from: Files = files): Promis
 
 test('the test database has a file of every kind', () => {
   const kinds = [...files.keys()].map((name) => parseName(name).kind)
-  expect(new Set(kinds)).toEqual(new Set(['current', 'identity', 'lock', 'manifest', 'table', 'wal']))
+  const ofKey = machineKey.encryptionKey ? ['key'] : []
+  expect(new Set(kinds)).toEqual(new Set(['current', 'identity', 'lock', 'manifest', 'table', 'wal', ...ofKey]))
   expect(kinds.filter((kind) => kind === 'table').length).toBeGreaterThan(3)
 })
 
@@ -260,8 +269,9 @@ test('entries of a lost table are restored from the log', async () => {
 })
 
 test('a newer format is refused, and no file is changed', async () => {
-  const [name = ''] = [...files.keys()].filter((one) => one.startsWith('MANIFEST'))
-  const machine = machineWith(new Map(files).set(name, Buffer.from(lineOf('{"format":99}'))))
+  const [name = ''] = [...files.keys()].filter((one) => parseName(one).kind === 'manifest')
+  const newer = machineKey.encryptionKey ? '{"format":"encrypted","version":99}' : '{"format":99}'
+  const machine = machineWith(new Map(files).set(name, Buffer.from(lineOf(newer))))
   const before = native.memoryDigest(machine.fs)
   await expect(repaired(machine)).rejects.toMatchObject({ code: 'VARVE_UNSUPPORTED' })
   expect(native.memoryDigest(machine.fs)).toBe(before)
