@@ -1,4 +1,5 @@
 // `varve console <dir>`: serves the web console for a data directory. It only reads, and needs no server.
+
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
@@ -7,6 +8,7 @@ import { isLoopback } from '../base/net/loopback.ts'
 import type { Follower } from '../http/console/directory/follower.ts'
 import { parseHost, parsePort } from './connection/address.ts'
 import { databaseExit } from './local/database-errors.ts'
+import { keyFor } from './local/storage-key.ts'
 import { untilSignal } from './serve/signals.ts'
 import { codeOf, exit, exitCodes, messageOf } from './terminal/exit.ts'
 import { examples, outliveReaders, print, printJson, say } from './terminal/output.ts'
@@ -39,7 +41,7 @@ async function follow(dir: string): Promise<Follower> {
   try {
     if (existsSync(dir) && !statSync(dir).isDirectory())
       throw exit(exitCodes.usage, `${dir} is a file. Name a data directory, which has a file CURRENT.`)
-    return await Follower.open(dir, systemClock)
+    return await Follower.open(dir, systemClock, await keyFor(dir))
   } catch (error) {
     if (codeOf(error) !== 'VARVE_NOT_FOUND') throw databaseExit(error)
     const advice = existsSync(join(dir, 'backups'))

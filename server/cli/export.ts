@@ -2,11 +2,13 @@
 
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
+import type { Database } from '../../lib/index.ts'
 import type { ImportPhase } from '../core/store/import-record.ts'
 import { importPhaseIn } from '../core/store/open-import.ts'
 import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { type TypeReport, typeSentences } from './connection/collections.ts'
 import { filledDatabases } from './connection/databases.ts'
+import { isEncryptedAt } from './connection/encryption.ts'
 import { importPhasesOf } from './connection/open-import.ts'
 import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './connection/range.ts'
 import { withServerOrShards } from './connection/shards.ts'
@@ -50,7 +52,10 @@ export function exportCommand(): Command {
     .description(
       'write the entries of a server, as they are at one moment, to a file or to stdout; "varve import" reads it, and Redis loads an RDB file'
     )
-    .argument('<file>', 'output file, replaced only after the export succeeded; - is stdout')
+    .argument(
+      '<file>',
+      'output file, which is never encrypted, and is replaced only after the export succeeded; - is stdout'
+    )
     .addOption(
       new Option('--format <format>', 'format of the file (default: taken from the ending of its name)').choices([
         ...new Set(Object.values(formatsByEnding))
@@ -106,6 +111,18 @@ function report(done: Done): void {
 
 type Phases = readonly (ImportPhase | undefined)[]
 
+const plainNote = 'The database is encrypted, but the export is not.'
+
+async function phasesOfServers(servers: readonly { readonly wire: Wire }[]): Promise<Phases> {
+  if ((await Promise.all(servers.map(({ wire }) => isEncryptedAt(wire)))).includes(true)) say(plainNote)
+  return importPhasesOf(servers)
+}
+
+async function phasesOfDirectory(db: Database<Buffer, Buffer>): Promise<Phases> {
+  if (db.stats().encryption.isEncrypted) say(plainNote)
+  return [await importPhaseIn(db)]
+}
+
 /** REQUIRES: the phases were read before the snapshot was taken, because the import may end at any time. */
 const conversionFor = (phases: Phases): ((pages: Pages) => Pages) =>
   warnOfImport(phases, 'export') ? withTrueTimes : (pages) => pages
@@ -120,11 +137,11 @@ function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done
   return flags.dir === undefined
     ? withServerOrShards(
         flags,
-        async (wire) => useWith(await importPhasesOf([{ wire }]))(await datasetOfServer(wire, choice)),
-        async (shards) => withDatasetOfShards(shards, choice.range, pin, useWith(await importPhasesOf(shards)))
+        async (wire) => useWith(await phasesOfServers([{ wire }]))(await datasetOfServer(wire, choice)),
+        async (shards) => withDatasetOfShards(shards, choice.range, pin, useWith(await phasesOfServers(shards)))
       )
     : withDirectory(flags.dir, true, async (db) =>
-        useWith([await importPhaseIn(db)])(await datasetOfDirectory(db, choice))
+        useWith(await phasesOfDirectory(db))(await datasetOfDirectory(db, choice))
       )
 }
 
@@ -136,7 +153,7 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
       flags,
       async (wire) => {
         if (flags.db === undefined) nameOthers(await filledDatabases(wire))
-        const convert = conversionFor(await importPhasesOf([{ wire }]))
+        const convert = conversionFor(await phasesOfServers([{ wire }]))
         return await use(convert(await pagesOfServer(wire, range)))
       },
       async (shards) => {
@@ -152,7 +169,7 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
             open: async () => pages
           }
         }
-        const convert = conversionFor(await importPhasesOf(shards))
+        const convert = conversionFor(await phasesOfServers(shards))
         return await withDatasetOfShards(shards, range, pin, async ({ open }) =>
           use(convert(await open(flags.db ?? 0)))
         )
@@ -162,7 +179,7 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
   return await withDirectory(dir, true, async (db) => {
     await checkSpaces(db, { space, database: flags.db })
     if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
-    const convert = conversionFor([await importPhaseIn(db)])
+    const convert = conversionFor(await phasesOfDirectory(db))
     return await use(convert(await pagesOfSpace(db, await spaceOf(db, space, flags.db))))
   })
 }

@@ -1,36 +1,38 @@
 // `varve inspect wal|manifest|table|levels <dir>`: prints the files of a data directory as text. It only reads, and
 // needs no server.
+
 import { Command } from 'commander'
-import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/internal/tools.ts'
+import { inspectLevels, inspectManifest, inspectTable, inspectWal, type KeyOption } from '../../lib/internal/tools.ts'
 import { databaseExit } from './local/database-errors.ts'
+import { keyFor } from './local/storage-key.ts'
 import { examples, print } from './terminal/output.ts'
 
 interface Subject {
   readonly name: string
   readonly description: string
-  readonly run: (dir: string, flags: { file?: string }) => Promise<void>
+  readonly run: (dir: string, options: KeyOption & { file?: string }) => Promise<void>
 }
 
 const subjects: readonly Subject[] = [
   {
     name: 'wal',
     description: 'the records of the write-ahead log',
-    run: (dir) => inspectWal(dir, print)
+    run: (dir, options) => inspectWal(dir, print, options)
   },
   {
     name: 'manifest',
     description: 'the manifest: the edits that lead to the current set of tables',
-    run: (dir) => inspectManifest(dir, print)
+    run: (dir, options) => inspectManifest(dir, print, options)
   },
   {
     name: 'table',
     description: 'the tables: properties, sections and blocks of each',
-    run: (dir, { file }) => inspectTable(dir, print, file === undefined ? {} : { file })
+    run: (dir, options) => inspectTable(dir, print, options)
   },
   {
     name: 'levels',
     description: 'the tables of each level',
-    run: (dir) => inspectLevels(dir, print)
+    run: (dir, options) => inspectLevels(dir, print, options)
   }
 ]
 
@@ -50,7 +52,7 @@ function subcommand({ name, description, run }: Subject): Command {
   if (name === 'table') command.option('--file <name>', 'only this table, such as 000012.sst')
   return command.action(async (dir: string, flags: { file?: string }) => {
     try {
-      await run(dir, flags)
+      await run(dir, { ...flags, ...(await keyFor(dir)) })
     } catch (error) {
       throw databaseExit(error)
     }

@@ -1,7 +1,9 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
+
 import { Command, CommanderError } from 'commander'
 import { version } from '../base/config/version.ts'
 import { withAdvice, withOwnCommandName } from './habits.ts'
+import { addKeyFlag, takeKeyFlags } from './local/storage-key.ts'
 import { exitCodes, isExit } from './terminal/exit.ts'
 import { withHelpSpeltOut } from './terminal/help-flags.ts'
 import { withFlagsLast } from './terminal/leading-flags.ts'
@@ -53,7 +55,10 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     verify: async () => (await import('./verify.ts')).verifyCommand(),
     inspect: async () => (await import('./inspect.ts')).inspectCommand(),
     compact: async () => (await import('./compact.ts')).compactCommand(),
-    repair: async () => (await import('./repair.ts')).repairCommand()
+    repair: async () => (await import('./repair.ts')).repairCommand(),
+    encrypt: async () => (await import('./encryption.ts')).encryptCommand(),
+    rekey: async () => (await import('./encryption.ts')).rekeyCommand(),
+    decrypt: async () => (await import('./encryption.ts')).decryptCommand()
   },
   'Tools:': {
     bench: async () => (await import('./bench/bench.ts')).benchCommand(),
@@ -74,12 +79,14 @@ export async function createProgram(name = ''): Promise<Command> {
     .enablePositionalOptions()
     .addHelpText('after', examples('varve serve', 'varve set hello world', 'varve get hello') + exitCodesHelp)
     .hook('preAction', (_, command) => refuseUrls(command))
+    .hook('preAction', (_, command) => takeKeyFlags(command))
   for (const [heading, commands] of Object.entries(groups)) {
     for (const [each, create] of Object.entries(commands))
       if (!isAlone || each === name) program.addCommand((await create()).helpGroup(heading))
   }
   program.commandsGroup('Tools:').helpCommand(true)
   for (const command of withSubcommands(program)) {
+    addKeyFlag(command)
     command.helpOption('--help', 'print this help; so does -h without other arguments')
     command.configureOutput({ outputError: (error, write) => write(withAdvice(pathOf(command).trim(), error)) })
     command.exitOverride().showHelpAfterError(`(varve ${pathOf(command)}--help shows how it is called)`)

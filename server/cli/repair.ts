@@ -1,8 +1,10 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
+
 import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { isSubEntryKey } from '../../lib/internal/collections.ts'
 import { copying, type JsonFlag } from './local/copying.ts'
+import { keyFor } from './local/storage-key.ts'
 import {
   CollectionProgress,
   collectionJson,
@@ -25,10 +27,11 @@ export const repairCommand = (): Command =>
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve repair ./data --dry-run', 'varve repair ./data'))
     .action(async (dir: string, { dryRun = false, json }: RepairFlags) => {
+      const key = await keyFor(dir)
       const repaired = await copying('repair', (lib, options, progress) => {
         const checked = new CollectionProgress(() => progress.end())
         const onCollectionProgress = checked.update
-        return lib.repair(dir, { ...options, dryRun, onCollectionProgress }).finally(() => checked.end())
+        return lib.repair(dir, { ...options, ...key, dryRun, onCollectionProgress }).finally(() => checked.end())
       })
       if (repaired === undefined) return
       const { ok, files, collections, isLossy, keptIn } = repaired

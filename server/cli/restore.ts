@@ -10,6 +10,7 @@ import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { copying, type JsonFlag } from './local/copying.ts'
 import { importPhaseAt, warnOfImport } from './local/open-import.ts'
+import { keyFor, keysOfRestore } from './local/storage-key.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { parseMoment } from './terminal/moment.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
@@ -46,6 +47,7 @@ export const restoreCommand = (): Command =>
         'acceptLoss'
       ])
     )
+    .option('--allow-plain', 'with a key of the database: also accept copies that are not encrypted')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -62,7 +64,7 @@ export const restoreCommand = (): Command =>
         const set = flags.unsharded ? undefined : await setAt(dest, access)
         checkFlags(dest, flags, set !== undefined)
         if (set !== undefined) return { shards: await restoreSet(set, dir, flags, access) }
-        return lib.restore(dest, dir, { ...options, ...bucket, ...momentOf(flags) })
+        return lib.restore(dest, dir, { ...options, ...bucket, ...(await keysOfRestore()), ...momentOf(flags) })
       })
       if (restored === undefined) return
       const phases: (ImportPhase | undefined)[] = []
@@ -71,7 +73,7 @@ export const restoreCommand = (): Command =>
       if (flags.json) return printJson(restored)
       if ('shards' in restored) return printShards(restored.shards, flags)
       print(`${dir}: ${summaryOf(restored)}`)
-      const record = await recordAt(dir)
+      const record = await recordAt(dir, await keyFor(dir))
       if (record !== undefined) say(copyAdvice(dir, record))
     })
 

@@ -15,7 +15,7 @@ import { examples, print, printJson, sizeText } from './terminal/output.ts'
 interface Field {
   /** The name and the value in JSON. */
   readonly name: string
-  readonly value: string | number
+  readonly value: string | number | object
   readonly line: string
 }
 
@@ -65,11 +65,26 @@ async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
   if (size !== undefined) fields.push({ name: 'sizeBytes', value: +size, line: `Size: ${sizeText(+size)}` })
   const health = healthOf(named, hasLeader)
   if (health !== undefined) fields.push({ name: 'health', value: health, line: `Health: ${health}` })
+  if (named('encrypted') === '1') fields.push(encryptionField(info))
   const phase = phaseNamed(named('import_phase'))
   if (phase !== undefined)
     fields.push({ name: 'importPhase', value: phase, line: `Import: ${phase}. ${openImportNote(phase)}` })
   if (uptime !== undefined) fields.push({ name: 'uptimeSeconds', value: +uptime, line: `Uptime: ${timeText(+uptime)}` })
   return fields
+}
+
+function encryptionField(info: string): Field {
+  const plainPaths = [...info.matchAll(/^plain_path\d+:(.+)$/gm)].map(([, path]) => path)
+  const [areAllFilesEncrypted, archiveNeedsOtherKey] = [
+    plainPaths.length === 0,
+    /^archive_needs_other_key:1/m.test(info)
+  ]
+  const files = areAllFilesEncrypted ? 'all files' : `all files except ${plainPaths.join(', ')}`
+  const archive = archiveNeedsOtherKey
+    ? '. Until its next base backup, the archive also needs an earlier key or --allow-plain.'
+    : ''
+  const value = { areAllFilesEncrypted, plainPaths, archiveNeedsOtherKey }
+  return { name: 'encryption', value, line: `Encryption: ${files}${archive}` }
 }
 
 /** A cause comes before its effects: a disk that is full or hangs also makes a member stale. */

@@ -1,5 +1,6 @@
 // `varve verify <dir>`: reads and checks every byte of a data directory, of backups or of an archive. It changes
 // none of them, and needs no server.
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
@@ -9,6 +10,7 @@ import { type DrillFlags, drill } from './copies/drill.ts'
 import { placesIn } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { databaseExit } from './local/database-errors.ts'
+import { keyFor } from './local/storage-key.ts'
 import { CollectionProgress, collectionJson, collectionText, indexText } from './terminal/damaged-collections.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
@@ -27,6 +29,7 @@ export const verifyCommand = (): Command =>
     .option('--max-age <duration>', 'with --restore: exit code 1 if the state is older, such as 10m or 26h', parseAge)
     .option('--temp-dir <dir>', 'with --restore: where the temporary directory is made (default: that of the system)')
     .option('--unsharded', 'with --restore: take the copies from before or after the time with shards')
+    .option('--allow-plain', 'with a key of the database: also accept data that is not encrypted')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -139,7 +142,7 @@ async function verifyWithProgress(dir: string, bucket: BucketOptions): Promise<V
     const { verify, verifyBackup } = await import('../../lib/index.ts')
     const keepsBackups = existsSync(join(dir, 'backups')) && !existsSync(join(dir, 'CURRENT'))
     if (keepsBackups || isBucketUrl(dir)) return await verifyBackup(dir, { ...bucket, onProgress })
-    return await verify(dir, { onProgress, onCollectionProgress: collections.update })
+    return await verify(dir, { ...(await keyFor(dir)), onProgress, onCollectionProgress: collections.update })
   } catch (error) {
     throw databaseExit(error)
   } finally {

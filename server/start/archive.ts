@@ -2,6 +2,7 @@
 
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
 import { invalid, isUrl } from '../../lib/internal/base.ts'
+import type { KeyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { foldersIn, hasCopies, isSet } from '../cluster/shards/copies/folders.ts'
 import type { Log } from '../core/logging/log.ts'
@@ -41,7 +42,12 @@ export function archiveOptionsOf({ effective, log, signal, onRestoring }: Archiv
 }
 
 /** Leaves the directory without a database if the archive is empty. A new shard must not take the archive of another group. */
-export async function restoreMissing(directory: string, archive: ArchiveOptions, mayBeShard: boolean): Promise<void> {
+export async function restoreMissing(
+  directory: string,
+  options: KeyOption & { readonly archive: ArchiveOptions },
+  mayBeShard: boolean
+): Promise<void> {
+  const { archive } = options
   const folders = await foldersIn(archive.url, archive)
   if (folders.some(isSet) || (mayBeShard && hasCopies(folders))) {
     throw invalid(
@@ -50,7 +56,7 @@ export async function restoreMissing(directory: string, archive: ArchiveOptions,
     )
   }
   try {
-    await (await open(directory, { archive, createIfMissing: false })).close()
+    await (await open(directory, { ...options, createIfMissing: false })).close()
   } catch (error) {
     if (codeOf(error) !== 'VARVE_NOT_FOUND') throw error
   }

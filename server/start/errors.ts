@@ -6,6 +6,14 @@ export function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : ''
 }
 
+/** Replaces the library's names in the message of VARVE_ENCRYPTION_KEY. `setting` is where the user gives the key. */
+export const keyAdviceIn = (message: string, setting: string): string =>
+  message
+    .replace(/\bas (encryption|storage)Key\./, `with ${setting}.`)
+    .replace(/\bLeave (encryption|storage)Key out/, `Leave out ${setting}`)
+    .replace('set allowPlain', 'give --allow-plain')
+    .replace('with rewrite()', 'with "varve encrypt"')
+
 export const failure = (code: string, message: string, cause: unknown): Error =>
   Object.assign(new Error(message, { cause }), { code })
 

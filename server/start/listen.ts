@@ -30,7 +30,10 @@ export interface SettingNames {
 export const keysAsNames: SettingNames = { host: 'server.host', port: 'the option port', httpPort: 'http.port' }
 
 export async function listen(
-  parts: Pick<ServerOptions, 'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls'>,
+  parts: Pick<
+    ServerOptions,
+    'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls' | 'plainPaths'
+  >,
   config: ServerConfig,
   log: Log,
   names: SettingNames
@@ -130,6 +133,7 @@ export async function listenHttp(
     shard: shardNameOf(started.served?.store.shard?.record),
     events: started.served?.events,
     stalls: started.stalls,
+    plainPaths: started.server?.view.plainPaths,
     backups: started.server?.view.backups?.status,
     waiting,
     process,

@@ -21,6 +21,7 @@ import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
 import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import { PlainPaths } from './plain-paths.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
@@ -95,7 +96,10 @@ export async function runServer(host: Host): Promise<void> {
     components.stopRequests = await answerRequests(source, (err) =>
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
-    components.backups = await openBackups(source, served, config, log)
+    const plainPaths = new PlainPaths(database)
+    components.backups = await openBackups(source, served, config, log, plainPaths)
+    await plainPaths.look(components.backups.status.dir)
+    for (const path of plainPaths.list()) log.warn(`${path} has data in plain text. Remove it if you do not need it.`)
     const lost = rejectable()
     components.sharding = await shardingOf(components, config, log, lost.reject)
     if (components.sharding) await untilAborted(Promise.race([lost.promise, components.sharding.ready]), signal)
@@ -105,6 +109,7 @@ export async function runServer(host: Host): Promise<void> {
       users,
       backups: components.backups,
       stalls: components.stalls,
+      plainPaths: plainPaths.list,
       configFile,
       ...(onShutdown && { onShutdown })
     }
@@ -178,12 +183,14 @@ function openBackups(
   source: BackupSource,
   { placeIn }: ServedStore,
   { backup: { dir, keep, everyMs }, archive, shards }: ServerConfig,
-  log: Log
+  log: Log,
+  plainPaths: PlainPaths
 ): Promise<Backups> {
   const path = dir === undefined ? resolve(source.database.path, 'backup') : isUrl(dir) ? dir : resolve(dir)
   const onEnd = ({ backup, error, durationMs }: BackupOutcome, place: string): void => {
     if (error === undefined) log.info({ dir: place, ...backup, durationMs }, 'a backup is complete')
     else log.error({ dir: place, why: error }, 'a backup failed')
+    if (plainPaths.list().length > 0) void plainPaths.look(place)
   }
   const bucket = isUrl(path) ? archive.bucket : {}
   return Backups.open({

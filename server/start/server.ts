@@ -84,6 +84,7 @@ export interface ServerOptions extends Listening {
   readonly configFile?: string | undefined
   /** `reason` is set while the disk has stalled. */
   readonly stalls?: ServerView['stalls']
+  readonly plainPaths?: ServerView['plainPaths']
   readonly limits?: Partial<Limits>
   /** Without users, every client has all permissions. */
   readonly users?: Users | undefined
@@ -519,6 +520,7 @@ export class Server {
       configFile,
       loadingMs,
       stalls,
+      plainPaths: options.plainPaths,
       nowMs: this.#clock.dateMs,
       monotonicMs: this.#clock.monotonicMs,
       cursors: new CursorTable(random, this.#limits),

@@ -13,7 +13,7 @@ import { groupPlace } from '../cluster/shards/copies/folders.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
-import { codeOf, failure, rejectable } from './errors.ts'
+import { codeOf, failure, keyAdviceIn, rejectable } from './errors.ts'
 import { modeOf } from './mode.ts'
 
 export interface ServedStore {
@@ -37,7 +37,15 @@ export interface StoreContext extends ArchiveContext {
   readonly prepareMember?: (config: ServerConfig) => Promise<void>
 }
 
-export async function openServedStore(dataDir: string, context: StoreContext): Promise<ServedStore> {
+export function openServedStore(dataDir: string, context: StoreContext): Promise<ServedStore> {
+  return openByMode(dataDir, context).catch((error: Error) => {
+    if (codeOf(error) === 'VARVE_ENCRYPTION_KEY')
+      error.message = keyAdviceIn(error.message, 'storage.encryption_key_file')
+    throw error
+  })
+}
+
+async function openByMode(dataDir: string, context: StoreContext): Promise<ServedStore> {
   const { effective, log, db } = context
   if (db === undefined) await refuseRestoredSet(dataDir)
   if (modeOf(effective, log) === 'member') return openMember(dataDir, context)
@@ -72,15 +80,16 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { effective } = context
   const archive = archiveOptionsOf(context)
   const { storage, server } = effective.config
-  const { cacheBytes, durability, diskReserveBytes } = storage
+  const { cacheBytes, durability, diskReserveBytes, encryptionKey } = storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
-    if (archive !== undefined) await refuseShardAt(dataDir)
+    if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
     const { DatabaseStore } = await import('../core/store/stand-alone.ts')
     const options = {
       cacheBytes,
       durability,
       diskReserveBytes,
+      encryptionKey,
       readThreads: server.threads,
       ...(archive && { archive })
     }
@@ -114,8 +123,9 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const options = await nodeOptions(directory, effective, log, reject)
   const archive = archiveOptionsOf(context)
   const mayBeShard = config.shards.etcd.endpoints.length > 0
-  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard) : undefined
-  const checkData = () => refuseUnassigned(directory)
+  const key = { encryptionKey: config.storage.encryptionKey }
+  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, { ...key, archive }, mayBeShard) : undefined
+  const checkData = () => refuseUnassigned(directory, key)
   let placeIn = async (place: string): Promise<string> => place
   const onOpen: NodeOptions['onOpen'] = ({ database, identity, archiver }) => {
     placeIn = groupPlace(database, identity.clusterId, mayBeShard)
@@ -180,6 +190,7 @@ async function nodeOptions(
     peers: peers.map(({ host, port }) => ({ addresses: [endpoint(host, port)] })),
     engine: {
       ...storedOptionsOf(effective),
+      encryptionKey: storage.encryptionKey,
       ...(storage.cacheBytes === undefined ? {} : { blockCacheBytes: storage.cacheBytes }),
       ...(storage.diskReserveBytes === undefined ? {} : { limits: { diskReserveBytes: storage.diskReserveBytes } })
     },

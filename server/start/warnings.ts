@@ -44,7 +44,7 @@ export function reportDataDirectory(path: string, restrictsClients: boolean, log
 /** `file` is the configuration file, which is a secret if it contains one. */
 export function warnOfReadableSecrets({ settings, config }: Effective, file: string | undefined, log: Log): void {
   const pathOf = (
-    name: 'auth.password' | 'http.rest_token' | 'archive.secret_access_key' | 'archive.encryption_key'
+    name: 'auth.password' | 'http.rest_token' | 'archive.secret_access_key' | `${'archive' | 'storage'}.encryption_key`
   ): unknown =>
     settings.get(`${name}_file`)?.value ?? (settings.get(name)?.origin.startsWith(`${file}:`) ? file : undefined)
   const secrets = {
@@ -52,6 +52,7 @@ export function warnOfReadableSecrets({ settings, config }: Effective, file: str
     token: pathOf('http.rest_token'),
     'access key': pathOf('archive.secret_access_key'),
     'encryption key': pathOf('archive.encryption_key'),
+    'key of the data directory': pathOf('storage.encryption_key'),
     'private key': config.tls.key
   }
   for (const [secret, path] of Object.entries(secrets)) {

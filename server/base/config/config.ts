@@ -76,6 +76,7 @@ export interface ServerConfig {
     readonly diskReserveBytes: number | undefined
     readonly historyBytes: number | undefined
     readonly logExpiries: true | undefined
+    readonly encryptionKey?: string | undefined
   }
   /** `dir` undefined: a folder of the data directory. `everyMs` undefined: there is no schedule. */
   readonly backup: { readonly dir: string | undefined; readonly everyMs: number | undefined; readonly keep: number }
@@ -167,7 +168,8 @@ export function configOf(values: Values): ServerConfig {
       eviction: values['storage.eviction'],
       diskReserveBytes: values['storage.disk_reserve'],
       historyBytes: values['storage.history'],
-      logExpiries: values['storage.log_expiries'] || undefined
+      logExpiries: values['storage.log_expiries'] || undefined,
+      encryptionKey: values['storage.encryption_key']
     },
     backup: backupOf(values),
     archive: archiveOf(values),

@@ -150,6 +150,11 @@ const keys = {
     'noeviction',
     'the [policy](server/eviction.md#policies) by which keys are evicted above `storage.max_size`, such as `allkeys-lru`'
   ),
+  'storage.encryption_key': secret(
+    '32 bytes in hex or base64 that [encrypt](server/encryption.md) the data directory and its backups',
+    encryptionKey
+  ),
+  'storage.encryption_key_file': optional(path, 'file that contains the key of the data directory'),
   'backup.dir': optional(
     pathOrBucket,
     'directory or `s3://bucket/prefix` for [backups](backup/servers.md); default: `backup` in the data directory'

@@ -53,7 +53,7 @@ export function loadConfig({
   if (readSecret !== undefined) {
     for (const [secret, file] of secrets)
       if (secret.startsWith(secretsOf)) openSecret(secret, file, settings, readSecret, faults)
-    if (faults.length === 0) faults.push(...archiveSecretFaults(settings))
+    if (faults.length === 0) faults.push(...secretFaults(settings, secretsOf))
   }
   const expiries = settings.get('storage.log_expiries')
   if (expiries?.value === true && !settings.get('storage.history')?.value) {
@@ -107,13 +107,13 @@ function etcdFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
 }
 
 /** No reader has seen the secrets that come from files. */
-function archiveSecretFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
+function secretFaults(settings: ReadonlyMap<KeyName, Setting>, section: string): string[] {
   const pair: KeyName[] = ['archive.access_key_id', 'archive.secret_access_key']
   const missing = pair.find((name) => settings.get(name)?.value === undefined)
-  return [...pair, 'archive.encryption_key' as const].flatMap((name) => {
+  return [...pair, ...(['archive.encryption_key', 'storage.encryption_key'] as const)].flatMap((name) => {
     const { value, origin } = settings.get(name) ?? byDefault(name)
     const { read, what } = table[name].reader
-    if (value === undefined) return []
+    if (value === undefined || !name.startsWith(section)) return []
     if (read(value) === undefined) return `${origin}: the file of ${name} must contain ${what}.`
     return pair.includes(name) && missing !== undefined ? `${origin}: ${name} needs ${missing}.` : []
   })
@@ -130,7 +130,8 @@ function flagLayer(flags: FlagValues): Layer {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined)
   return new Map(
     given.map(([name, value]) => {
-      const option = name.startsWith('http.') ? name.replace('.', '-') : (name.split('.')[1] ?? name)
+      const usual = name.startsWith('http.') ? name.replace('.', '-') : (name.split('.')[1] ?? name)
+      const option = name === 'storage.encryption_key_file' ? 'storage-key-file' : usual
       return [name as KeyName, { value, origin: `--${value === false ? 'no-' : ''}${option.replaceAll('_', '-')}` }]
     })
   )

@@ -1,4 +1,5 @@
 // `varve cluster recover <dir> [others...]`: continues a cluster that has lost its majority.
+
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { Command } from 'commander'
@@ -6,6 +7,7 @@ import type { Recovered } from '../../cluster/member/recovery/recover.ts'
 import { recordAt } from '../../cluster/shards/copies/directory.ts'
 import { databaseExit } from '../local/database-errors.ts'
 import { refuseOtherStore } from '../local/directory.ts'
+import { keyFor } from '../local/storage-key.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
@@ -23,6 +25,7 @@ export const recoverSubcommand = (): Command =>
     .argument('[others...]', 'data directories of the other survivors, or copies of them')
     .option('--dry-run', 'check the directories and print the end of the log, but do not recover')
     .option('--lost <members>', 'lost members at whose addresses something else answers, separated by commas')
+    .option('--allow-plain', 'with a key: also accept survivors that are not encrypted')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve cluster recover ./data --dry-run', 'varve cluster recover ./data1 ./data2'))
     .action(async (directory: string, others: string[], { dryRun = false, lost, json }: RecoverFlags) => {
@@ -33,6 +36,7 @@ export const recoverSubcommand = (): Command =>
       const recovered = await recoverCluster({
         directory,
         others,
+        keyFor,
         lost: lost?.split(',') ?? [],
         clusterId: randomUUID(),
         isDryRun: dryRun,
@@ -52,7 +56,7 @@ export const recoverSubcommand = (): Command =>
 /** Its log may lack the entries with which it gave slots away, and only the other shards can tell. */
 async function refuseShard(directory: string): Promise<void> {
   // The recovery reports a directory that cannot be read.
-  if ((await recordAt(directory).catch(() => undefined)) === undefined) return
+  if ((await recordAt(directory, await keyFor(directory)).catch(() => undefined)) === undefined) return
   throw exit(
     exitCodes.failed,
     `${directory} belongs to a shard, whose slots may have moved since. Choose the survivor with --dry-run, then run ` +

@@ -1,4 +1,5 @@
 // Turns the copy of a shard into the data directory of that shard, or into a database without shards.
+
 import { readdir } from 'node:fs/promises'
 import { open } from '../../../lib/index.ts'
 import { ownerOf } from '../../../lib/internal/member.ts'
@@ -18,6 +19,7 @@ import { type ClientFlags, withClient } from '../connection/address.ts'
 import { textIn } from '../connection/replies.ts'
 import type { JsonFlag } from '../local/copying.ts'
 import { databaseExit } from '../local/database-errors.ts'
+import { keyFor } from '../local/storage-key.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { plural, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
@@ -35,7 +37,7 @@ export async function applyWithProgress(
   const progress = new Progress('check keys')
   const onProgress = (done: number, total: number): void => progress.update({ done, total })
   try {
-    return await applyAssignment(dir, assignment, { onProgress, ...(signal && { signal }) })
+    return await applyAssignment(dir, assignment, { ...(await keyFor(dir)), onProgress, ...(signal && { signal }) })
   } catch (error) {
     throw databaseExit(error)
   } finally {
@@ -45,9 +47,10 @@ export async function applyWithProgress(
 
 async function recordOfCopy(dir: string, adviceIfUnsharded: string): Promise<ShardRecord> {
   const fail = (error: unknown) => Promise.reject(databaseExit(error))
-  const record = await recordAt(dir).catch(fail)
+  const key = await keyFor(dir)
+  const record = await recordAt(dir, key).catch(fail)
   if (record === undefined) throw exit(exitCodes.usage, `${dir} is not a copy of a shard. ${adviceIfUnsharded}`)
-  if ((await ownerOf(dir).catch(fail))?.member === undefined) return record
+  if ((await ownerOf(dir, undefined, key).catch(fail))?.member === undefined) return record
   throw exit(exitCodes.usage, `${dir} belongs to a member. Use a copy of it: "varve checkpoint ${dir} <target>".`)
 }
 
@@ -100,7 +103,8 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   const { shards, faults } = assignSlotsInCluster(records, living, flags.empty)
   if (faults.length > 0 && !flags.acceptLoss) throw exit(exitCodes.failed, [...faults, lossAdvice].join('\n'))
   for (const fault of faults) say(`Warning: ${fault}`)
-  for (const dir of newDirs) await (await open(dir).catch((error) => Promise.reject(databaseExit(error)))).close()
+  for (const dir of newDirs)
+    await (await open(dir, await keyFor(dir)).catch((error) => Promise.reject(databaseExit(error)))).close()
   const done = []
   for (const [at, dir] of dirs.entries()) {
     const assignment = shards[at] as Assignment

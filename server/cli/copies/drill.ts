@@ -1,9 +1,11 @@
 // `varve verify --restore`: restores the newest state to a temporary directory, and checks and opens the result. It
 // only reads the copies, so it can run beside their writer.
+
 import { mkdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { type BucketOptions, backups, open, type Restored, restore, type Verification } from '../../../lib/index.ts'
 import { databaseExit } from '../local/database-errors.ts'
+import { keyFor, keysOfRestore } from '../local/storage-key.ts'
 import { TemporaryDirectory } from '../local/temporary-directory.ts'
 import { collectionText } from '../terminal/damaged-collections.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../terminal/exit.ts'
@@ -86,7 +88,8 @@ async function restoreOne(place: string, dir: string, bucket: BucketOptions): Pr
   const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
   // Afterwards, the backup may have been pruned.
   const listed = await backups(place, bucket)
-  const restored = await restore(place, dir, { ...bucket, onProgress }).finally(() => progress.end())
+  const keys = await keysOfRestore()
+  const restored = await restore(place, dir, { ...bucket, ...keys, onProgress }).finally(() => progress.end())
   return { ...restored, dir, timeMs: restored.timeMs ?? listed.findLast(({ id }) => id <= restored.id)?.createdMs ?? 0 }
 }
 
@@ -101,7 +104,7 @@ async function check({ dir, name }: Copy, verify: Verify): Promise<void> {
     const text = `${subjectOf(name)} is damaged. Check its original with "varve verify".`
     throw exit(exitCodes.failed, [text, ...faults].join('\n'))
   }
-  await (await open(dir, { createIfMissing: false })).close()
+  await (await open(dir, { ...(await keyFor(dir)), createIfMissing: false })).close()
 }
 
 // As without --restore, copies that cannot be restored give the exit code 1.

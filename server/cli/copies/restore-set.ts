@@ -1,5 +1,6 @@
 // Restores the copies of all shards as a new sharded cluster. It reads their records first, so a set is refused before
 // its data is copied, and each machine can restore only its own shard.
+
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join, relative } from 'node:path'
@@ -21,6 +22,7 @@ import { slotsText } from '../../base/topology/shards/slot-set.ts'
 import { type Assignment, assignSlotsInSet, shardNameOf } from '../../cluster/shards/copies/assign-slots.ts'
 import { recordAt, stagingName } from '../../cluster/shards/copies/directory.ts'
 import { fileNameOf } from '../../cluster/shards/copies/folders.ts'
+import { keyFor, keysOfRestore } from '../local/storage-key.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
@@ -136,9 +138,10 @@ async function copyAt(
   const asked = backup === undefined ? { time } : { backup: backup.id }
   const { sequence, timeMs = backup?.createdMs ?? 0 } = await restoreSystemRecord(place, scratch, shardRecordKey, {
     ...options,
+    ...(await keysOfRestore()),
     ...asked
   })
-  const record = await recordAt(scratch)
+  const record = await recordAt(scratch, await keyFor(scratch))
   return record && { place, moment: isArchive ? { sequence } : asked, timeMs, record }
 }
 
@@ -208,7 +211,8 @@ async function restoreShard(
   const name = shardNameOf(record)
   const progress = new Progress(`restore ${name}`)
   const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
-  const restored = await restore(place, dir, { ...options, ...moment, onProgress }).finally(() => progress.end())
+  const asked = { ...options, ...(await keysOfRestore()), ...moment, onProgress }
+  const restored = await restore(place, dir, asked).finally(() => progress.end())
   await applyWithProgress(dir, assignment, options.signal)
   return { name, dir, clusterId: record.map.id, slots: slotsText(slotsIn(record.owned)), ...restored, timeMs }
 }

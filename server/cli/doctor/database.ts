@@ -4,32 +4,43 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { inspectManifest, inspectTable, inspectWal } from '../../../lib/internal/tools.ts'
-import { lockedText } from '../local/database-errors.ts'
+import { inspectManifest, inspectTable, inspectWal, type KeyOption, leftoversOf } from '../../../lib/internal/tools.ts'
+import { keyErrorText, leftoverText, lockedText } from '../local/database-errors.ts'
 import { importPhaseAt } from '../local/open-import.ts'
 import { isShared } from '../local/sharing.ts'
+import { keyFaultAt, keyFor } from '../local/storage-key.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { sizeText } from '../terminal/output.ts'
 import { bad, type Finding, importFindings, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
   if (!existsSync(join(directory, 'CURRENT'))) return [await absenceFinding(directory)]
-  const lock = await lockFinding(directory)
+  const key = await keyFor(directory)
+  const keyFault = await keyFaultAt(directory, key)
+  if (keyFault !== undefined) return [bad('encryption', keyErrorText(keyFault))]
+  const lock = await lockFinding(directory, key)
   const files = await Promise.all([
-    fileFinding('manifest', 'edits', 'edit', (write) => inspectManifest(directory, write)),
+    fileFinding('manifest', 'edits', 'edit', (write) => inspectManifest(directory, write, key)),
     fileFinding('tables', 'tables', 'table', (write) =>
-      inspectTable(directory, (line) => line.startsWith(' ') || write(line))
+      inspectTable(directory, (line) => line.startsWith(' ') || write(line), key)
     ),
-    fileFinding('log', 'lines', 'line', (write) => inspectWal(directory, write))
+    fileFinding('log', 'lines', 'line', (write) => inspectWal(directory, write, key))
   ])
   const isBad = files.some(({ state }) => state === 'bad')
   const advice = 'copy the directory first; then varve verify lists the damaged files, and varve repair saves the rest'
   return [
     lock,
     ...files,
+    ...(key.encryptionKey === undefined ? [] : await encryptionFindings(directory)),
     ...importFindings(await importPhaseAt(directory)),
     ...(isBad ? [warning('what to do', advice)] : [])
   ]
+}
+
+async function encryptionFindings(directory: string): Promise<Finding[]> {
+  const leftovers = await leftoversOf(directory).catch(() => [])
+  if (leftovers.length === 0) return [well('encryption', 'the database is encrypted, and the key fits')]
+  return leftovers.map((leftover) => warning('encryption', leftoverText(leftover)))
 }
 
 async function absenceFinding(directory: string): Promise<Finding> {
@@ -45,11 +56,11 @@ async function absenceFinding(directory: string): Promise<Finding> {
 }
 
 /** Opens the database read-only: this takes the lock unless it is shared, replays the whole log and reads the manifest. */
-async function lockFinding(directory: string): Promise<Finding> {
+async function lockFinding(directory: string, key: KeyOption): Promise<Finding> {
   const { open } = await import('../../../lib/index.ts')
   const hasSocket = isShared(directory)
   try {
-    const database = await open(directory, { readOnly: true, lock: !hasSocket })
+    const database = await open(directory, { ...key, readOnly: true, lock: !hasSocket })
     try {
       const { log, levels } = database.stats()
       const bytes = levels.reduce((total, level) => total + level.bytes, 0)

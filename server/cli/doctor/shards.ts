@@ -1,4 +1,5 @@
 // The checks of `varve doctor` on the member of a shard: the record in its directory, and what it knows while it runs.
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { healthOfRecord, problemOf } from '../../base/topology/shards/health.ts'
@@ -8,6 +9,7 @@ import { recordAt } from '../../cluster/shards/copies/directory.ts'
 import { withTarget } from '../connection/address.ts'
 import { ownServer } from '../connection/own-server.ts'
 import { removedNote } from '../connection/shards.ts'
+import { keyFor } from '../local/storage-key.ts'
 import { problemsOf } from '../shards/report.ts'
 import { request } from '../shards/requests.ts'
 import { messageOf } from '../terminal/exit.ts'
@@ -19,7 +21,7 @@ const unchecked = 'the owners of the slots were not checked: run "varve shards s
 export async function shardFindings(directory: string, file: string | undefined): Promise<Finding[]> {
   if (!existsSync(join(directory, 'CURRENT'))) return []
   // The directory of a running member cannot be opened. Another check reports the other causes.
-  const record = await recordAt(directory).catch(() => undefined)
+  const record = await recordAt(directory, await keyFor(directory)).catch(() => undefined)
   if (record !== undefined) {
     const name = shardOf(record.map, record.shardId)?.name
     const problem = problemOf(name ?? 'This removed shard', healthOfRecord(record))

@@ -1,11 +1,13 @@
 // The flags of the commands that take the URL of a bucket. They override the keys `archive.*`, which these commands read
 // from a file and from variables as a server does. No flag takes a secret, because other accounts can see arguments.
+
 import type { Command } from 'commander'
 import type { ArchiveSpan, BucketOptions } from '../../../lib/index.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { isBucketUrl } from '../terminal/paths.ts'
 import { parseDuration } from './duration.ts'
 import { effectiveConfig } from './server-config.ts'
+import { hasStorageKey } from './storage-key.ts'
 
 export interface BucketFlags {
   readonly file?: string
@@ -17,7 +19,10 @@ export interface BucketFlags {
 
 export const addBucketFlags = (command: Command): Command =>
   command
-    .option('-f, --file <config.yaml>', 'with a bucket: take endpoint, credentials and key from archive.* of this file')
+    .option(
+      '-f, --file <config.yaml>',
+      'take the key of the database from this file, and the settings of a bucket from its archive.*'
+    )
     .option('--endpoint <url>', 'with a bucket: its server (default: that of the AWS tools, else Amazon S3)')
     .option('--region <region>', 'with a bucket: its region')
     .option('--encryption-key-file <file>', 'with a bucket: the file of the key that encrypts its objects')
@@ -35,7 +40,9 @@ export function refuseBucketFlags({ file, endpoint, region, encryptionKeyFile, r
 /** The options of the library for a place, which may also be a directory. */
 export async function bucketOptionsOf(place: string, given: BucketFlags): Promise<BucketOptions> {
   if (!isBucketUrl(place)) {
-    refuseBucketFlags(given)
+    // The file may be there for the key of the data directory.
+    const { file, ...others } = given
+    refuseBucketFlags(file !== undefined && (await hasStorageKey()) ? others : given)
     return {}
   }
   const flags = {

@@ -10,6 +10,7 @@ import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
 import { databaseExit } from './database-errors.ts'
 import { openBeside } from './sharing.ts'
+import { keyFor } from './storage-key.ts'
 
 type Library = typeof import('../../../lib/index.ts')
 
@@ -68,8 +69,9 @@ export function copyingFromServed<Result>(
     })
     if (db !== undefined) return await work(db, options)
     const workAt = async (path: string): Promise<Result> => {
-      const record = await recordAt(path)
-      return withCopiesOf(path, (copies) => work(copies, options, record))
+      const key = await keyFor(path)
+      const record = await recordAt(path, key)
+      return withCopiesOf(path, (copies) => work(copies, options, record), key)
     }
     return await (isMember ? withStoppedMember(dir, workAt) : withRunningServer(dir, options.signal, workAt))
   })
@@ -80,7 +82,7 @@ export function copyingFromServed<Result>(
 
 async function withStoppedMember<Result>(dir: string, work: (path: string) => Promise<Result>): Promise<Result> {
   const { withWorkingCopy } = await import('../../cluster/member/recovery/working-copy.ts')
-  return await withWorkingCopy(dir, work)
+  return await withWorkingCopy(dir, await keyFor(dir), work)
 }
 
 async function withRunningServer<Result>(

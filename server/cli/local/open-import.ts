@@ -1,13 +1,15 @@
 // Finds an import from Redis that has not ended in a data directory, and tells the operator about one.
+
 import { ReadOnlyInspector } from '../../../lib/internal/tools.ts'
 import type { ImportPhase } from '../../core/store/import-record.ts'
 import { importPhaseIn, openImportNote } from '../../core/store/open-import.ts'
 import { say } from '../terminal/output.ts'
+import { keyFor } from './storage-key.ts'
 
 /** It also reads beside a running server. If the directory cannot be read, the main work of the caller reports that. */
 export async function importPhaseAt(directory: string): Promise<ImportPhase | undefined> {
   try {
-    await using db = (await ReadOnlyInspector.open(directory)).database
+    await using db = (await ReadOnlyInspector.open(directory, await keyFor(directory))).database
     return await importPhaseIn(db)
   } catch {
     return undefined

@@ -6,6 +6,7 @@ import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
 import { openShared } from '../../../lib/internal/tools.ts'
 import { takesRequests } from '../../core/backup/checkpoint-requests.ts'
 import { codeOf } from '../../start/errors.ts'
+import { keyFor } from './storage-key.ts'
 
 /** Also true after all processes that shared the directory were killed, until it is opened again. */
 export const isShared = (dir: string): boolean => existsSync(join(dir, 'SOCKET'))
@@ -13,7 +14,8 @@ export const isShared = (dir: string): boolean => existsSync(join(dir, 'SOCKET')
 /** There is no socket while the owner changes. */
 const changeMs = 2_000
 
-export async function openBeside<Key, Value>(dir: string, options: OpenOptions): Promise<Database<Key, Value>> {
+export async function openBeside<Key, Value>(dir: string, given: OpenOptions): Promise<Database<Key, Value>> {
+  const options = { ...given, ...(await keyFor(dir)) }
   const beside = (lockTimeoutMs = 0) =>
     options.readOnly ? open(dir, { ...options, lock: false }) : openShared(dir, { ...options, lockTimeoutMs }, true)
   const exclusive = () =>

@@ -19,6 +19,7 @@ interface ServeFlags {
   readonly tcp: boolean
   readonly advertise?: string
   readonly dataDir?: string
+  readonly storageKeyFile?: string
   readonly httpPort?: number
   readonly httpRest?: boolean
   readonly insecure?: boolean
@@ -43,6 +44,7 @@ export const serveCommand = (): Command =>
       '--data-dir <dir>',
       `data directory, created if it does not exist (default: ${defaultConfig.storage.dataDir})`
     )
+    .option('--storage-key-file <file>', 'file with the key that encrypts the data directory (default: none)')
     .option(
       '--advertise <host:port>',
       'address that clients use, if it differs from the address to listen on',
@@ -79,6 +81,7 @@ const flagValues = (flags: ServeFlags): FlagValues => ({
   'server.tcp': flags.tcp ? undefined : false,
   'server.advertise': flags.advertise,
   'storage.data_dir': flags.dataDir,
+  'storage.encryption_key_file': flags.storageKeyFile,
   'http.port': flags.httpPort,
   'http.rest': flags.httpRest,
   'server.insecure': flags.insecure,

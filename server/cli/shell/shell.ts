@@ -1,8 +1,10 @@
 // `varve shell`: an interactive shell for commands of the server, with history, completion and help. Without a terminal
 // it runs the lines of stdin.
+
 import { createInterface, type Interface } from 'node:readline'
 import { Command } from 'commander'
 import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
+import { isEncryptedAt } from '../connection/encryption.ts'
 import { exitCodes } from '../terminal/exit.ts'
 import { examples, say } from '../terminal/output.ts'
 import { historyPath, keepHistory, readHistory } from './history.ts'
@@ -45,7 +47,9 @@ async function runLines(shell: Shell): Promise<number> {
 }
 
 async function interact(shell: Shell): Promise<void> {
-  const path = historyPath()
+  // The lines have keys and values, which an encrypted server keeps off the disk.
+  const isEncrypted = await isEncryptedAt(await shell.connect()).catch(() => false)
+  const path = isEncrypted && process.env['VARVE_HISTORY_FILE'] === undefined ? undefined : historyPath()
   const terminal: Interface = createInterface({
     input: process.stdin,
     output: process.stdout,

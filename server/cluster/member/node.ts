@@ -98,7 +98,7 @@ export interface ClusterNode {
 
 /** Resolves once this node is a member of a cluster. It may not know a leader yet. */
 export async function startNode(options: NodeOptions): Promise<ClusterNode> {
-  const arrival = await arrivalAt(options.directory, () => 1 + randomInt(memberIdMax))
+  const arrival = await arrivalAt(options.directory, () => 1 + randomInt(memberIdMax), options.engine)
   if (arrival.clusterId === '' && arrival.holdsData) await options.checkData?.()
   const parts = new NodeParts(options, arrival)
   try {

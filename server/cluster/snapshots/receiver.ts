@@ -78,7 +78,8 @@ export class Receiver {
       return { incoming: await this.#staging.receive(version, offsets, bytes), leader }
     } catch (error) {
       // The log needs the space more urgently.
-      if ((error as NodeJS.ErrnoException).code === 'ENOSPC') await this.#staging.clear()
+      if (['VARVE_DISK_FULL', 'ENOSPC'].includes((error as NodeJS.ErrnoException).code ?? ''))
+        await this.#staging.clear()
       throw error
     }
   }

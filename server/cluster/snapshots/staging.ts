@@ -1,7 +1,8 @@
 // Staging: the directory `incoming/`, in which the tables of a snapshot are collected until it is installed. A file is
 // named after the id of its table and outlasts an interrupted transfer, so that the next one continues where it ended.
 // No such file is trusted: each transfer syncs and verifies all tables, also those that it has not written.
-import { link, mkdir, open, readdir, rm, stat } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { link, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/internal/member.ts'
 import { badBytes } from '../transport/fault.ts'
@@ -10,8 +11,8 @@ import type { Chunks } from './stream.ts'
 /** The sizes of the tables of a snapshot by their names, in the order of the transfer. */
 export type Offer = ReadonlyMap<string, number>
 
-/** More unsynced data would delay the syncs of the log on the same disk. */
-const syncEveryBytes = 2 << 20
+/** Each write is synced. A larger one would delay the syncs of the log on the same disk. */
+const writeBytesMax = 2 << 20
 
 const stagedFileName = ({ id }: TableFile): string => `${Buffer.from(id).toString('hex')}.sst`
 
@@ -36,7 +37,7 @@ export class Staging {
     const held = new Map<string, number>()
     for (const name of await readdir(this.#path)) {
       const path = join(this.#path, name)
-      const { size, nlink } = await stat(path)
+      const [size, { nlink }] = await Promise.all([this.#member.sizeOf(path), stat(path)])
       const fileBytes = offer.get(name) ?? -1
       // A file with another link is a table of the database, to which nothing may be appended.
       if (size === fileBytes || (size < fileBytes && nlink === 1)) held.set(name, size)
@@ -61,7 +62,7 @@ export class Staging {
     for (const [level, files] of version.levels.entries()) {
       for (const table of files) {
         const path = join(this.#path, stagedFileName(table))
-        await append(path, offsets[tables.length] ?? 0, table.fileBytes, bytes)
+        await this.#complete(path, offsets[tables.length] ?? 0, table.fileBytes, bytes)
         await this.#removeUnless(this.#member.verifyTable(path, table), path)
         tables.push({ level, table, path })
       }
@@ -73,6 +74,40 @@ export class Staging {
     for (const { path, table } of tables) await this.#removeUnless(this.#member.checkTableOpens(path, table), path)
     this.#reusesTables = true
     return { flushed: version.flushed, tables, dataFormat: version.dataFormat, lineage: version.lineage }
+  }
+
+  async #complete(path: string, offset: number, fileBytes: number, bytes: Chunks): Promise<void> {
+    let exists = existsSync(path)
+    if ((exists ? await this.#member.sizeOf(path) : 0) !== offset)
+      throw badBytes('a snapshot does not continue the received tables')
+    const buffer = Buffer.allocUnsafe(Math.max(0, Math.min(writeBytesMax, fileBytes - offset)))
+    let at = offset
+    do {
+      const wanted = Math.min(buffer.length, fileBytes - at)
+      let filled = 0
+      try {
+        while (filled < wanted) {
+          const some = await bytes.some(wanted - filled)
+          buffer.set(some, filled)
+          filled += some.length
+        }
+      } finally {
+        // What has arrived is also kept if the transfer breaks off.
+        await this.#append(path, exists, buffer.subarray(0, filled))
+      }
+      exists = true
+      at += filled
+    } while (at < fileBytes)
+  }
+
+  async #append(path: string, exists: boolean, bytes: Uint8Array): Promise<void> {
+    try {
+      await this.#member.appendTo(path, exists, bytes)
+    } catch (error) {
+      // After an error of the disk, the page cache may hold bytes that no later sync writes.
+      await rm(path, { force: true })
+      throw error
+    }
   }
 
   async #removeUnless(verified: Promise<void>, path: string): Promise<void> {
@@ -87,28 +122,5 @@ export class Staging {
 
   clear(): Promise<void> {
     return rm(this.#path, { recursive: true, force: true })
-  }
-}
-
-async function append(path: string, offset: number, fileBytes: number, bytes: Chunks): Promise<void> {
-  const file = await open(path, 'a')
-  try {
-    if ((await file.stat()).size !== offset) throw badBytes('a snapshot does not continue the received tables')
-    let synced = offset
-    for (let at = offset; at < fileBytes; ) {
-      const some = await bytes.some(fileBytes - at)
-      await file.writeFile(some)
-      at += some.length
-      if (at - synced < syncEveryBytes) continue
-      await file.datasync()
-      synced = at
-    }
-    await file.sync()
-  } catch (error) {
-    // After an error of the disk, the page cache may hold bytes that no later sync writes.
-    if (error instanceof Error && 'syscall' in error) await rm(path, { force: true })
-    throw error
-  } finally {
-    await file.close()
   }
 }

@@ -3,9 +3,8 @@
 //   snapshot := [0 uint32 · length uint32 LE · preamble as JSON] · length uint32 LE · version · tables
 //
 // The version is encoded as in a manifest. The tables follow level by level, in its order, each from the offset that
-// the preamble gives. Members with varve 0.1.0 neither send nor accept a preamble.
+// the preamble gives. They are plain, also between encrypted members. Members with varve 0.1.0 neither send nor accept a preamble.
 
-import { open } from 'node:fs/promises'
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import { decodeVersion, encodeVersion, type Member, type Version } from '../../../lib/internal/member.ts'
 import { countOf } from '../../base/peers/calls.ts'
@@ -41,7 +40,7 @@ export async function* snapshotBytes(
     const path = member.pathOf(table)
     // The receiver would refuse a damaged table. The error makes this member replace its own tables.
     await member.verifyTable(path, table)
-    yield* fileBytes(path, offset)
+    for (let at = offset; at < table.fileBytes; at += chunkBytes) yield await member.readPart(path, at, chunkBytes)
   }
 }
 
@@ -50,21 +49,6 @@ function* withLength(bytes: Buffer): Generator<Uint8Array, void> {
   length.writeUInt32LE(bytes.length)
   yield length
   for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes)
-}
-
-async function* fileBytes(path: string, offset: number): AsyncGenerator<Uint8Array, void> {
-  const file = await open(path)
-  try {
-    for (let at = offset; ; ) {
-      // The previous chunk may still be in use, so each one gets its own memory.
-      const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(chunkBytes), 0, chunkBytes, at)
-      if (bytesRead === 0) return
-      at += bytesRead
-      yield buffer.subarray(0, bytesRead)
-    }
-  } finally {
-    await file.close()
-  }
 }
 
 /** Reads everything before the tables. */

@@ -116,6 +116,10 @@ export class Databases {
     return this.#engine.path
   }
 
+  get isEncrypted(): boolean {
+    return this.#engine.stats().encryption.isEncrypted
+  }
+
   get dataFormat(): DataFormat {
     return this.#engine.dataFormat
   }

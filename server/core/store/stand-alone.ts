@@ -3,8 +3,7 @@
 // Writes that arrive within one turn of the event loop are executed as one batch, with one record of the write-ahead
 // log. The batch is executed as soon as the event loop has read all sockets of the turn, so writes hardly wait for it.
 
-import type { ArchiveOptions, Database, Stats } from '../../../lib/index.ts'
-import { open } from '../../../lib/index.ts'
+import { type ArchiveOptions, type Database, type EncryptionKey, open, type Stats } from '../../../lib/index.ts'
 import type { Spans } from '../../../lib/internal/base.ts'
 import { turn } from '../../base/net/turn.ts'
 import { ChangeLog } from './change-log.ts'
@@ -43,6 +42,7 @@ export interface DatabaseStoreOptions {
   readonly historyBytes?: number
   readonly logExpiries?: boolean
   readonly archive?: ArchiveOptions
+  readonly encryptionKey?: EncryptionKey | undefined
   /** The number of threads for reads from disk. */
   readonly readThreads?: number
 }

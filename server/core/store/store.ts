@@ -260,6 +260,7 @@ export interface BasicStore {
 /** @see Databases @internal */
 export interface StoredDatabases {
   readonly directory: string
+  readonly isEncrypted: boolean
   /** That of the directory. `prepareFormat` raises it. */
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>

@@ -26,6 +26,8 @@ export interface MetricSources {
   /** What a starting server waits for. */
   readonly waiting?: () => string
   readonly backups?: BackupStatus | undefined
+  /** The folders of an encrypted server that have data in plain text. */
+  readonly plainPaths?: (() => readonly string[]) | undefined
   readonly process: ProcessMetrics
   readonly nodeId: number
   readonly version: string
@@ -48,6 +50,7 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
     'Whether a sync, or all writes, have waited for the disk for seconds.',
     isStalled ? 1 : 0
   )
+  if (stats !== undefined) exposeEncryption(to, stats, sources.plainPaths?.())
   if (server !== undefined) exposeServer(to, server)
   const cluster = server?.cluster ?? (view && { view, watch: { switches: 0 } })
   if (cluster !== undefined) exposeCluster(to, cluster)
@@ -59,6 +62,17 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   exposeCertificates(to, CertificateFiles.expiries())
   await process.expose(to)
   return to.text
+}
+
+/** `plainPaths` is undefined while the server is starting. */
+function exposeEncryption(to: Exposition, { encryption }: Stats, plainPaths: readonly string[] | undefined): void {
+  to.gauge('varve_storage_encrypted', 'Whether the database is encrypted.', encryption.isEncrypted ? 1 : 0)
+  if (plainPaths === undefined) return
+  to.gauge(
+    'varve_storage_all_files_encrypted',
+    'Whether the database, the files that were set aside and the backups on disk are all encrypted.',
+    encryption.isEncrypted && plainPaths.length === 0 ? 1 : 0
+  )
 }
 
 /** The engine measures the free space only while it writes, but other programs can fill the disk of an idle server. */

@@ -96,12 +96,15 @@ async function prepare(): Promise<void> {
     'root.txt': password,
     'commands.txt': 'SET a 1\nGET a\n',
     'counters.lua': "#!lua name=counters\nredis.register_function('one', function() return 1 end)",
-    'faults.json': '[]'
+    'faults.json': '[]',
+    'first.key': '1a'.repeat(32),
+    'second.key': '2b'.repeat(32)
   }
   for (const [name, content] of Object.entries(files)) writeFileSync(join(work, name), content)
   const level = new ClassicLevel(join(work, 'old'))
   await level.put('from', 'LevelDB')
   await level.close()
+  await (await open(join(work, 'secrets'))).close()
   const db = await open(join(work, 'data'))
   await db.put('hello', 'world')
   await db.flush()

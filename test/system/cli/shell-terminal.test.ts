@@ -1,11 +1,14 @@
 // Tests `varve shell` on a terminal, which the tool `script` provides: prompt, completion, history and exit.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
+import { served } from '../../server/start/support.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, isLinux, skipUnless } from '../../support/skip.ts'
 import { program, tracked } from '../../support/varve.ts'
 
@@ -100,6 +103,21 @@ describe.runIf(skipUnless('the shell on a terminal', isLinux && hasCommand('scri
       await terminal.until(prompt)
       terminal.type(controlD)
       expect(await terminal.ended()).toBe(0)
+    })
+
+    test('saves no history with an encrypted server', { tags: 'long' }, async () => {
+      const [state, storage] = [scratch(), { encryption_key: '1a'.repeat(32) }]
+      const { port } = await served({ temporary: true, port: 0, config: { storage } })
+      const terminal = new Terminal(['shell', '--port', String(port)], {
+        XDG_CONFIG_HOME: state,
+        XDG_STATE_HOME: state
+      })
+      await terminal.until('> ')
+      terminal.type('append word ab\r')
+      await terminal.until('(integer) 2')
+      await terminal.until('> ')
+      terminal.type(controlD)
+      expect([await terminal.ended(), readdirSync(state)]).toEqual([0, []])
     })
 
     test('shows the database and a transaction in its prompt, and prints INFO as text', async () => {

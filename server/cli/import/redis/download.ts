@@ -1,8 +1,10 @@
 // Download: a temporary RDB file, of a server or from a pipe. The source is never kept waiting for the target, and the whole file can
 // be checked before anything is written.
-import { accessSync, closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs'
+
+import { accessSync, constants, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
+import { ScratchFile, throwawayKey } from '../../../../lib/internal/tools.ts'
 import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say, sizeText } from '../../../cli/terminal/output.ts'
@@ -37,15 +39,26 @@ function isWritableDisk(path: string): boolean {
   }
 }
 
+/** A temporary file with its key. It is always encrypted, because the target of the import may be. */
+export interface ScratchPlace {
+  readonly path: string
+  readonly key: Uint8Array
+}
+
+export const scratchPlace = (directory: string, name: string): ScratchPlace => ({
+  path: join(directory, name),
+  key: throwawayKey()
+})
+
 export class Download {
   readonly #directory: string
-  readonly #file: number
+  readonly #file: ScratchFile
   #checkedBytes = 0
   bytes = 0
 
-  constructor(path: string) {
+  constructor({ path, key }: ScratchPlace) {
     this.#directory = dirname(path)
-    this.#file = this.#onDisk(() => openSync(path, 'wx', 0o600))
+    this.#file = this.#onDisk(() => ScratchFile.create(path, key))
   }
 
   /** Refuses an announced size at once if the disk has no room for it. */
@@ -65,20 +78,18 @@ export class Download {
   }
 
   writeAt(position: number, chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
-      at += this.#onDisk(() => writeSync(this.#file, chunk, at, chunk.length - at, position + at))
-    }
+    this.#onDisk(() => this.#file.writeAt(position, chunk))
   }
 
   [Symbol.dispose](): void {
-    closeSync(this.#file)
+    this.#file.close()
   }
 
   #onDisk<Result>(call: () => Result): Result {
     try {
       return call()
     } catch (error) {
-      const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(error))
+      const isFull = codeOf(error) === 'VARVE_DISK_FULL'
       throw this.#noRoom(isFull ? `the disk is full after ${sizeText(this.bytes)}` : messageOf(error))
     }
   }

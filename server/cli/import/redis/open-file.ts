@@ -1,29 +1,46 @@
 // OpenFile: the bytes of a file at any offset. Redis replaces its files by renaming, which does not affect an open one.
+
 import { once } from 'node:events'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
+import { ScratchFile } from '../../../../lib/internal/tools.ts'
 import { Checksum } from '../../../base/rdb/checksum.ts'
 import type { Bytes } from '../../../base/rdb/input.ts'
 import { exit, exitCodes } from '../../../cli/terminal/exit.ts'
+import type { ScratchPlace } from './download.ts'
 
 const windowBytes = 2 ** 18
 
+/** A file of the user by its descriptor, or a download. Another thread can read it, too. */
+export type FileSource = number | ScratchPlace
+
+type Reader = Pick<ScratchFile, 'size' | 'readAt' | 'close'>
+
+export function readerOf(source: FileSource): Reader {
+  if (typeof source !== 'number') return ScratchFile.open(source.path, source.key)
+  return {
+    size: fstatSync(source).size,
+    readAt: (offset, target) => readSync(source, target, 0, target.length, offset),
+    close: () => closeSync(source)
+  }
+}
+
 /** Returns false if the file ends before the buffer is full. */
-function fill(descriptor: number, bytes: Buffer, offset: number): boolean {
+function fill(reader: Reader, bytes: Buffer, offset: number): boolean {
   for (let at = 0, count = 0; at < bytes.length; at += count) {
-    count = readSync(descriptor, bytes, at, bytes.length - at, offset + at)
+    count = reader.readAt(offset + at, bytes.subarray(at))
     if (count === 0) return false
   }
   return true
 }
 
 /** Of the bytes before `end`. It is of no use if the file has become shorter. */
-export function checksumOfFile(descriptor: number, end: number): Uint8Array {
+export function checksumOfFile(reader: Reader, end: number): Uint8Array {
   const [checksum, window] = [new Checksum(), Buffer.allocUnsafeSlow(windowBytes)]
   for (let at = 0; at < end; at += windowBytes) {
     const chunk = window.subarray(0, end - at)
-    if (fill(descriptor, chunk, at)) checksum.update(chunk)
+    if (fill(reader, chunk, at)) checksum.update(chunk)
   }
   return checksum.digest()
 }
@@ -31,14 +48,16 @@ export function checksumOfFile(descriptor: number, end: number): Uint8Array {
 export class OpenFile implements Bytes {
   readonly length: number
   readonly #name: string
-  readonly #descriptor: number
+  readonly #source: FileSource
+  readonly #reader: Reader
   #ahead: { readonly end: number; readonly thread: Worker; readonly checksum: Promise<Uint8Array[]> } | undefined
 
   /** `name` is for messages. */
-  constructor(path: string, name: string) {
+  constructor(place: string | ScratchPlace, name: string) {
     this.#name = name
-    this.#descriptor = openSync(path, 'r')
-    this.length = fstatSync(this.#descriptor).size
+    this.#source = typeof place === 'string' ? openSync(place, 'r') : place
+    this.#reader = readerOf(this.#source)
+    this.length = this.#reader.size
   }
 
   from(offset: number, count: number): Buffer {
@@ -48,13 +67,13 @@ export class OpenFile implements Bytes {
   /** Fewer at the end of the file. */
   bytesAt(offset: number, count: number): Buffer {
     const bytes = Buffer.allocUnsafeSlow(Math.min(count, this.length - offset))
-    if (fill(this.#descriptor, bytes, offset)) return bytes
+    if (fill(this.#reader, bytes, offset)) return bytes
     throw exit(exitCodes.failed, `${this.#name} became shorter while it was read. Import a copy of it.`)
   }
 
   /** Begins `checksumOf` on another thread. */
   sumAhead(end: number): void {
-    const workerData = { descriptor: this.#descriptor, end }
+    const workerData = { source: this.#source, end }
     const thread = new Worker(createRequire(import.meta.url).resolve('#checksum-thread'), { workerData })
     this.#ahead = { end, thread, checksum: once(thread, 'message') }
     this.#ahead.checksum.catch(() => {})
@@ -63,11 +82,11 @@ export class OpenFile implements Bytes {
   /** Of the bytes before `end`. */
   async checksumOf(end: number): Promise<Uint8Array> {
     const ahead = this.#ahead?.end === end ? await this.#ahead.checksum.catch(() => undefined) : undefined
-    return ahead?.[0] ?? checksumOfFile(this.#descriptor, end)
+    return ahead?.[0] ?? checksumOfFile(this.#reader, end)
   }
 
   close(): void {
     void this.#ahead?.thread.terminate()
-    closeSync(this.#descriptor)
+    this.#reader.close()
   }
 }

@@ -1,5 +1,5 @@
 // An RDB file as the input of an import. It is read twice: to check all of it, and then for its entries.
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import { atOnce, noBytes } from '../../../../lib/internal/base.ts'
 import { redisNameOf } from '../../../base/protocol/type-names.ts'
 import type { KeyRecord } from '../../../base/rdb/read-file.ts'
@@ -10,7 +10,7 @@ import { messageOf } from '../../../cli/terminal/exit.ts'
 import { type FileEntry, type FileLibrary, shown } from '../entry.ts'
 import type { Input } from '../input.ts'
 import { type Item, isEntry } from '../read.ts'
-import { Download, downloadDirectory } from './download.ts'
+import { Download, downloadDirectory, type ScratchPlace, scratchPlace } from './download.ts'
 import { OpenFile } from './open-file.ts'
 import { checkRdb, type RdbOptions, type RdbSummary, RdbWalk } from './rdb-check.ts'
 
@@ -27,9 +27,9 @@ const partMax = { elements: 1_000, bytes: 2 ** 18 } as const
 const batchMax = { records: 1_000, bytes: 2 ** 20 } as const
 
 /** Ends the program if the file is damaged, or has something that varve cannot hold. */
-export async function openRdb(path: string, options: RdbOptions): Promise<RdbFile> {
-  const name = options.name ?? basename(path)
-  const file = new OpenFile(path, name)
+export async function openRdb(place: string | ScratchPlace, options: RdbOptions): Promise<RdbFile> {
+  const name = options.name ?? basename(typeof place === 'string' ? place : place.path)
+  const file = new OpenFile(place, name)
   try {
     const summary = await checkRdb(file, name, options)
     return { ...inputOfRdb(file, name, summary, options), end: summary.end, close: async () => file.close() }
@@ -43,9 +43,9 @@ export async function openRdb(path: string, options: RdbOptions): Promise<RdbFil
 export async function openRdbPipe(pipe: AsyncIterable<Buffer>, options: RdbOptions): Promise<Input> {
   const directory = downloadDirectory()
   try {
-    const path = join(directory.path, 'dump.rdb')
-    await copy(pipe, path)
-    const file = await openRdb(path, options)
+    const place = scratchPlace(directory.path, 'dump.rdb')
+    await copy(pipe, place)
+    const file = await openRdb(place, options)
     return { ...file, close: () => file.close().finally(directory.remove) }
   } catch (error) {
     directory.remove()
@@ -53,8 +53,8 @@ export async function openRdbPipe(pipe: AsyncIterable<Buffer>, options: RdbOptio
   }
 }
 
-async function copy(pipe: AsyncIterable<Buffer>, path: string): Promise<void> {
-  using file = new Download(path)
+async function copy(pipe: AsyncIterable<Buffer>, place: ScratchPlace): Promise<void> {
+  using file = new Download(place)
   for await (const chunk of pipe) file.append(chunk)
 }
 

@@ -1,9 +1,13 @@
 // Reads all entries of LevelDB or RocksDB as bytes. A sublevel is a prefix of keys, so it needs no treatment of its own.
+
 import { accessSync, constants, copyFileSync, linkSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
 import { exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
+import { say } from '../../../cli/terminal/output.ts'
+import { hasStorageKey } from '../../local/storage-key.ts'
 import type { Report } from '../report.ts'
 import { loadPackage } from './packages.ts'
 import type { StoreEntry, StoreReader } from './reader.ts'
@@ -25,7 +29,7 @@ const packages = { LevelDB: ['classic-level', 'level', 'leveldown'], RocksDB: ['
 
 export async function openLevel(store: 'LevelDB' | 'RocksDB', path: string, report: Report): Promise<StoreReader> {
   const { name, module } = loadPackage(store, packages[store])
-  const copy = new LevelCopy()
+  const copy = new LevelCopy((await hasStorageKey()) ? directoryBeside(path) : new TemporaryDirectory())
   let level: Level | undefined
   const close = async (): Promise<void> => {
     try {
@@ -130,8 +134,13 @@ const logPattern = /^(\d+)\.log$/
  * compact it, so an import opens a copy. Tables never change, so the copy only links to them.
  */
 class LevelCopy {
-  readonly #directory = new TemporaryDirectory()
-  readonly path = this.#directory.path
+  readonly #directory: TemporaryDirectory
+  readonly path: string
+
+  constructor(directory: TemporaryDirectory) {
+    this.#directory = directory
+    this.path = directory.path
+  }
 
   /** `directory` must be absolute. */
   fill(directory: string): void {
@@ -151,6 +160,16 @@ class LevelCopy {
 
   remove(): void {
     this.#directory.remove()
+  }
+}
+
+/** LevelDB itself reads the copy, so it cannot be encrypted. Beside its source, it puts no plain data on another disk. */
+function directoryBeside(source: string): TemporaryDirectory {
+  try {
+    return new TemporaryDirectory(dirname(source))
+  } catch {
+    say(`${dirname(source)} cannot be written, so the plain log of the source is copied to ${tmpdir()} for the import.`)
+    return new TemporaryDirectory()
   }
 }
 

@@ -2,7 +2,7 @@
 // has lost data. The files of a former member stay in place until the cluster has admitted the new id.
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type DirectoryOwner, isDatabaseFile, ownerOf } from '../../../../lib/internal/member.ts'
+import { type DirectoryOwner, isDatabaseFile, type MemberOptions, ownerOf } from '../../../../lib/internal/member.ts'
 import { syncDirectory } from '../../../base/files/sync-directory.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { NodeMetadata } from '../node-metadata.ts'
@@ -19,11 +19,11 @@ export interface Arrival {
   readonly loss?: string
 }
 
-export async function arrivalAt(directory: string, mintId: () => NodeId): Promise<Arrival> {
+export async function arrivalAt(directory: string, mintId: () => NodeId, options: MemberOptions): Promise<Arrival> {
   let owner: DirectoryOwner | undefined
   let damage: Error | undefined
   try {
-    owner = await ownerOf(directory)
+    owner = await ownerOf(directory, undefined, options)
   } catch (error) {
     if (!isDamage(error) || (await NodeMetadata.read(directory))?.hasRun !== true) throw error
     damage = error as Error

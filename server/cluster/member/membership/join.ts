@@ -14,7 +14,7 @@ import type { Plan } from '../bootstrap/bootstrap.ts'
 import { Bootstrapping } from '../bootstrap/bootstrapping.ts'
 import { type Arrival, setAside } from './arrival.ts'
 import { type Answered, discover } from './discovery.ts'
-import { type MemberList, ownVersion, storedOf } from './member-list.ts'
+import { encryptionObstacle, type MemberList, ownVersion, storedOf } from './member-list.ts'
 
 export interface JoinOptions {
   readonly directory: string
@@ -98,6 +98,7 @@ export class Join {
     if (plan === undefined) await this.#join(transport)
     else {
       const { clusterId, members, version = 1 } = plan
+      this.#checkEncryption(version)
       const voters = members.map(({ id }) => id).sort((a, b) => a - b)
       await this.#become(clusterId, storedOf({ ...emptyMembership, voters }, { members, version }))
     }
@@ -176,6 +177,7 @@ export class Join {
           reason ??= `Node "${peer.name}" belongs to another cluster. To join that one, empty the data directory.`
           continue
         }
+        this.#checkEncryption(memberList.version)
         if (memberList.members.some((member) => member.id === id))
           return { clusterId: peer.clusterId, roster: memberList }
         if (verdict?.kind === 'refused') throw new Error(`${loss ?? ''} ${verdict.sentence}`.trim())
@@ -188,6 +190,11 @@ export class Join {
       reason ??= `Waiting for a leader among ${[...this.#addresses].join(', ')} to admit this node. ${withoutMajority}`
       this.#wait(reason, isFault)
     }
+  }
+
+  #checkEncryption(clusterVersion: number): void {
+    const obstacle = this.#options.engine.encryptionKey === undefined ? undefined : encryptionObstacle(clusterVersion)
+    if (obstacle !== undefined) throw new Error(obstacle)
   }
 
   async #become(clusterId: string, membership: unknown): Promise<void> {

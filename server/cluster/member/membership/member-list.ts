@@ -12,6 +12,12 @@ import type { StoredMembership } from '../log/log.ts'
 /** The highest cluster version that this varve supports. docs/start/versions.md lists what each one turns on. */
 export const ownVersion = 6
 
+/** Why a member of a cluster with this version must not be encrypted: earlier members could not continue its archive. */
+export const encryptionObstacle = (version: number): string | undefined =>
+  version >= 6
+    ? undefined
+    : `An encrypted member needs cluster version 6, and this cluster has ${version}. Upgrade all members, and run "varve cluster upgrade finalize".`
+
 export interface ListedMember extends MemberInfo {
   /** Without it, the member votes, or will vote once it has caught up. */
   readonly standing?: 'replica' | 'leaving' | undefined

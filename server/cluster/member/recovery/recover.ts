@@ -5,7 +5,7 @@
 //
 // From the second step until the end, the server refuses the directory, and another call continues the work.
 import { connect } from 'node:net'
-import { Survivor } from '../../../../lib/internal/member.ts'
+import { type MemberOptions, Survivor } from '../../../../lib/internal/member.ts'
 import { ChangeRefused, type Recovery } from '../../../base/topology/membership.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { readAcknowledgements } from '../membership/acknowledgement-file.ts'
@@ -20,6 +20,7 @@ export interface RecoverOptions {
   readonly others: readonly string[]
   /** The names of members that are lost although something accepts connections at their address. */
   readonly lost: readonly string[]
+  readonly keyFor: (directory: string) => Promise<MemberOptions>
   readonly clusterId: string
   readonly isDryRun: boolean
   readonly user: string
@@ -49,7 +50,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<Recovered
   const open = async (directory: string): Promise<Examined> => {
     const metadata = await NodeMetadata.read(directory)
     if (metadata === undefined) throw new ChangeRefused(`${directory} is not the data directory of a cluster member.`)
-    const survivor = await Survivor.open(directory)
+    const survivor = await Survivor.open(directory, await options.keyFor(directory))
     opened.push(survivor)
     return examine(directory, survivor, metadata)
   }

@@ -4,16 +4,17 @@ import { copyFile, link, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { open } from '../../../../lib/index.ts'
-import { isDatabaseFile, isTableFile, Survivor } from '../../../../lib/internal/member.ts'
+import { isDatabaseFile, isTableFile, type MemberOptions, Survivor } from '../../../../lib/internal/member.ts'
 
 const prefix = 'varve-copy-'
 
 export async function withWorkingCopy<Result>(
   directory: string,
+  key: MemberOptions,
   work: (path: string) => Promise<Result>
 ): Promise<Result> {
   // Its lock keeps the server from starting meanwhile.
-  await using _original = await open(directory, { readOnly: true, lock: true })
+  await using _original = await open(directory, { ...key, readOnly: true, lock: true })
   // Tables can be linked only within their file system, but that may be read-only.
   const copy = await mkdtemp(join(directory, prefix)).catch(() => mkdtemp(join(tmpdir(), prefix)))
   try {
@@ -21,15 +22,15 @@ export async function withWorkingCopy<Result>(
       const [from, to] = [join(directory, name), join(copy, name)]
       await (isTableFile(name) ? link(from, to).catch(() => copyFile(from, to)) : copyFile(from, to))
     }
-    await flushLogAt(copy)
+    await flushLogAt(copy, key)
     return await work(copy)
   } finally {
     await rm(copy, { recursive: true, force: true })
   }
 }
 
-async function flushLogAt(path: string): Promise<void> {
-  await using survivor = await Survivor.open(path)
+async function flushLogAt(path: string, key: MemberOptions): Promise<void> {
+  await using survivor = await Survivor.open(path, key)
   await survivor.flushLog()
 }
 

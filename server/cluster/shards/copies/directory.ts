@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { type CopyOptions, open } from '../../../../lib/index.ts'
 import { invalid, VarveError } from '../../../../lib/internal/base.ts'
 import { markKey, recordPrefix } from '../../../../lib/internal/indexes.ts'
-import { Database } from '../../../../lib/internal/tools.ts'
+import { Database, type KeyOption } from '../../../../lib/internal/tools.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../../base/topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../../base/topology/shards/slot-set.ts'
@@ -33,8 +33,8 @@ export async function recordIn(db: Pick<Database, 'system' | 'path'>): Promise<S
   }
 }
 
-export async function recordAt(directory: string): Promise<ShardRecord | undefined> {
-  await using db = await open(directory, { readOnly: true })
+export async function recordAt(directory: string, key: KeyOption = {}): Promise<ShardRecord | undefined> {
+  await using db = await open(directory, { ...key, readOnly: true })
   return await recordIn(db)
 }
 
@@ -43,8 +43,8 @@ export const copyAdvice = (directory: string, record: ShardRecord): string =>
   `"varve shards rejoin ${directory}". To use its keys without shards, run "varve shards detach ${directory}".`
 
 /** For a directory with which a new group is about to be founded. */
-export async function refuseUnassigned(directory: string): Promise<void> {
-  const record = existsSync(join(directory, markName)) ? undefined : await recordAt(directory)
+export async function refuseUnassigned(directory: string, key: KeyOption = {}): Promise<void> {
+  const record = existsSync(join(directory, markName)) ? undefined : await recordAt(directory, key)
   if (record !== undefined) throw invalid(copyAdvice(directory, record))
 }
 
@@ -68,8 +68,8 @@ export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promis
 }
 
 /** Leaves all other errors to the code that opens the directory for writing. */
-export async function refuseShardAt(directory: string): Promise<void> {
-  await using db = await open(directory, { readOnly: true }).catch(() => undefined)
+export async function refuseShardAt(directory: string, key: KeyOption): Promise<void> {
+  await using db = await open(directory, { ...key, readOnly: true }).catch(() => undefined)
   if (db !== undefined) await refuseShard(db)
 }
 
@@ -80,10 +80,10 @@ export async function refuseShardAt(directory: string): Promise<void> {
 export async function applyAssignment(
   directory: string,
   { record, kept }: { readonly record: ShardRecord | undefined; readonly kept: Slots },
-  options: CopyOptions = {}
+  { encryptionKey, ...options }: CopyOptions & KeyOption = {}
 ): Promise<number> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
-  await using db = await open(directory, { ...bytes, createIfMissing: false, durability: 'os' })
+  await using db = await open(directory, { ...bytes, encryptionKey, createIfMissing: false, durability: 'os' })
   db.skipUnbuiltIndexes()
   await rm(join(directory, markName), { force: true })
   const before = await recordIn(db)

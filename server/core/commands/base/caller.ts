@@ -249,6 +249,8 @@ export interface ServerView {
   /** The time for commands in place of that of the store, while an import replays the log of Redis. */
   readonly loadingMs?: number | undefined
   readonly stalls?: { readonly reason: string | undefined } | undefined
+  /** The folders of an encrypted server that have data in plain text. */
+  readonly plainPaths?: (() => readonly string[]) | undefined
   readonly clients: ReadonlyMap<number, Caller>
   readonly commands: ReadonlyMap<string, CommandDescription>
   readonly broker: Broker

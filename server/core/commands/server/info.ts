@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
-import type { ArchiveStats } from '../../../../lib/index.ts'
+import type { ArchiveStats, Stats } from '../../../../lib/index.ts'
 import { atOnce } from '../../../../lib/internal/base.ts'
 import { type Arguments, displayNameOf } from '../../../base/protocol/description.ts'
 import { redisVersion } from '../../../base/protocol/redis-version.ts'
@@ -91,6 +91,13 @@ function percentileOf({ durations }: Readonly<Tally>, percent: number): number {
   return 2 ** (durations.length - 1)
 }
 
+const encryptionFields = ({ encryption: { isEncrypted }, archive }: Stats, plainPaths: readonly string[]): Fields => [
+  ['encrypted', isEncrypted ? 1 : 0],
+  ['all_files_encrypted', isEncrypted && plainPaths.length === 0 ? 1 : 0],
+  ...plainPaths.map((path, i) => [`plain_path${i}`, path.replace(/\p{Cc}/gu, ' ')] as const),
+  ...(archive?.needsOtherKey ? [['archive_needs_other_key', 1] as const] : [])
+]
+
 /** The section Varve: the state of the node, and statistics of the engine if it runs in this process. */
 function engine(view: ServerView): Fields {
   const { role, term, commitIndex } = view.status()
@@ -112,6 +119,7 @@ function engine(view: ServerView): Fields {
     ...node,
     ['health', health],
     ...(stats.stoppedWork ?? []).map((reason, i) => [`stopped_work${i}`, reason.replace(/\p{Cc}/gu, ' ')] as const),
+    ...encryptionFields(stats, view.plainPaths?.() ?? []),
     ['disk_free_bytes', disk.freeBytes ?? ''],
     ['log_last_sequence', log.lastSequence],
     ['log_synced_index', log.syncedIndex],

@@ -80,6 +80,7 @@ export class Expiries {
       clock: this.#clock,
       bytesMax: this.#bytesMax,
       path: directory && join(directory, 'expiries'),
+      isEncrypted: () => this.#store.databases?.isEncrypted === true,
       vacated: this.#vacated,
       restart: () => this.#restart(),
       onExpired: (database, key, atMs) => {

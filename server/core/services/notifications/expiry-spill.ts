@@ -2,6 +2,7 @@
 //
 //   space <table>    key → stamp              stamp := time double BE · serial number uint48 BE
 //   default space    stamp → table · key      only for times that become due
+import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { type Database, open, type Space } from '../../../../lib/index.ts'
 import type { Range } from '../../store/store.ts'
@@ -27,10 +28,11 @@ export class ExpirySpill {
     this.#onError = onError
   }
 
-  static async open(path: string, onError: () => void): Promise<ExpirySpill> {
+  static async open(path: string, isEncrypted: boolean, onError: () => void): Promise<ExpirySpill> {
     await ExpirySpill.remove(path)
     const memory = { memtableBytes: memoryBytes, blockCacheBytes: memoryBytes, readThreads: 1 }
-    const database = await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', durability: 'os', ...memory })
+    const options = { ...memory, encryptionKey: isEncrypted ? randomBytes(32) : undefined }
+    const database = await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', durability: 'os', ...options })
     return new ExpirySpill(database, onError)
   }
 

@@ -11,6 +11,8 @@ export interface TimesContext {
   readonly bytesMax: number
   /** The directory for the times on disk. */
   readonly path: string | undefined
+  /** Whether they need a key, which then exists only in this process. */
+  readonly isEncrypted: () => boolean
   /** Settles when the previous user of the directory has left it. */
   readonly vacated: Promise<void>
 }
@@ -113,9 +115,9 @@ export class ExpiryTimes {
   }
 
   async #open(): Promise<void> {
-    const { path, vacated } = this.#context
+    const { path, vacated, isEncrypted } = this.#context
     await vacated
-    if (path !== undefined) this.#spill = await ExpirySpill.open(path, this.#fail)
+    if (path !== undefined) this.#spill = await ExpirySpill.open(path, isEncrypted(), this.#fail)
   }
 
   readonly #fail = (): void => {

@@ -3,7 +3,7 @@
 import { stat, statfs } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ReadOnlyInspector } from '../../../../lib/internal/tools.ts'
+import { type KeyOption, ReadOnlyInspector } from '../../../../lib/internal/tools.ts'
 import type { ServerClock } from '../../../base/net/clock.ts'
 import { History } from '../../../core/services/statistics/history.ts'
 import { tableBytesOf } from '../../../core/services/statistics/trends.ts'
@@ -28,6 +28,7 @@ export class Follower {
   fault: string | undefined
   freeBytes: number | undefined
   readonly #clock: ServerClock
+  readonly #key: KeyOption
   readonly #stopTicks: () => void
   #identity: string
   #isServed = false
@@ -36,8 +37,15 @@ export class Follower {
   #watchedUntilMs = 0
   #recorded: { readonly atMs: number; readonly sequence: number } | undefined
 
-  private constructor(path: string, identity: string, inspector: ReadOnlyInspector, clock: ServerClock) {
+  private constructor(
+    path: string,
+    identity: string,
+    inspector: ReadOnlyInspector,
+    clock: ServerClock,
+    key: KeyOption
+  ) {
     this.path = path
+    this.#key = key
     this.#identity = identity
     this.inspector = inspector
     this.#clock = clock
@@ -45,9 +53,9 @@ export class Follower {
     this.#stopTicks = clock.everySecond(() => this.#tick())
   }
 
-  static async open(given: string, clock: ServerClock): Promise<Follower> {
+  static async open(given: string, clock: ServerClock, key: KeyOption = {}): Promise<Follower> {
     const path = resolve(given)
-    const follower = new Follower(path, await identityOf(path), await ReadOnlyInspector.open(path), clock)
+    const follower = new Follower(path, await identityOf(path), await ReadOnlyInspector.open(path, key), clock, key)
     await follower.#lookAround()
     follower.#count()
     return follower
@@ -110,7 +118,7 @@ export class Follower {
   /** The path names another database, as after a test run that removes its data and begins again. */
   async #reopen(identity: string): Promise<void> {
     const { inspector, counts } = this
-    this.inspector = await ReadOnlyInspector.open(this.path)
+    this.inspector = await ReadOnlyInspector.open(this.path, this.#key)
     this.counts = new Counts()
     this.#identity = identity
     this.#recorded = undefined

@@ -1,16 +1,19 @@
 // Tests the directory in which the tables of a snapshot are collected.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { becomeMember, type Member, openMember } from '../../../../lib/member/member.ts'
 import { offerOf, Staging } from '../../../../server/cluster/snapshots/staging.ts'
-import { Chunks } from '../../../../server/cluster/snapshots/stream.ts'
+import { Chunks, readHead, snapshotBytes } from '../../../../server/cluster/snapshots/stream.ts'
 import { entriesOf, newMember } from '../../../lib/support/members.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
+import { findMarks } from '../../../support/marks.ts'
 
-async function memberIn(directory: string): Promise<Member> {
-  await becomeMember(directory, newMember)
-  return openMember(directory)
+async function memberIn(directory: string, encryptionKey?: string): Promise<Member> {
+  const options = { encryptionKey, compression: 'none' } as const
+  await becomeMember(directory, newMember, options)
+  return openMember(directory, options)
 }
 
 test('a table that is damaged while later ones arrive fails the transfer, and is received again', async () => {
@@ -45,4 +48,42 @@ test('a table that is damaged while later ones arrive fails the transfer, and is
   expect(offsets).toEqual([0, second.length])
   await target.install(await staging.receive(version, offsets, new Chunks(transfer(false))))
   expect(await target.database.count()).toBe(2)
+})
+
+const [a, b] = ['1a'.repeat(32), '2b'.repeat(32)]
+
+test.each([
+  ['another key', a, b],
+  ['a key only at the source', a, undefined],
+  ['a key only at the receiver', undefined, b]
+])('with %s, a transfer continues inside a page, and repeats a torn table', async (_, sourceKey, targetKey) => {
+  using directory = temporaryDirectory()
+  const path = join(directory.path, 'target')
+  await using source = await memberIn(join(directory.path, 'source'), sourceKey)
+  await using target = await memberIn(path, targetKey)
+  const entries = entriesOf(1, 1, 200, 'a marked value')
+  source.log.append(entries)
+  await source.apply(entries)
+  await source.flush()
+  const { version } = source.pin()
+  const staging = new Staging(target, path)
+  const transfer = async (bytesMax = Number.POSITIVE_INFINITY) => {
+    const offsets = await staging.prepare(offerOf(version))
+    const all = new Chunks(snapshotBytes(source, version, { leader: 1, offsets }))
+    await readHead(all)
+    async function* cut() {
+      if (!(await all.isAtEnd())) yield await all.some(bytesMax)
+    }
+    return staging.receive(version, offsets, new Chunks(cut()))
+  }
+
+  await expect(transfer(1_000)).rejects.toThrow('cut short')
+  const staged = join(path, 'incoming', [...offerOf(version).keys()].join())
+  writeFileSync(staged, Buffer.alloc(statSync(staged).size))
+  await expect(transfer()).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
+  for (const _ of [1, 2, 3]) await expect(transfer(1_000)).rejects.toThrow('cut short')
+  expect(await staging.prepare(offerOf(version))).toEqual([3_000])
+  expect(findMarks(path, ['a marked value']).length > 0).toBe(targetKey === undefined)
+  await target.install(await transfer())
+  expect(await target.database.count()).toBe(200)
 })

@@ -1,13 +1,16 @@
 // Every key that reaches its expiry time is reported once. The tests set the clock of the process.
+
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { Expiries } from '../../../../server/core/services/notifications/expiries.ts'
 import { ExpirySchedule } from '../../../../server/core/services/notifications/expiry-schedule.ts'
+import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { Store, StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { stopClock } from '../../../support/clock.ts'
+import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { Members } from '../../cluster/support/members.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -88,6 +91,22 @@ test.each([
   pass(10_000)
   await expect.poll(() => expired.sort(), patiently).toEqual([...expected, ...times.keys()].sort())
 })
+
+test.each([undefined, '1a'.repeat(32)])(
+  'the times on disk are plain only without a key (%s)',
+  async (encryptionKey) => {
+    const store = await DatabaseStore.open(scratch(), { encryptionKey })
+    atEnd(() => store.close())
+    const pass = stopClock()
+    const { expired } = listen(store, 100)
+    const spill = join(store.database.path, 'expiries')
+    await store.write(Array.from({ length: 50 }, (_, i) => put(`marked-key-${i}`, 1_000)))
+    pass(1_000)
+    await expect.poll(() => expired.length, patiently).toBe(50)
+    await expect.poll(() => existsSync(join(spill, 'CURRENT')), patiently).toBe(true)
+    expect(existsSync(join(spill, 'KEY'))).toBe(encryptionKey !== undefined)
+  }
+)
 
 test('deleted ranges hide exactly the earlier keys, before, during and after pruning', () => {
   const { below } = drawsOf(randomOf(seedOf('expiries')))

@@ -1,7 +1,9 @@
-// Scratch: a server without connections on a database in a temporary directory, which executes the commands of an
+// Scratch: a server without connections on an encrypted database in a temporary directory, which executes the commands of an
 // append-only file. The clock of its database stands at the beginning of 1970, so nothing expires in it.
+
 import { tmpdir } from 'node:os'
 import { type Database, open } from '../../../../../lib/index.ts'
+import { throwawayKey } from '../../../../../lib/internal/tools.ts'
 import type { Arguments, CommandRequest } from '../../../../base/protocol/description.ts'
 import type { Reply } from '../../../../base/protocol/reply.ts'
 import { TemporaryDirectory } from '../../../../cli/local/temporary-directory.ts'
@@ -59,13 +61,15 @@ export class Scratch {
   /** Has to be set before the first mark is stored. Until then, commands need not look for one. */
   hasMarks = false
   readonly #directory: TemporaryDirectory
+  readonly #key: Uint8Array
   readonly #store: DatabaseStore
   readonly #server: Server
   readonly #caller: Caller
   #stopped: Promise<void> | undefined
   #result: Database<Buffer, Buffer> | undefined
 
-  private constructor(directory: TemporaryDirectory, store: DatabaseStore, nowMs: number) {
+  private constructor(directory: TemporaryDirectory, key: Uint8Array, store: DatabaseStore, nowMs: number) {
+    this.#key = key
     this.#directory = directory
     this.#store = store
     const commands = this.#guardedAll(scratchCommands)
@@ -78,10 +82,10 @@ export class Scratch {
     let directory: TemporaryDirectory | undefined
     try {
       directory = new TemporaryDirectory()
-      const options = { ...common, durability: 'os' } as const
+      const options = { ...common, durability: 'os', encryptionKey: throwawayKey() } as const
       const database = await open(directory.path, { ...options, ...asBytes })
       await fill(database).finally(() => database.close())
-      return new Scratch(directory, await DatabaseStore.open(directory.path, options), nowMs)
+      return new Scratch(directory, options.encryptionKey, await DatabaseStore.open(directory.path, options), nowMs)
     } catch (error) {
       directory?.remove()
       throw isExit(error) || codeOf(error) === '' ? error : scratchFault(error)
@@ -104,7 +108,13 @@ export class Scratch {
   async finish(): Promise<ScratchResult> {
     const libraries = await this.#server.view.scripts.lua.libraries.list()
     await this.#stop()
-    this.#result = await open(this.#directory.path, { ...common, ...asBytes, readOnly: true, blockCacheBytes })
+    this.#result = await open(this.#directory.path, {
+      ...common,
+      ...asBytes,
+      readOnly: true,
+      blockCacheBytes,
+      encryptionKey: this.#key
+    })
     const codes = libraries.map(({ code }) => Buffer.from(code, 'latin1'))
     return { database: this.#result, libraries: codes, hasMarks: this.hasMarks }
   }

@@ -1,7 +1,7 @@
 // Applies the data of the source to the target: first the snapshot of each master, and then its replication stream.
+
 import { randomUUID } from 'node:crypto'
 import { rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import type { CommandRequest } from '../../../../base/protocol/description.ts'
@@ -13,6 +13,7 @@ import type { Input } from '../../input.ts'
 import { isEntry } from '../../read.ts'
 import { Report } from '../../report.ts'
 import { mayDiffer, rdbVersions, type SourceVersion, unsureCommands, versionOfRedis } from '../aof/source-version.ts'
+import { type ScratchPlace, scratchPlace } from '../download.ts'
 import type { Info } from '../live/nodes.ts'
 import { OpenFile } from '../open-file.ts'
 import { RdbWalk } from '../rdb-check.ts'
@@ -37,16 +38,16 @@ export async function copy(
 ): Promise<Writers> {
   // Keys that have expired are copied too, because the clock of the source decides.
   const options = { report: new Report(), nowMs: Number.NEGATIVE_INFINITY, isOfServer: true }
-  const snapshots = feeds.map((feed) => ({ feed, path: join(context.directory, `${randomUUID()}.rdb`) }))
+  const snapshots = feeds.map((feed) => ({ feed, place: scratchPlace(context.directory, `${randomUUID()}.rdb`) }))
   const positions: Record<string, Position> = {}
   const inputs: Input[] = []
   try {
-    for (const { feed, path } of snapshots) {
-      const offset = await feed.beginWithSnapshot(path)
+    for (const { feed, place } of snapshots) {
+      const offset = await feed.beginWithSnapshot(place)
       const { id, origin } = feed
       const name = `The data of ${endpointText(feed.master.source)}`
-      inputs.push(await openRdb(path, { ...options, name }).catch(withAdvice))
-      positions[feed.master.name] = { id, offset, database: streamDatabaseIn(path, options), origin }
+      inputs.push(await openRdb(place, { ...options, name }).catch(withAdvice))
+      positions[feed.master.name] = { id, offset, database: streamDatabaseIn(place, options), origin }
     }
     const writers = await claim(Object.values(positions))
     for (const writer of writers.all) writer.add(0, { name: 'FLUSHALL', args: [] })
@@ -60,7 +61,7 @@ export async function copy(
     return writers
   } finally {
     await Promise.all(inputs.map((input) => input.close()))
-    for (const { path } of snapshots) rmSync(path, { force: true })
+    for (const { place } of snapshots) rmSync(place.path, { force: true })
   }
 }
 
@@ -73,10 +74,10 @@ function withAdvice(error: unknown): never {
  * The database that the stream has selected at the snapshot. A replica relays the stream of its master, so no SELECT
  * follows its snapshot.
  */
-function streamDatabaseIn(path: string, options: RdbOptions): number {
-  const file = new OpenFile(path, path)
+function streamDatabaseIn(place: ScratchPlace, options: RdbOptions): number {
+  const file = new OpenFile(place, place.path)
   try {
-    const walk = new RdbWalk(file, path, options)
+    const walk = new RdbWalk(file, place.path, options)
     for (let record = walk.next(); record?.kind === 'field'; record = walk.next())
       if (record.name === 'repl-stream-db') return Math.max(0, Number(String(record.value)))
     return 0

@@ -11,6 +11,7 @@
 //
 // guard.ts decides whether a copy may empty the target, and owner.ts which process writes to it. A process checks the
 // source and begins its streams before it claims the target, so that a command that fails leaves a running import alone.
+
 import type { Socket } from 'node:net'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import { MemorySocket } from '../../../../base/net/memory-socket.ts'
@@ -21,6 +22,7 @@ import { Server } from '../../../../start/server.ts'
 import { type ClientFlags, targetOf } from '../../../connection/address.ts'
 import { type Target, Wire } from '../../../connection/wire.ts'
 import { withDirectory } from '../../../local/directory.ts'
+import { keyFor } from '../../../local/storage-key.ts'
 import { capital, exit, exitCodes, isExit } from '../../../terminal/exit.ts'
 import { plural } from '../../../terminal/output.ts'
 import { downloadDirectory } from '../download.ts'
@@ -69,7 +71,7 @@ export async function follow(url: string, flags: Flags): Promise<void> {
     if (db.stats().shared !== undefined)
       throw exit(exitCodes.failed, `--follow needs ${dir} for itself. End the processes that share it.`)
   })
-  await using store = await DatabaseStore.open(dir)
+  await using store = await DatabaseStore.open(dir, await keyFor(dir))
   const server = Server.withoutListener({ store })
   try {
     await run({ host: '', port: 0, socket: dir }, async () => {

@@ -3,7 +3,7 @@ import { endpointText } from '../../../../base/net/addresses.ts'
 import { ReplyError } from '../../../../base/protocol/resp-replies.ts'
 import { temporaryExit } from '../../../connection/retry.ts'
 import { exit, exitCodes, isExit } from '../../../terminal/exit.ts'
-import { Download } from '../download.ts'
+import { Download, type ScratchPlace } from '../download.ts'
 import { Lost, SourceConnection } from '../live/connection.ts'
 import { type Info, infoIn, type Node, nodesOf, partOf, productOf } from '../live/nodes.ts'
 import { headOf, introduce, isUnlinked, receive } from '../live/replica.ts'
@@ -174,8 +174,8 @@ export class Feed {
     })
   }
 
-  /** Downloads a snapshot to the path and returns its offset. The stream after it goes to the spool. */
-  async beginWithSnapshot(path: string): Promise<number> {
+  /** Downloads a snapshot to the place and returns its offset. The stream after it goes to the spool. */
+  async beginWithSnapshot(place: ScratchPlace): Promise<number> {
     const connection = await this.#connect()
     const onResync = (id: string, offset: number): void => {
       this.id = id
@@ -189,7 +189,7 @@ export class Feed {
     })
     if (head instanceof ReplyError) throw refusal(connection, head)
     if (this.id === '') throw refusal(connection, new ReplyError('its snapshot has no offset'))
-    using download = new Download(path)
+    using download = new Download(place)
     await receive(connection, head, download)
     const { offset } = this
     this.#context.attempt.spawn(() => this.#run())

@@ -1,14 +1,16 @@
 // The replication stream of a master, from its reception until it is applied: the spool that buffers it, and its parser.
+
 import { randomUUID } from 'node:crypto'
-import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeSync } from 'node:fs'
+import { statfsSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { noBytes } from '../../../../../lib/internal/base.ts'
+import { ScratchFile, throwawayKey } from '../../../../../lib/internal/tools.ts'
 import { type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
 import { exit, exitCodes, messageOf } from '../../../terminal/exit.ts'
 import { ArrayParser } from '../../resp-arrays.ts'
 
 interface Segment {
-  readonly file: number
+  readonly file: ScratchFile
   written: number
   read: number
 }
@@ -19,7 +21,7 @@ const segmentsMax = 256
 const reserveBytes = 2 ** 30
 
 /**
- * A queue of bytes in temporary files. It takes the stream while the snapshot is copied or the target is slow, because
+ * A queue of bytes in encrypted temporary files. It takes the stream while the snapshot is copied or the target is slow, because
  * Redis drops a replica that does not read. Its files have no names, so none stays after a kill.
  */
 export class Spool {
@@ -42,7 +44,7 @@ export class Spool {
     try {
       const last = this.#segments.at(-1)
       const segment = last !== undefined && last.written < segmentBytes ? last : this.#add()
-      for (let at = 0; at < chunk.length; ) at += writeSync(segment.file, chunk, at)
+      segment.file.writeAt(segment.written, chunk)
       segment.written += chunk.length
       this.bytes += chunk.length
     } catch (error) {
@@ -55,21 +57,21 @@ export class Spool {
     if (this.bytes === 0) return undefined
     const segment = this.#segments[0] as Segment
     const chunk = Buffer.allocUnsafe(Math.min(bytesMax, segment.written - segment.read))
-    const length = readSync(segment.file, chunk, 0, chunk.length, segment.read)
+    const length = segment.file.readAt(segment.read, chunk)
     segment.read += length
     this.bytes -= length
-    if (segment.read >= Math.max(segment.written, segmentBytes)) closeSync((this.#segments.shift() as Segment).file)
+    if (segment.read >= Math.max(segment.written, segmentBytes)) this.#segments.shift()?.file.close()
     return chunk.subarray(0, length)
   }
 
   close(): void {
-    for (const { file } of this.#segments.splice(0)) closeSync(file)
+    for (const { file } of this.#segments.splice(0)) file.close()
     this.bytes = 0
   }
 
   #add(): Segment {
     const path = join(this.#directory, randomUUID())
-    const segment = { file: openSync(path, 'wx+', 0o600), written: 0, read: 0 }
+    const segment = { file: ScratchFile.create(path, throwawayKey()), written: 0, read: 0 }
     this.#segments.push(segment)
     unlinkSync(path)
     return segment

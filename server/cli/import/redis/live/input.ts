@@ -1,6 +1,5 @@
 // The input of `varve import <url>`. The data of each node is downloaded into a temporary RDB file. All files are checked
 // before the first entry is yielded.
-import { join } from 'node:path'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import type { KeyRecord } from '../../../../base/rdb/read-file.ts'
 import { withTarget } from '../../../../cli/connection/address.ts'
@@ -10,7 +9,7 @@ import { plural, say } from '../../../../cli/terminal/output.ts'
 import { shown } from '../../entry.ts'
 import type { Input } from '../../input.ts'
 import { isEntry } from '../../read.ts'
-import { Download, downloadDirectory } from '../download.ts'
+import { Download, downloadDirectory, type ScratchPlace, scratchPlace } from '../download.ts'
 import { openRdb, type RdbOptions } from '../rdb-file.ts'
 import { Completeness, type CompletenessOptions } from './completeness.ts'
 import { keyCountsOf } from './keys.ts'
@@ -27,7 +26,7 @@ export interface ServerOptions extends RdbOptions, SourceFlags, CompletenessOpti
 /** The download of one node. */
 interface Part {
   readonly node: Node
-  readonly path: string
+  readonly place: ScratchPlace
   readonly completeness: Completeness
 }
 
@@ -49,7 +48,7 @@ export async function openServer(url: string, options: ServerOptions, target: Ta
       nodes.map(
         async (node, i): Promise<Part> => ({
           node,
-          path: join(directory.path, `${i}.rdb`),
+          place: scratchPlace(directory.path, `${i}.rdb`),
           completeness: await Completeness.begin(node)
         })
       )
@@ -59,11 +58,11 @@ export async function openServer(url: string, options: ServerOptions, target: Ta
     for (const part of parts) methods.push(await download(part, reading))
     await Promise.all(parts.map(({ completeness }) => completeness.end()))
     await checkShardsCover(nodes)
-    for (const [i, { node, path, completeness }] of parts.entries()) {
+    for (const [i, { node, place, completeness }] of parts.entries()) {
       const name = `The data of ${endpointText(node.source)}`
       const isScan = methods[i] === 'scan'
       const onCheckedKey = isScan ? undefined : ({ database }: KeyRecord) => completeness.addKeys(database, 1)
-      files.push(await openRdb(path, { ...reading, name, isOfServer: true, wasChecksummed: isScan, onCheckedKey }))
+      files.push(await openRdb(place, { ...reading, name, isOfServer: true, wasChecksummed: isScan, onCheckedKey }))
       completeness.check(options)
     }
     const method = methods.includes('scan') ? 'scan' : 'replica'
@@ -97,10 +96,10 @@ async function checkTarget(target: Target, nodes: readonly Node[], options: Serv
 }
 
 async function download(
-  { node, path, completeness }: Part,
+  { node, place, completeness }: Part,
   { method, report, skipUnsupported }: ServerOptions
 ): Promise<Method> {
-  using file = new Download(path)
+  using file = new Download(place)
   const { source, info } = node
   const endpoint = endpointText(source)
   if (method !== 'scan') {

@@ -1,0 +1,125 @@
+// `varve encrypt`, `varve rekey` and `varve decrypt`: change how a closed data directory is encrypted.
+
+import { existsSync } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { type ChangedKey, open, type Rewritten } from '../../lib/index.ts'
+import { type KeyOption, parseKey } from '../../lib/internal/tools.ts'
+import { encryptionObstacle } from '../cluster/member/membership/member-list.ts'
+import { NodeMetadata } from '../cluster/member/node-metadata.ts'
+import { removeWorkingCopies } from '../cluster/member/recovery/working-copy.ts'
+import { copying, type JsonFlag } from './local/copying.ts'
+import { leftoverText } from './local/database-errors.ts'
+import { keyFor, readKeyFile } from './local/storage-key.ts'
+import { exit, exitCodes, messageOf } from './terminal/exit.ts'
+import { examples, plural, print, printJson, say } from './terminal/output.ts'
+
+interface Flags extends JsonFlag {
+  readonly newKeyFile?: string
+}
+
+const commandOf = (name: string, description: string, example: string): Command =>
+  new Command(name)
+    .description(description)
+    .argument('<dir>', 'data directory that no process has open')
+    .option('--json', 'print the result as one line of JSON')
+    .addHelpText('after', examples(`varve ${name} ./secrets ${example}`))
+
+const newKeyFlag = [
+  '--new-key-file <file>',
+  'file with the new key, as "openssl rand -hex 32" prints it (default: VARVE_NEW_STORAGE_KEY)'
+] as const
+
+const keepOldKey =
+  'Earlier backups and checkpoints still need the old key. So does an archive, for the moments before its next base backup.'
+const stayPlain =
+  'Earlier backups, checkpoints and archives stay plain, and deleted plain files can stay on the medium.'
+
+export const encryptCommand = (): Command =>
+  commandOf('encrypt', 'encrypt a data directory, or encrypt it anew, by rewriting it', '--new-key-file first.key')
+    .option(...newKeyFlag)
+    .action(async (dir: string, flags: Flags) => {
+      const [newEncryptionKey, old] = [newKeyOf(flags), await keyFor(dir, true)]
+      const done = await copying('encrypt', async ({ rewrite }, options) => {
+        await refuseOldCluster(dir)
+        const rewritten = await rewrite(dir, { ...options, ...old, newEncryptionKey })
+        return tidied(dir, { encryptionKey: newEncryptionKey }, rewritten)
+      })
+      if (done) report(done, flags, `${dir} is encrypted: ${sizeOf(done)}`, old.encryptionKey ? keepOldKey : stayPlain)
+    })
+
+export const rekeyCommand = (): Command =>
+  commandOf(
+    'rekey',
+    'change the key of a data directory without rewriting it; after a leak, use encrypt',
+    '--storage-key-file first.key --new-key-file second.key'
+  )
+    .option(...newKeyFlag)
+    .action(async (dir: string, flags: Flags) => {
+      const [newEncryptionKey, { encryptionKey }] = [newKeyOf(flags), await keyFor(dir)]
+      if (encryptionKey === undefined) {
+        const advice = '"varve encrypt" encrypts a plain directory.'
+        throw exit(exitCodes.usage, `Name the file of the present key with --storage-key-file. ${advice}`)
+      }
+      const done = await copying('rekey', async ({ changeKey }) =>
+        tidied(dir, { encryptionKey: newEncryptionKey }, await changeKey(dir, { encryptionKey, newEncryptionKey }))
+      )
+      const note = `${keepOldKey} If the old key has leaked, also run "varve encrypt".`
+      if (done) report(done, flags, `${dir} has the new key`, note)
+    })
+
+export const decryptCommand = (): Command =>
+  commandOf('decrypt', 'rewrite an encrypted data directory in plain text', '--storage-key-file second.key').action(
+    async (dir: string, flags: Flags) => {
+      const old = await keyFor(dir)
+      const done = await copying('decrypt', async ({ rewrite }, options) =>
+        tidied(dir, {}, await rewrite(dir, { ...options, ...old, newEncryptionKey: null }))
+      )
+      if (done) report(done, flags, `${dir} is plain: ${sizeOf(done)}`, keepOldKey)
+    }
+  )
+
+function newKeyOf({ newKeyFile }: Flags): Buffer {
+  if (newKeyFile !== undefined) return readKeyFile('--new-key-file', newKeyFile)
+  const { VARVE_NEW_STORAGE_KEY: text } = process.env
+  if (!text) throw exit(exitCodes.usage, 'Give the new key with --new-key-file. Make one with: openssl rand -hex 32')
+  try {
+    return parseKey(text, 'VARVE_NEW_STORAGE_KEY')
+  } catch (error) {
+    throw exit(exitCodes.usage, messageOf(error))
+  }
+}
+
+async function refuseOldCluster(dir: string): Promise<void> {
+  const metadata = await NodeMetadata.read(dir).catch((error) =>
+    Promise.reject(exit(exitCodes.failed, messageOf(error)))
+  )
+  const obstacle = metadata?.clusterId === undefined ? undefined : encryptionObstacle(metadata.clusterVersion)
+  if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
+}
+
+/** The names of a server's temporary files by their folder. A program may keep other files in the directory. */
+const temporaryNames = { incoming: /^[\da-f]+\.sst$/, requests: /^[\da-f]{8}-[\da-f-]{27}(\.|$)/ }
+
+/** Removes what a killed server has left in the former form. The lock keeps a server from starting meanwhile. */
+async function tidied<Result>(dir: string, key: KeyOption, result: Result): Promise<Result> {
+  const remove = (...names: string[]): Promise<void> => rm(join(dir, ...names), { recursive: true, force: true })
+  await using _locked = await open(dir, { ...key, readOnly: true, lock: true })
+  for (const [folder, pattern] of Object.entries(temporaryNames)) {
+    for (const name of await readdir(join(dir, folder)).catch(() => []))
+      if (pattern.test(name)) await remove(folder, name)
+  }
+  if (existsSync(join(dir, 'expiries', 'CURRENT'))) await remove('expiries')
+  await removeWorkingCopies(dir)
+  return result
+}
+
+const sizeOf = ({ tables, bytes }: Rewritten): string => `${plural(tables, 'table')}, ${bytes} bytes`
+
+function report(done: ChangedKey, { json }: Flags, summary: string, note: string): void {
+  if (json) printJson(done)
+  else print(summary)
+  for (const leftover of done.leftovers) say(leftoverText(leftover))
+  say(note)
+}
