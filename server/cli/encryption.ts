@@ -85,7 +85,7 @@ function newKeyOf({ newKeyFile }: Flags): Buffer {
   const { VARVE_NEW_STORAGE_KEY: text } = process.env
   if (!text) throw exit(exitCodes.usage, 'Give the new key with --new-key-file. Make one with: openssl rand -hex 32')
   try {
-    return parseKey(text, 'VARVE_NEW_STORAGE_KEY')
+    return parseKey(text, 'The variable VARVE_NEW_STORAGE_KEY')
   } catch (error) {
     throw exit(exitCodes.usage, messageOf(error))
   }

@@ -98,8 +98,6 @@ export async function runServer(host: Host): Promise<void> {
     )
     const plainPaths = new PlainPaths(database)
     components.backups = await openBackups(source, served, config, log, plainPaths)
-    await plainPaths.look(components.backups.status.dir)
-    for (const path of plainPaths.list()) log.warn(`${path} has data in plain text. Remove it if you do not need it.`)
     const lost = rejectable()
     components.sharding = await shardingOf(components, config, log, lost.reject)
     if (components.sharding) await untilAborted(Promise.race([lost.promise, components.sharding.ready]), signal)
@@ -179,7 +177,7 @@ async function prepareDirectory(path: string): Promise<void> {
 const restrictsClients = ({ auth, tls, server }: ServerConfig, isOpen: boolean): boolean =>
   !isOpen || auth.password !== undefined || tls.clientAuth || (!server.hasTcp && server.socket !== undefined)
 
-function openBackups(
+async function openBackups(
   source: BackupSource,
   { placeIn }: ServedStore,
   { backup: { dir, keep, everyMs }, archive, shards }: ServerConfig,
@@ -193,7 +191,7 @@ function openBackups(
     if (plainPaths.list().length > 0) void plainPaths.look(place)
   }
   const bucket = isUrl(path) ? archive.bucket : {}
-  return Backups.open({
+  const backups = await Backups.open({
     source,
     dir: path,
     bucket,
@@ -204,6 +202,9 @@ function openBackups(
     onEnd,
     onWarning: (sentence) => log.warn({ event: 'backup-conflict' }, sentence)
   })
+  await plainPaths.look(backups.status.dir)
+  for (const plain of plainPaths.list()) log.warn(`${plain} has data in plain text. Remove it if you do not need it.`)
+  return backups
 }
 
 /** Says what a starting server waits for. `view` is undefined until the data directory of a member is open. */

@@ -158,7 +158,7 @@ test('a server needs its key, and reports plain folders until they are gone', as
   expect((await succeeds(['export', '-', ...at])).stderr).toContain('the export is not')
 })
 
-test('a server restores its encrypted archive into an empty directory', async () => {
+test('a server restores its encrypted archive into an empty directory', { tags: 'long' }, async () => {
   const bucket = scratch()
   const config = {
     storage: { encryption_key: first },

@@ -42,6 +42,7 @@ export class MemoryStore implements Store {
   readonly writeObservers = new Set<WriteObserver>()
   readonly databases = {
     directory: '',
+    isEncrypted: false,
     dataFormat: 4 as const,
     prepareFormat: async () => {},
     expiredHead: () => undefined,

@@ -1,7 +1,6 @@
 // Writes marks through a server and through imports, kills the processes, and searches their files and TMPDIR.
 
 import { spawn } from 'node:child_process'
-import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
@@ -9,7 +8,8 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { ClassicLevel } from 'classic-level'
 import { expect, test } from 'vitest'
-import { directoryOf, logOf, rdbOf, records } from '../../server/cli/support/aof.ts'
+import { open } from '../../../lib/index.ts'
+import { directoryOf, logOf, partsOf, rdbOf, records } from '../../server/cli/support/aof.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { callOf } from '../../server/support/decoding-client.ts'
 import { scratch } from '../../support/directory.ts'
@@ -18,8 +18,7 @@ import { filesBelow, findMarks, marksIn } from '../../support/marks.ts'
 import { program, startServerProcess, tracked } from '../../support/varve.ts'
 
 const [key, value, index, user] = ['marked-key', 'marked-value', 'marked_index', 'marked-user']
-const hash = createHash('sha256').update('a password').digest('hex')
-const marks = [key, value, index, user, hash]
+const marks = [key, value, index, user]
 const encryptionKey = '1a'.repeat(32)
 
 async function marksOfServer(keyEnv: Record<string, string>): Promise<string[]> {
@@ -34,7 +33,7 @@ async function marksOfServer(keyEnv: Record<string, string>): Promise<string[]> 
   await write('SET', `${key}:large`, value.repeat(1_000), 'EX', '1000')
   await write('ACL', 'SETUSER', 'default', 'on', '>other password', '~*', '&*', '+@all')
   await write('AUTH', 'other password')
-  await write('ACL', 'SETUSER', user, 'on', `#${hash}`)
+  await write('ACL', 'SETUSER', user, 'on', '>a password')
   const client = { VARVE_PASSWORD: 'other password' }
   const at = ['--port', String(server.port), '--user', 'default']
   for (const args of [at, ['--archive', ...at], [join(root, 'data'), join(root, 'copies')]]) {
@@ -43,8 +42,14 @@ async function marksOfServer(keyEnv: Record<string, string>): Promise<string[]> 
   }
   await write('SET', `${key}:last`, value)
   await server.end('SIGKILL')
-  expect(marksIn(Buffer.from(server.output), [key, value, hash, encryptionKey])).toEqual([])
-  return findMarks(root, marks)
+  expect(marksIn(Buffer.from(server.output), [key, value, encryptionKey])).toEqual([])
+  await using db = await open(join(root, 'data'), {
+    readOnly: true,
+    encryptionKey: keyEnv['VARVE_STORAGE_ENCRYPTION_KEY']
+  })
+  const [, stored] = (await db.system.iterator().all()).find(([name]) => name.includes(user)) ?? []
+  const [hash = ''] = JSON.stringify(stored).match(/[\w+/-]{43}/) ?? []
+  return findMarks(root, [...marks, hash]).map((found) => found.replace(hash, 'its hash'))
 }
 
 test('an encrypted server leaves no mark', async () => {
@@ -53,7 +58,8 @@ test('an encrypted server leaves no mark', async () => {
 
 test('a plain server leaves each mark, and some in each place', { tags: 'long' }, async () => {
   const found = (await marksOfServer({})).join('\n')
-  for (const part of [...marks, '.wal', '.sst', 'data/backup/', 'archive/', 'copies/']) expect(found).toContain(part)
+  for (const part of [...marks, 'its hash', '.wal', '.sst', 'data/backup/', 'archive/', 'copies/'])
+    expect(found).toContain(part)
 })
 
 /** Kills the import when it has read its source and asks its target. Returns its TMPDIR. */
@@ -74,7 +80,7 @@ async function killedImport(args: readonly string[], input?: Buffer): Promise<st
 
 test.each([
   ['an RDB file from a pipe', () => killedImport(['-', '--format', 'rdb'], rdbOf(records.string(key, value)))],
-  ['an append-only file', () => killedImport([join(directoryOf({ 'a.aof': logOf(`SET ${key} ${value}`) }), 'a.aof')])]
+  ['an append-only file', () => killedImport([directoryOf(partsOf(rdbOf(), logOf(`SET ${key} ${value}`)))])]
 ])('the temporary files of an import of %s have no mark', async (_, killed) => {
   const temporary = await killed()
   expect(filesBelow(temporary).some((path) => statSync(path).size > 0)).toBe(true)

@@ -125,9 +125,9 @@ describe('a copy that rejoins', () => {
 })
 
 /** The tag `b` is in slot 3300, and the tag `a` in slot 15495, which moves. */
-async function backUp(place: string, record: ShardRecord, timeMs: number): Promise<void> {
+async function backUp(place: string, record: ShardRecord, timeMs: number, encryptionKey?: string): Promise<void> {
   // The record goes to a value file, as that of many shards does.
-  await using db = await open(scratch(), { clock: () => timeMs, largeValueBytes: 64 })
+  await using db = await open(scratch(), { clock: () => timeMs, largeValueBytes: 64, encryptionKey })
   await db.system.put('shard', record)
   await db.flush()
   if (record.shardId === a) await db.put('{b}', 'stays')
@@ -136,14 +136,32 @@ async function backUp(place: string, record: ShardRecord, timeMs: number): Promi
   await db.backup(join(place, folderOfShard(record)))
 }
 
-async function keysAt(directory: string): Promise<string[]> {
-  await using db = await open(directory, { readOnly: true })
+async function keysAt(directory: string, encryptionKey?: string): Promise<string[]> {
+  await using db = await open(directory, { readOnly: true, encryptionKey })
   return (await Promise.all([db, db.space('redis-db3')].map((one) => one.keys({ collections: true }).all()))).flat()
 }
 
 const failure = (text: string | RegExp) => ({
   code: expect.toSatisfy((code) => code > 0),
   stderr: expect.stringMatching(text)
+})
+
+test('shards with different keys are restored with the first one', async () => {
+  const [place, dir, keys] = [scratch(), scratch(), ['1a'.repeat(32), '2b'.repeat(32)]]
+  const flags = keys.flatMap((key) => {
+    const file = join(scratch(), 'key')
+    writeFileSync(file, key)
+    return ['--storage-key-file', file]
+  })
+  await backUp(place, source.cleaning, Date.now(), keys[0])
+  await backUp(place, target.done, Date.now(), keys[1])
+  expect(await run(['restore', place, dir, ...flags.slice(0, 2)])).toMatchObject(failure('another key'))
+  expect(await run(['restore', place, dir, ...flags])).toMatchObject({ code: 0 })
+  expect(await run(['shards', 'detach', join(dir, 'a'), ...flags])).toMatchObject({ code: 0 })
+  expect([await keysAt(join(dir, 'a'), keys[0]), await keysAt(join(dir, 'b'), keys[0])]).toEqual([
+    ['{b}'],
+    ['{a}', '{a}hash']
+  ])
 })
 
 test('varve restore refuses a set with a slot that has no owner, and never restores hidden keys', async () => {

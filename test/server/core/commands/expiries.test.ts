@@ -11,6 +11,7 @@ import type { Store, StoreOperation } from '../../../../server/core/store/store.
 import { seedOf } from '../../../support/campaign.ts'
 import { stopClock } from '../../../support/clock.ts'
 import { scratch } from '../../../support/directory.ts'
+import { findMarks } from '../../../support/marks.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { Members } from '../../cluster/support/members.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -92,21 +93,17 @@ test.each([
   await expect.poll(() => expired.sort(), patiently).toEqual([...expected, ...times.keys()].sort())
 })
 
-test.each([undefined, '1a'.repeat(32)])(
-  'the times on disk are plain only without a key (%s)',
-  async (encryptionKey) => {
-    const store = await DatabaseStore.open(scratch(), { encryptionKey })
-    atEnd(() => store.close())
-    const pass = stopClock()
-    const { expired } = listen(store, 100)
-    const spill = join(store.database.path, 'expiries')
-    await store.write(Array.from({ length: 50 }, (_, i) => put(`marked-key-${i}`, 1_000)))
-    pass(1_000)
-    await expect.poll(() => expired.length, patiently).toBe(50)
-    await expect.poll(() => existsSync(join(spill, 'CURRENT')), patiently).toBe(true)
-    expect(existsSync(join(spill, 'KEY'))).toBe(encryptionKey !== undefined)
-  }
-)
+test('the times on disk are encrypted if the database is', async () => {
+  const store = await DatabaseStore.open(scratch(), { encryptionKey: '1a'.repeat(32) })
+  atEnd(() => store.close())
+  const pass = stopClock()
+  await store.write(Array.from({ length: 50 }, (_, i) => put(`marked-key-${i}`, 1_000)))
+  const { expired } = listen(store, 1)
+  await expect.poll(() => existsSync(join(store.database.path, 'expiries', 'KEY')), patiently).toBe(true)
+  pass(10_000)
+  await expect.poll(() => expired.length, patiently).toBe(50)
+  expect(findMarks(store.database.path, ['marked-key'])).toEqual([])
+})
 
 test('deleted ranges hide exactly the earlier keys, before, during and after pruning', () => {
   const { below } = drawsOf(randomOf(seedOf('expiries')))
