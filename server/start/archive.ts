@@ -44,10 +44,10 @@ export function archiveOptionsOf({ effective, log, signal, onRestoring }: Archiv
 /** Leaves the directory without a database if the archive is empty. A new shard must not take the archive of another group. */
 export async function restoreMissing(
   directory: string,
-  options: KeyOption & { readonly archive: ArchiveOptions },
-  mayBeShard: boolean
+  archive: ArchiveOptions,
+  mayBeShard: boolean,
+  key: KeyOption = {}
 ): Promise<void> {
-  const { archive } = options
   const folders = await foldersIn(archive.url, archive)
   if (folders.some(isSet) || (mayBeShard && hasCopies(folders))) {
     throw invalid(
@@ -56,7 +56,7 @@ export async function restoreMissing(
     )
   }
   try {
-    await (await open(directory, { ...options, createIfMissing: false })).close()
+    await (await open(directory, { ...key, archive, createIfMissing: false })).close()
   } catch (error) {
     if (codeOf(error) !== 'VARVE_NOT_FOUND') throw error
   }

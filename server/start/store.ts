@@ -124,7 +124,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const archive = archiveOptionsOf(context)
   const mayBeShard = config.shards.etcd.endpoints.length > 0
   const key = { encryptionKey: config.storage.encryptionKey }
-  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, { ...key, archive }, mayBeShard) : undefined
+  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard, key) : undefined
   const checkData = () => refuseUnassigned(directory, key)
   let placeIn = async (place: string): Promise<string> => place
   const onOpen: NodeOptions['onOpen'] = ({ database, identity, archiver }) => {

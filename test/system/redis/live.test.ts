@@ -166,7 +166,7 @@ describe('the download is removed', () => {
     })
     expect([status, String(stderr)]).toEqual([
       1,
-      expect.stringContaining(`cannot be stored in ${directory.path}: EFBIG`)
+      expect.stringContaining(`cannot be stored in ${directory.path}: cannot write: File too large`)
     ])
     expect(readdirSync(directory.path)).toEqual([])
   })

@@ -1,7 +1,7 @@
 // Download: a temporary RDB file, of a server or from a pipe. The source is never kept waiting for the target, and the whole file can
 // be checked before anything is written.
 
-import { accessSync, constants, statfsSync } from 'node:fs'
+import { accessSync, chmodSync, constants, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { ScratchFile, throwawayKey } from '../../../../lib/internal/tools.ts'
@@ -59,6 +59,7 @@ export class Download {
   constructor({ path, key }: ScratchPlace) {
     this.#directory = dirname(path)
     this.#file = this.#onDisk(() => ScratchFile.create(path, key))
+    this.#onDisk(() => chmodSync(path, 0o600))
   }
 
   /** Refuses an announced size at once if the disk has no room for it. */
