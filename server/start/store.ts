@@ -80,7 +80,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { effective } = context
   const archive = archiveOptionsOf(context)
   const { storage, server } = effective.config
-  const { cacheBytes, durability, diskReserveBytes, encryptionKey } = storage
+  const { cacheBytes, durability, diskReserveBytes, encryptionKey, openFilesMax } = storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
     if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
@@ -90,6 +90,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
       durability,
       diskReserveBytes,
       encryptionKey,
+      openFilesMax,
       readThreads: server.threads,
       ...(archive && { archive })
     }
@@ -192,7 +193,10 @@ async function nodeOptions(
       ...storedOptionsOf(effective),
       encryptionKey: storage.encryptionKey,
       ...(storage.cacheBytes === undefined ? {} : { blockCacheBytes: storage.cacheBytes }),
-      ...(storage.diskReserveBytes === undefined ? {} : { limits: { diskReserveBytes: storage.diskReserveBytes } })
+      limits: {
+        ...(storage.diskReserveBytes === undefined ? {} : { diskReserveBytes: storage.diskReserveBytes }),
+        ...(storage.openFilesMax === undefined ? {} : { openFilesMax: storage.openFilesMax })
+      }
     },
     clock: systemClock,
     tls: cert !== undefined && key !== undefined && ca !== undefined ? { cert, key, ca, mode } : undefined,
