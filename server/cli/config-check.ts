@@ -44,7 +44,9 @@ function peersNotes(effective: Effective): string[] {
 /** The files may exist only on the machine of the server, or be readable only for its user. */
 function fileNotes({ settings }: Effective): string[] {
   const names = [...settings]
-    .filter(([name, { value }]) => /[._](cert|key|ca|file)$/.test(name) && value)
+    .filter(
+      ([name, { value }]) => /[._](cert|key|ca|file)$/.test(name) && !/(encryption|access)_key$/.test(name) && value
+    )
     .map(([name]) => name)
   return names.length === 0 ? [] : [`The files of these settings were not checked: ${names.join(', ')}.`]
 }

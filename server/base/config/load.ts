@@ -7,7 +7,7 @@ import { configOf, type ServerConfig } from './config.ts'
 import { type Environment, readEnvironmentLayer } from './environment.ts'
 import { readFileLayer } from './file.ts'
 import { type KeyName, keyNames, type Layer, type LayerResult, type Setting, table, type Values } from './keys.ts'
-import { bareSecret } from './readers.ts'
+import { bareSecret, keyFileFault } from './readers.ts'
 
 /** The values of flags by configuration key; flags that were not given are undefined. */
 export type FlagValues = { readonly [Name in KeyName]?: Values[Name] | undefined }
@@ -173,6 +173,7 @@ function openSecret(
   try {
     settings.set(secret, { value: bareSecret(readSecret(path)), origin })
   } catch (error) {
-    faults.push(`${origin}: ${file} cannot be read: ${messageOf(error)}.`)
+    const why = secret.endsWith('.encryption_key') ? keyFileFault(path, messageOf(error)) : messageOf(error)
+    faults.push(`${origin}: ${file} cannot be read: ${why}.`)
   }
 }

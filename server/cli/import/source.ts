@@ -42,10 +42,7 @@ export async function openFile(given: string, format: ImportFormat | undefined, 
   }
 }
 
-/**
- * False for stdin and the endings of formats. An import of those into a server works without the addon, unless it needs
- * temporary files.
- */
+/** False for stdin and the endings of formats. An import of those into a server works without the addon. */
 export const mayBeStore = (file: string): boolean =>
   file !== '-' && !Object.hasOwn(formats, extname(file).toLowerCase())
 

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import type { RestoreOptions } from '../../../lib/index.ts'
 import { noop } from '../../../lib/internal/base.ts'
 import { inspectLevels, type KeyOption, parseKey } from '../../../lib/internal/tools.ts'
+import { keyFileFault } from '../../base/config/readers.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { effectiveConfig } from './server-config.ts'
 import { readTextFile } from './text-file.ts'
@@ -41,7 +42,7 @@ export function readKeyFile(flag: string, file: string): Buffer {
   try {
     return parseKey(readTextFile(file), `The content of ${file}`)
   } catch (error) {
-    throw exit(exitCodes.usage, `${flag}: ${messageOf(error)}`)
+    throw exit(exitCodes.usage, `${flag}: ${keyFileFault(file, messageOf(error))}`)
   }
 }
 

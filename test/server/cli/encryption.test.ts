@@ -5,12 +5,16 @@ import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import type { Member } from '../../../lib/member/member.ts'
 import { createProgram } from '../../../server/cli/program.ts'
 import { serve } from '../../../server/start/index.ts'
+import { startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
 import { filesBelow, findMarks } from '../../support/marks.ts'
 import { Site } from '../cluster/support/site.ts'
 import { redisOf, served } from '../start/support.ts'
+import { archiveKeys } from '../support/archive.ts'
 import { run } from './support/in-process.ts'
 
 const [first, second] = ['1a'.repeat(32), '2b'.repeat(32)]
@@ -84,6 +88,29 @@ test('the commands work with the key, and change nothing with a wrong or missing
   expect(await run(['verify', dir, ...withKey('short')])).toMatchObject(refusal('--storage-key-file: .* 32 random'))
   expect((await run(['doctor', dir])).stdout).toMatch(/^BAD +encryption .*--storage-key-file/m)
   expect((await run(['doctor', dir, ...withKey(first)])).stdout).toMatch(/^ok +encryption /m)
+})
+
+test('a key that is given in place of its file is not shown', async () => {
+  const dir = scratch()
+  for (const key of [first, Buffer.from(first, 'hex').toString('base64')]) {
+    for (const ended of [
+      await run(['verify', dir, '--storage-key-file', key]),
+      await run(['encrypt', dir, '--new-key-file', key]),
+      await run(['verify', dir], { env: { VARVE_STORAGE_ENCRYPTION_KEY_FILE: key } })
+    ]) {
+      expect(ended).toMatchObject(refusal('not the key itself'))
+      expect(ended.stderr).not.toContain(key)
+    }
+  }
+})
+
+test('varve config shows no key, and does not take it for a file', async () => {
+  const file = fileOf(`storage: { encryption_key: ${first} }`)
+  expect(JSON.parse((await succeeds(['config', 'check', file, '--json'])).stdout).notes).toEqual([])
+  for (const flags of [[], ['--json']])
+    expect(
+      (await succeeds(['config', 'show', ...flags], { VARVE_STORAGE_ENCRYPTION_KEY: first })).stdout
+    ).not.toContain(first)
 })
 
 test('encrypt, rekey and decrypt keep the data, remove temporary files and name what stays', async () => {
@@ -171,7 +198,58 @@ test('a server restores its encrypted archive into an empty directory', { tags: 
   expect(findMarks(bucket, [mark])).toEqual([])
 })
 
-test('members change their keys one at a time, and are recovered with them', async () => {
+test('the status says that the archive needs the old key until a new base exists', { tags: 'long' }, async () => {
+  const s3 = await startMockS3()
+  atEnd(() => s3.close())
+  const [path, archive] = [scratch(), archiveKeys(s3)]
+  const start = (encryption_key: string, at = path) =>
+    served({ path: at, port: 0, config: { storage: { encryption_key }, archive } })
+  const before = await start(first)
+  await redisOf(before).set('lake', mark)
+  await succeeds(['backup', '--archive', '--port', String(before.port)])
+  await before.close()
+  await succeeds(['rekey', path, ...withKey(first), ...newKey(second)])
+  s3.fault = ({ method, key }) => (method === 'PUT' && key.endsWith('.catalogue') ? 503 : undefined)
+  const after = await start(second)
+  const at = ['--port', String(after.port)]
+  const status = async () => (await succeeds(['status', ...at])).stdout
+  await expect.poll(status, { timeout: 60_000 }).toMatch(/^Encryption: all files. Until its next base backup/m)
+  s3.fault = undefined
+  await succeeds(['backup', '--archive', ...at])
+  await expect.poll(status, { timeout: 60_000 }).toMatch(/^Encryption: all files$/m)
+  await after.close()
+  expect(await redisOf(await start(second, scratch())).get('lake')).toBe(mark)
+})
+
+test('a member replaces its damaged tables with those of a leader with another key', { tags: 'long' }, async () => {
+  const site = await Site.empty()
+  const opened = new Map<number, Member>()
+  const start = (n: number) =>
+    site.start(n, {
+      engine: { encryptionKey: n === 3 ? second : first, compression: 'none' },
+      onOpen: (member) => opened.set(n, member)
+    })
+  await Promise.all([1, 2, 3].map(start))
+  const keys = Array.from({ length: 40 }, (_, i) => `lake ${i}`)
+  const value = mark.repeat(100)
+  for (const key of keys) await site.put(key, value)
+  await site.get(3, 'lake 39')
+  await opened.get(3)?.flush()
+  await site.stop(3)
+  const [table = ''] = filesBelow(site.directory(3)).filter((path) => path.endsWith('.sst'))
+  const bytes = readFileSync(table)
+  bytes.writeUInt8(bytes.readUInt8(bytes.length >>> 1) ^ 1, bytes.length >>> 1)
+  writeFileSync(table, bytes)
+  await start(3)
+  for (const key of keys) expect(await site.get(3, key)).toBe(value)
+  await site.until(() => !site.node(3).store.isDamaged)
+  await site.stop(1, 2, 3)
+  expect(existsSync(join(site.directory(3), 'former'))).toBe(false)
+  await succeeds(['verify', site.directory(3), ...withKey(second)])
+  expect(findMarks(site.root, [mark])).toEqual([])
+})
+
+test('members change their keys one at a time, and are recovered with them', { tags: 'long' }, async () => {
   const site = await Site.empty()
   const start = (n: number, encryptionKey?: string) => site.start(n, { engine: { encryptionKey, compression: 'none' } })
   await Promise.all([start(1, first), start(2, second), start(3)])

@@ -56,6 +56,21 @@ describe.runIf(skipUnless('released data', hasReleased, absent))('processes of t
     for (const node of cluster.nodes) await expect.poll(() => callOnce(node, 'GET', 'new'), patiently).toBe('value')
   })
 
+  test('an encrypted node joins a cluster of 0.2.0 only after it is finalized', { tags: 'long' }, async () => {
+    const site = await Site.empty()
+    unpack(join(released, '07e1ac3-cluster.tar.gz'), site.root)
+    await site.startAll(1, 2, 3)
+    const options = { ...(await site.invite(4)), engine: { encryptionKey: '1a'.repeat(32) } }
+    await expect(site.start(4, options)).rejects.toThrow(/needs cluster version 6.*upgrade finalize/)
+    expect(site.node(1).view.members).toHaveLength(3)
+    await site.voters(1, 2, 3)
+    await site.change((control) => control.finalize(false))
+    await site.put('new', 'value')
+    for (const n of [1, 2, 3]) await site.get(n, 'new')
+    await site.start(4, options)
+    expect(await site.get(4, 'new')).toBe('value')
+  })
+
   test('a cluster of 0.2.0 takes collections and rules for single commands after it is finalized, on every member', async () => {
     using directory = temporaryDirectory()
     unpack(join(released, '07e1ac3-cluster.tar.gz'), directory.path)

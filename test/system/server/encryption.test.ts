@@ -11,11 +11,12 @@ import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { directoryOf, logOf, partsOf, rdbOf, records } from '../../server/cli/support/aof.ts'
 import { run } from '../../server/cli/support/in-process.ts'
+import { redisOf, served } from '../../server/start/support.ts'
 import { callOf } from '../../server/support/decoding-client.ts'
 import { scratch } from '../../support/directory.ts'
 import { noiseBytes } from '../../support/layouts.ts'
 import { filesBelow, findMarks, marksIn } from '../../support/marks.ts'
-import { program, startServerProcess, tracked } from '../../support/varve.ts'
+import { program, startServerProcess, tracked, varve } from '../../support/varve.ts'
 
 const [key, value, index, user] = ['marked-key', 'marked-value', 'marked_index', 'marked-user']
 const marks = [key, value, index, user]
@@ -85,6 +86,32 @@ test.each([
   const temporary = await killed()
   expect(filesBelow(temporary).some((path) => statSync(path).size > 0)).toBe(true)
   expect(findMarks(temporary, marks)).toEqual([])
+})
+
+test('without the addon, a download is imported into a server, and is said to be plain', async () => {
+  const server = await served({ temporary: true, port: 0 })
+  const args = ['import', '-', '--format', 'rdb', '--port', String(server.port)]
+  const env = { VARVE_NATIVE_BINDING: join(scratch(), 'none.node') }
+  const ended = await varve(args, { env, input: rdbOf(records.string(key, value)) })
+  expect(ended).toMatchObject({ code: 0, stderr: expect.stringContaining('are not encrypted') })
+  expect(await redisOf(server).get(key)).toBe(value)
+})
+
+test('varve console shows an encrypted directory', { tags: 'long' }, async () => {
+  await using db = await open(scratch(), { encryptionKey })
+  await db.put(key, value)
+  const env = { ...process.env, VARVE_STORAGE_ENCRYPTION_KEY: encryptionKey }
+  const child = tracked(spawn(process.execPath, [program, 'console', db.path, '--json'], { env }))
+  const { url } = JSON.parse(String(await once(child.stdout, 'data')))
+  const call = async (name: string, fields: object): Promise<string> => {
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(fields) }
+    return (await fetch(`${url}console/${name}`, init)).text()
+  }
+  const shown = await call('value', { space: '0', key: Buffer.from(key).toString('base64') })
+  expect(JSON.parse(shown)).toMatchObject({ bytes: Buffer.from(value).toString('base64') })
+  expect(await call('state', {})).not.toContain(encryptionKey)
+  child.kill()
+  await once(child, 'exit')
 })
 
 test('with a key, the copy of LevelDB lies beside its source', { tags: 'long' }, async () => {

@@ -1,11 +1,14 @@
 // A shard whose members all start with empty directories.
-import { cpSync, rmSync } from 'node:fs'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
+import { run } from '../../server/cli/support/in-process.ts'
 import { namesIn, patient } from '../../server/cluster/shards/support/queries.ts'
 import { type ServedMember, ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { isLong } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from './support/shards.ts'
 import { balance, changeAt, etcdOfTest, shardsAt } from './support/with-etcd.ts'
@@ -18,10 +21,10 @@ async function wipe(member: ServedMember): Promise<void> {
   rmSync(directoryOf(member), { recursive: true })
 }
 
-async function started(names: string) {
+async function started(names: string, storage = {}) {
   const etcd = await etcdOfTest()
   const sizes = Object.fromEntries([...names].map((name) => [name, 1]))
-  const site = await ServedShards.unsharded(sizes, () => ({ shards: { etcd_endpoints: etcd.endpoints } }))
+  const site = await ServedShards.unsharded(sizes, () => ({ storage, shards: { etcd_endpoints: etcd.endpoints } }))
   await balance(site, names)
   return { etcd, a: site.member('a'), b: site.member('b') }
 }
@@ -74,6 +77,29 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     await until(async () => (await client('VARVE.INDEX CREATE m')) === 'OK')
     expect(await client('VARVE.COUNT WHERE n = 1')).toBe(1)
     expect(namesIn(a).sort()).toEqual(['m', 'n'])
+  })
+
+  test('rejoins with a key, from a copy or empty', { tags: 'long' }, async () => {
+    const [file, copy] = [join(scratch(), 'key'), scratch()]
+    writeFileSync(file, '1a'.repeat(32))
+    const key = ['--storage-key-file', file]
+    const { a, b } = await started('ab', { encryption_key_file: file })
+    expect(await (await patient(b))('SET x 1')).toBe('OK')
+    await b.stop()
+    expect(await run(['checkpoint', directoryOf(b), copy, ...key])).toMatchObject({ code: 0 })
+    await wipe(b)
+    cpSync(copy, directoryOf(b), { recursive: true })
+    expect((await shardsAt(a, 'rejoin', directoryOf(b))).stderr).toContain('--storage-key-file')
+    expect(await shardsAt(a, 'rejoin', directoryOf(b), ...key)).toMatchObject({ code: 0 })
+    await b.start()
+    await until(async () => (await ask(b, 'GET x')) === '$1 1')
+
+    await wipe(b)
+    expect(await shardsAt(a, 'rejoin', directoryOf(b), '--empty', 'b', '--accept-loss', ...key)).toMatchObject({
+      code: 0
+    })
+    await b.start()
+    await until(async () => (await ask(b, 'SET x 2 NX')) === '+OK')
   })
 
   if (isLong) {

@@ -1,13 +1,13 @@
 // Download: a temporary RDB file, of a server or from a pipe. The source is never kept waiting for the target, and the whole file can
 // be checked before anything is written.
 
-import { accessSync, chmodSync, constants, statfsSync } from 'node:fs'
+import { accessSync, constants, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { ScratchFile, throwawayKey } from '../../../../lib/internal/tools.ts'
+import { dirname } from 'node:path'
 import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say, sizeText } from '../../../cli/terminal/output.ts'
+import { createFile, type ScratchPlace, type TemporaryFile } from './temporary-file.ts'
 
 /** A download does not take the last bytes of a disk, which the target may use too. */
 const reserveBytes = 64 * 2 ** 20
@@ -39,27 +39,15 @@ function isWritableDisk(path: string): boolean {
   }
 }
 
-/** A temporary file with its key. It is always encrypted, because the target of the import may be. */
-export interface ScratchPlace {
-  readonly path: string
-  readonly key: Uint8Array
-}
-
-export const scratchPlace = (directory: string, name: string): ScratchPlace => ({
-  path: join(directory, name),
-  key: throwawayKey()
-})
-
 export class Download {
   readonly #directory: string
-  readonly #file: ScratchFile
+  readonly #file: TemporaryFile
   #checkedBytes = 0
   bytes = 0
 
-  constructor({ path, key }: ScratchPlace) {
-    this.#directory = dirname(path)
-    this.#file = this.#onDisk(() => ScratchFile.create(path, key))
-    this.#onDisk(() => chmodSync(path, 0o600))
+  constructor(place: ScratchPlace) {
+    this.#directory = dirname(place.path)
+    this.#file = this.#onDisk(() => createFile(place))
   }
 
   /** Refuses an announced size at once if the disk has no room for it. */
@@ -90,7 +78,7 @@ export class Download {
     try {
       return call()
     } catch (error) {
-      const isFull = codeOf(error) === 'VARVE_DISK_FULL'
+      const isFull = ['VARVE_DISK_FULL', 'ENOSPC', 'EDQUOT'].includes(codeOf(error))
       throw this.#noRoom(isFull ? `the disk is full after ${sizeText(this.bytes)}` : messageOf(error))
     }
   }

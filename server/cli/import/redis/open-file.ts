@@ -1,30 +1,24 @@
 // OpenFile: the bytes of a file at any offset. Redis replaces its files by renaming, which does not affect an open one.
 
 import { once } from 'node:events'
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { openSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { ScratchFile } from '../../../../lib/internal/tools.ts'
 import { Checksum } from '../../../base/rdb/checksum.ts'
 import type { Bytes } from '../../../base/rdb/input.ts'
 import { exit, exitCodes } from '../../../cli/terminal/exit.ts'
-import type { ScratchPlace } from './download.ts'
+import { plainFile, type ScratchPlace, type TemporaryFile } from './temporary-file.ts'
 
 const windowBytes = 2 ** 18
 
-/** A file of the user by its descriptor, or a download. Another thread can read it, too. */
-export type FileSource = number | ScratchPlace
+/** A plain file by its descriptor, or an encrypted download. Another thread can read it, too. */
+export type FileSource = number | { readonly path: string; readonly key: Uint8Array }
 
-type Reader = Pick<ScratchFile, 'size' | 'readAt' | 'close'>
+type Reader = Omit<TemporaryFile, 'writeAt'>
 
-export function readerOf(source: FileSource): Reader {
-  if (typeof source !== 'number') return ScratchFile.open(source.path, source.key)
-  return {
-    size: fstatSync(source).size,
-    readAt: (offset, target) => readSync(source, target, 0, target.length, offset),
-    close: () => closeSync(source)
-  }
-}
+export const readerOf = (source: FileSource): Reader =>
+  typeof source === 'number' ? plainFile(source) : ScratchFile.open(source.path, source.key)
 
 /** Returns false if the file ends before the buffer is full. */
 function fill(reader: Reader, bytes: Buffer, offset: number): boolean {
@@ -55,7 +49,8 @@ export class OpenFile implements Bytes {
   /** `name` is for messages. */
   constructor(place: string | ScratchPlace, name: string) {
     this.#name = name
-    this.#source = typeof place === 'string' ? openSync(place, 'r') : place
+    const { path, key } = typeof place === 'string' ? { path: place, key: undefined } : place
+    this.#source = key === undefined ? openSync(path, 'r') : { path, key }
     this.#reader = readerOf(this.#source)
     this.length = this.#reader.size
   }

@@ -10,9 +10,10 @@ import { messageOf } from '../../../cli/terminal/exit.ts'
 import { type FileEntry, type FileLibrary, shown } from '../entry.ts'
 import type { Input } from '../input.ts'
 import { type Item, isEntry } from '../read.ts'
-import { Download, downloadDirectory, type ScratchPlace, scratchPlace } from './download.ts'
+import { Download, downloadDirectory } from './download.ts'
 import { OpenFile } from './open-file.ts'
 import { checkRdb, type RdbOptions, type RdbSummary, RdbWalk } from './rdb-check.ts'
+import { type ScratchPlace, scratchPlace } from './temporary-file.ts'
 
 export type { RdbOptions }
 

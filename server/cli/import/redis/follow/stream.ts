@@ -2,15 +2,15 @@
 
 import { randomUUID } from 'node:crypto'
 import { statfsSync, unlinkSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { noBytes } from '../../../../../lib/internal/base.ts'
-import { ScratchFile, throwawayKey } from '../../../../../lib/internal/tools.ts'
 import { type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
 import { exit, exitCodes, messageOf } from '../../../terminal/exit.ts'
 import { ArrayParser } from '../../resp-arrays.ts'
+import { createFile, scratchPlace, type TemporaryFile } from '../temporary-file.ts'
 
 interface Segment {
-  readonly file: ScratchFile
+  readonly file: TemporaryFile
   written: number
   read: number
 }
@@ -21,7 +21,7 @@ const segmentsMax = 256
 const reserveBytes = 2 ** 30
 
 /**
- * A queue of bytes in encrypted temporary files. It takes the stream while the snapshot is copied or the target is slow, because
+ * A queue of bytes in temporary files. It takes the stream while the snapshot is copied or the target is slow, because
  * Redis drops a replica that does not read. Its files have no names, so none stays after a kill.
  */
 export class Spool {
@@ -70,10 +70,10 @@ export class Spool {
   }
 
   #add(): Segment {
-    const path = join(this.#directory, randomUUID())
-    const segment = { file: ScratchFile.create(path, throwawayKey()), written: 0, read: 0 }
+    const place = scratchPlace(this.#directory, randomUUID())
+    const segment = { file: createFile(place), written: 0, read: 0 }
     this.#segments.push(segment)
-    unlinkSync(path)
+    unlinkSync(place.path)
     return segment
   }
 }
