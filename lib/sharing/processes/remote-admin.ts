@@ -118,11 +118,11 @@ export class RemoteAdmin implements Admin {
     if (owned === undefined) this.#process.outbox.wake()
     const local = this.#local.stats()
     const owner = owned?.admin.stats() ?? structuredClone(this.#ownerStats) ?? local
-    const { reads, levels, values, spaces, transactions, snapshots, iterators } = local
+    const { reads, levels, values, spaces, transactions, snapshots, iterators, encryption } = local
     const { walBytesAppended, walSyncs } = owner.reads
     const own = { reads: { ...reads, walBytesAppended, walSyncs }, transactions, snapshots, iterators }
     const shared = { ...this.#process.ownership, isOwner: owned !== undefined }
-    return { ...owner, ...own, levels, values, spaces, shared }
+    return { ...owner, ...own, levels, values, spaces, encryption, shared }
   }
 
   logState(): native.LogState {

@@ -1,11 +1,13 @@
 // Download: a temporary RDB file, of a server or from a pipe. The source is never kept waiting for the target, and the whole file can
 // be checked before anything is written.
-import { accessSync, closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs'
+
+import { accessSync, constants, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import { type CommandDirectory, commandDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say, sizeText } from '../../../cli/terminal/output.ts'
+import { createFile, type ScratchPlace, type TemporaryFile } from './temporary-file.ts'
 
 /** A download does not take the last bytes of a disk, which the target may use too. */
 const reserveBytes = 64 * 2 ** 20
@@ -39,13 +41,13 @@ function isWritableDisk(path: string): boolean {
 
 export class Download {
   readonly #directory: string
-  readonly #file: number
+  readonly #file: TemporaryFile
   #checkedBytes = 0
   bytes = 0
 
-  constructor(path: string) {
-    this.#directory = dirname(path)
-    this.#file = this.#onDisk(() => openSync(path, 'wx', 0o600))
+  constructor(place: ScratchPlace) {
+    this.#directory = dirname(place.path)
+    this.#file = this.#onDisk(() => createFile(place))
   }
 
   /** Refuses an announced size at once if the disk has no room for it. */
@@ -65,20 +67,18 @@ export class Download {
   }
 
   writeAt(position: number, chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
-      at += this.#onDisk(() => writeSync(this.#file, chunk, at, chunk.length - at, position + at))
-    }
+    this.#onDisk(() => this.#file.writeAt(position, chunk))
   }
 
   [Symbol.dispose](): void {
-    closeSync(this.#file)
+    this.#file.close()
   }
 
   #onDisk<Result>(call: () => Result): Result {
     try {
       return call()
     } catch (error) {
-      const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(error))
+      const isFull = ['VARVE_DISK_FULL', 'ENOSPC', 'EDQUOT'].includes(codeOf(error))
       throw this.#noRoom(isFull ? `the disk is full after ${sizeText(this.bytes)}` : messageOf(error))
     }
   }

@@ -1,13 +1,17 @@
 // Every key that reaches its expiry time is reported once. The tests set the clock of the process.
+
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { Expiries } from '../../../../server/core/services/notifications/expiries.ts'
 import { ExpirySchedule } from '../../../../server/core/services/notifications/expiry-schedule.ts'
+import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { Store, StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { stopClock } from '../../../support/clock.ts'
+import { scratch } from '../../../support/directory.ts'
+import { findMarks } from '../../../support/marks.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { Members } from '../../cluster/support/members.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -87,6 +91,18 @@ test.each([
   }
   pass(10_000)
   await expect.poll(() => expired.sort(), patiently).toEqual([...expected, ...times.keys()].sort())
+})
+
+test('the times on disk are encrypted if the database is', async () => {
+  const store = await DatabaseStore.open(scratch(), { encryptionKey: '1a'.repeat(32) })
+  atEnd(() => store.close())
+  const pass = stopClock()
+  await store.write(Array.from({ length: 50 }, (_, i) => put(`marked-key-${i}`, 1_000)))
+  const { expired } = listen(store, 1)
+  await expect.poll(() => existsSync(join(store.database.path, 'expiries', 'KEY')), patiently).toBe(true)
+  pass(10_000)
+  await expect.poll(() => expired.length, patiently).toBe(50)
+  expect(findMarks(store.database.path, ['marked-key'])).toEqual([])
 })
 
 test('deleted ranges hide exactly the earlier keys, before, during and after pruning', () => {

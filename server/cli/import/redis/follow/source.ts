@@ -8,6 +8,7 @@ import { Lost, SourceConnection } from '../live/connection.ts'
 import { type Info, infoIn, type Node, nodesOf, partOf, productOf } from '../live/nodes.ts'
 import { headOf, introduce, isUnlinked, receive } from '../live/replica.ts'
 import { nodeAt, type Source } from '../live/source.ts'
+import type { ScratchPlace } from '../temporary-file.ts'
 import { type Attempt, isPassing, Restart, reconnectMs } from './attempt.ts'
 import type { Display } from './display.ts'
 import { canContinue, isOnStream, type Origin, type Position, runOf, standingOfAll, standings } from './history.ts'
@@ -174,8 +175,8 @@ export class Feed {
     })
   }
 
-  /** Downloads a snapshot to the path and returns its offset. The stream after it goes to the spool. */
-  async beginWithSnapshot(path: string): Promise<number> {
+  /** Downloads a snapshot to the place and returns its offset. The stream after it goes to the spool. */
+  async beginWithSnapshot(place: ScratchPlace): Promise<number> {
     const connection = await this.#connect()
     const onResync = (id: string, offset: number): void => {
       this.id = id
@@ -189,7 +190,7 @@ export class Feed {
     })
     if (head instanceof ReplyError) throw refusal(connection, head)
     if (this.id === '') throw refusal(connection, new ReplyError('its snapshot has no offset'))
-    using download = new Download(path)
+    using download = new Download(place)
     await receive(connection, head, download)
     const { offset } = this
     this.#context.attempt.spawn(() => this.#run())

@@ -1,14 +1,16 @@
 // The replication stream of a master, from its reception until it is applied: the spool that buffers it, and its parser.
+
 import { randomUUID } from 'node:crypto'
-import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { statfsSync, unlinkSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { noBytes } from '../../../../../lib/internal/base.ts'
 import { type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
 import { exit, exitCodes, messageOf } from '../../../terminal/exit.ts'
 import { ArrayParser } from '../../resp-arrays.ts'
+import { createFile, scratchPlace, type TemporaryFile } from '../temporary-file.ts'
 
 interface Segment {
-  readonly file: number
+  readonly file: TemporaryFile
   written: number
   read: number
 }
@@ -42,7 +44,7 @@ export class Spool {
     try {
       const last = this.#segments.at(-1)
       const segment = last !== undefined && last.written < segmentBytes ? last : this.#add()
-      for (let at = 0; at < chunk.length; ) at += writeSync(segment.file, chunk, at)
+      segment.file.writeAt(segment.written, chunk)
       segment.written += chunk.length
       this.bytes += chunk.length
     } catch (error) {
@@ -55,23 +57,23 @@ export class Spool {
     if (this.bytes === 0) return undefined
     const segment = this.#segments[0] as Segment
     const chunk = Buffer.allocUnsafe(Math.min(bytesMax, segment.written - segment.read))
-    const length = readSync(segment.file, chunk, 0, chunk.length, segment.read)
+    const length = segment.file.readAt(segment.read, chunk)
     segment.read += length
     this.bytes -= length
-    if (segment.read >= Math.max(segment.written, segmentBytes)) closeSync((this.#segments.shift() as Segment).file)
+    if (segment.read >= Math.max(segment.written, segmentBytes)) this.#segments.shift()?.file.close()
     return chunk.subarray(0, length)
   }
 
   close(): void {
-    for (const { file } of this.#segments.splice(0)) closeSync(file)
+    for (const { file } of this.#segments.splice(0)) file.close()
     this.bytes = 0
   }
 
   #add(): Segment {
-    const path = join(this.#directory, randomUUID())
-    const segment = { file: openSync(path, 'wx+', 0o600), written: 0, read: 0 }
+    const place = scratchPlace(this.#directory, randomUUID())
+    const segment = { file: createFile(place), written: 0, read: 0 }
     this.#segments.push(segment)
-    unlinkSync(path)
+    unlinkSync(place.path)
     return segment
   }
 }
