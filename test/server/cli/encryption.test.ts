@@ -107,10 +107,11 @@ test('a key that is given in place of its file is not shown', async () => {
 test('varve config shows no key, and does not take it for a file', async () => {
   const file = fileOf(`storage: { encryption_key: ${first} }`)
   expect(JSON.parse((await succeeds(['config', 'check', file, '--json'])).stdout).notes).toEqual([])
-  for (const flags of [[], ['--json']])
-    expect(
-      (await succeeds(['config', 'show', ...flags], { VARVE_STORAGE_ENCRYPTION_KEY: first })).stdout
-    ).not.toContain(first)
+  for (const flags of [[], ['--json']]) {
+    const { stdout } = await succeeds(['config', 'print', '-f', file, ...flags])
+    expect(stdout).toContain('encryption_key')
+    expect(stdout).not.toContain(first)
+  }
 })
 
 test('encrypt, rekey and decrypt keep the data, remove temporary files and name what stays', async () => {
