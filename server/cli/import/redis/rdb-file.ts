@@ -42,7 +42,7 @@ export async function openRdb(place: string | ScratchPlace, options: RdbOptions)
 
 /** Copies stdin or a pipe to a temporary file, because an import reads it twice. */
 export async function openRdbPipe(pipe: AsyncIterable<Buffer>, options: RdbOptions): Promise<Input> {
-  const directory = downloadDirectory()
+  const directory = await downloadDirectory()
   try {
     const place = scratchPlace(directory.path, 'dump.rdb')
     await copy(pipe, place)

@@ -4,7 +4,7 @@ import { accessSync, constants, copyFileSync, linkSync, readdirSync, readFileSyn
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
+import { type CommandDirectory, commandDirectory } from '../../../cli/local/temporary-directory.ts'
 import { exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say } from '../../../cli/terminal/output.ts'
 import { hasStorageKey } from '../../local/storage-key.ts'
@@ -29,7 +29,7 @@ const packages = { LevelDB: ['classic-level', 'level', 'leveldown'], RocksDB: ['
 
 export async function openLevel(store: 'LevelDB' | 'RocksDB', path: string, report: Report): Promise<StoreReader> {
   const { name, module } = loadPackage(store, packages[store])
-  const copy = new LevelCopy((await hasStorageKey()) ? directoryBeside(path) : new TemporaryDirectory())
+  const copy = new LevelCopy((await hasStorageKey()) ? await directoryBeside(path) : await commandDirectory())
   let level: Level | undefined
   const close = async (): Promise<void> => {
     try {
@@ -134,10 +134,10 @@ const logPattern = /^(\d+)\.log$/
  * compact it, so an import opens a copy. Tables never change, so the copy only links to them.
  */
 class LevelCopy {
-  readonly #directory: TemporaryDirectory
+  readonly #directory: CommandDirectory
   readonly path: string
 
-  constructor(directory: TemporaryDirectory) {
+  constructor(directory: CommandDirectory) {
     this.#directory = directory
     this.path = directory.path
   }
@@ -164,12 +164,12 @@ class LevelCopy {
 }
 
 /** LevelDB itself reads the copy, so it cannot be encrypted. Beside its source, it puts no plain data on another disk. */
-function directoryBeside(source: string): TemporaryDirectory {
+async function directoryBeside(source: string): Promise<CommandDirectory> {
   try {
-    return new TemporaryDirectory(dirname(source))
+    return await commandDirectory(dirname(source))
   } catch {
     say(`${dirname(source)} cannot be written, so the plain log of the source is copied to ${tmpdir()} for the import.`)
-    return new TemporaryDirectory()
+    return await commandDirectory()
   }
 }
 
