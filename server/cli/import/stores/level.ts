@@ -29,7 +29,7 @@ const packages = { LevelDB: ['classic-level', 'level', 'leveldown'], RocksDB: ['
 
 export async function openLevel(store: 'LevelDB' | 'RocksDB', path: string, report: Report): Promise<StoreReader> {
   const { name, module } = loadPackage(store, packages[store])
-  const copy = new LevelCopy(await ((await hasStorageKey()) ? directoryBeside(path) : commandDirectory()))
+  const copy = new LevelCopy((await hasStorageKey()) ? await directoryBeside(path) : await commandDirectory())
   let level: Level | undefined
   const close = async (): Promise<void> => {
     try {
@@ -169,7 +169,7 @@ async function directoryBeside(source: string): Promise<CommandDirectory> {
     return await commandDirectory(dirname(source))
   } catch {
     say(`${dirname(source)} cannot be written, so the plain log of the source is copied to ${tmpdir()} for the import.`)
-    return commandDirectory()
+    return await commandDirectory()
   }
 }
 
