@@ -121,7 +121,8 @@ declare namespace structures {
     deeper: readonly (readonly Uint8Array[])[]
   }
   interface JobResult {
-    outputs: { file: number; properties: TableProperties }[]
+    /** `expiryPartsMs`: see table/expiry_sample.h. */
+    outputs: { file: number; properties: TableProperties; expiryPartsMs: number[] }[]
     entriesIn: number
     entriesOut: number
     entriesDropped: number

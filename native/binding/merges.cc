@@ -64,6 +64,8 @@ napi_value MakeJobResult(napi_env env, const JobResult& result) {
                ObjectBuilder output(env);
                output.Number("file", uint64_t{one.file});
                output.Set("properties", MakeProperties(env, one.properties));
+               const auto make_time = [env](uint64_t ms) { return MakeNumber(env, ms); };
+               output.Set("expiryPartsMs", MakeArray(env, one.expiry_parts_ms, make_time));
                return output.value();
              }));
   ObjectBuilder garbage(env);

@@ -5,10 +5,20 @@
 // snapshot. Then the merge drops all of its garbage, and the table is not selected again for the same garbage.
 //
 // If no deeper level overlaps the table, it is rewritten on its level. Otherwise it is merged into the next level,
-// because a tombstone must not be dropped before the entries that it deletes.
+// because a tombstone must not be dropped before the entries that it deletes. Expired entries need not wait for that
+// merge: a rewrite on their level replaces them by tombstones.
 
 import { limits } from '../../options/options.ts'
-import { bytesOf, keyLevelsOf, overlaps, referredBytesOf, type TableFile, type Version } from '../tree/version.ts'
+import {
+  bytesOf,
+  expiryParts,
+  keyLevelsOf,
+  overlaps,
+  referredBytesOf,
+  type TableFile,
+  type Version,
+  weightOf
+} from '../tree/version.ts'
 import type { Compaction } from './picker.ts'
 
 const lastLevel = limits.levels - 1
@@ -18,18 +28,30 @@ const tablesPerOutput = 8
 const outputBytesMin = 32 << 10
 
 export interface Garbage {
-  /** A merge is worthwhile if at least one in this many of the entries that it reads is garbage. */
+  /** A merge is worthwhile if at least one in this many of the entries or bytes that it reads is garbage. */
   readonly oneIn: number
   readonly withTombstones: boolean
-  /** Whether garbage of unknown size suffices: that of range tombstones, of large values, and of closed snapshots. */
+  /**
+   * Whether garbage of unknown size suffices: that of range tombstones, of large values, of closed snapshots, and the
+   * expired entries of a table without `expiryPartsMs`.
+   */
   readonly withUnknown: boolean
 }
 
-/** Estimates the number of expired entries, assuming that the times of expiry are evenly distributed. */
-function expiredOf({ expiring, expiresFirstMs, expiresLastMs }: TableFile, timeMs: number): number {
-  if (expiring === 0 || timeMs < expiresFirstMs) return 0
-  if (timeMs >= expiresLastMs) return expiring
-  return (expiring * (timeMs - expiresFirstMs + 1)) / (expiresLastMs - expiresFirstMs + 1)
+const hasExpired = ({ expiring, expiresFirstMs }: TableFile, timeMs: number): boolean =>
+  expiring > 0 && timeMs >= expiresFirstMs
+
+/** Such a table is rewritten once, because its output has `expiryPartsMs`. */
+const hasUnknownExpired = (table: TableFile, timeMs: number): boolean =>
+  table.expiryPartsMs === undefined && hasExpired(table, timeMs)
+
+/** The share of the table's weight that has expired, rounded down to whole parts. */
+const expiredShareOf = ({ expiryPartsMs = [] }: TableFile, timeMs: number): number =>
+  expiryPartsMs.filter((partMs) => partMs <= timeMs).length / expiryParts
+
+/** The entries that count as expired: all expiring ones, from the time of the last, or of the first if nothing else is known. */
+function expiredEntriesOf(table: TableFile, timeMs: number): number {
+  return timeMs >= table.expiresLastMs || hasUnknownExpired(table, timeMs) ? table.expiring : 0
 }
 
 const entriesOf = (tables: readonly TableFile[]): number => tables.reduce((sum, table) => sum + table.entries, 0)
@@ -38,6 +60,22 @@ const entriesOf = (tables: readonly TableFile[]): number => tables.reduce((sum, 
 const freesValues = (tombstones: number, tables: readonly TableFile[]): boolean =>
   tombstones * referredBytesOf(tables) > bytesOf(tables) * entriesOf(tables)
 
+/** Whether `tables` have enough garbage, by entries or by bytes, for a merge that also reads `below`. */
+function hasEnoughGarbage(
+  tables: readonly TableFile[],
+  below: readonly TableFile[],
+  timeMs: number,
+  { oneIn, withTombstones }: Garbage
+): boolean {
+  let [entries, bytes] = [0, 0]
+  for (const table of tables) {
+    entries += (withTombstones ? 2 * table.tombstones : 0) + expiredEntriesOf(table, timeMs)
+    bytes += expiredShareOf(table, timeMs) * weightOf([table])
+  }
+  if (entries > 0 && entries * oneIn >= entriesOf(tables) + entriesOf(below)) return true
+  return bytes > 0 && bytes * oneIn >= weightOf(tables) + bytesOf(below)
+}
+
 /**
  * Whether enough of the table, together with `below`, is garbage. A range tombstone always suffices, because it is
  * unknown how much it deletes.
@@ -45,9 +83,7 @@ const freesValues = (tombstones: number, tables: readonly TableFile[]): boolean 
 function isWorth(table: TableFile, below: readonly TableFile[], timeMs: number, garbage: Garbage): boolean {
   if (garbage.withUnknown && table.rangeTombstones > 0) return true
   if (garbage.withUnknown && freesValues(table.tombstones, [table, ...below])) return true
-  const tombstones = garbage.withTombstones ? 2 * table.tombstones : 0
-  const gone = tombstones + expiredOf(table, timeMs)
-  return gone > 0 && gone * garbage.oneIn >= table.entries + entriesOf(below)
+  return hasEnoughGarbage([table], below, timeMs, garbage)
 }
 
 /** Returns a compaction for the first table below level 0 that has enough garbage. */
@@ -62,14 +98,18 @@ export function pickGarbage(
     for (const table of version.levels[level] ?? []) {
       if (busy.has(table.number) || table.sequenceLast > oldestSnapshot) continue
       if (garbage.withUnknown && table.snapshotSequenceLast > 0) return inPlace(table, level, 'kept')
+      if (garbage.withUnknown && hasUnknownExpired(table, timeMs)) return inPlace(table, level, 'expired')
       if (!isWorth(table, [], timeMs, garbage)) continue
-      const reason = expiredOf(table, timeMs) > 0 ? 'expired' : 'tombstones'
+      const reason = hasExpired(table, timeMs) ? 'expired' : 'tombstones'
       const touches = (other: TableFile): boolean =>
         overlaps(other, table.keyFirst, table.keyLast, table.boundIsRangeEnd)
       const deeper = keyLevelsOf(version).slice(level + 1)
       if (!deeper.some((tables) => tables.some(touches))) return inPlace(table, level, reason)
       const below = (version.levels[level + 1] ?? []).filter(touches)
-      if (below.some(({ number }) => busy.has(number)) || !isWorth(table, below, timeMs, garbage)) continue
+      if (below.some(({ number }) => busy.has(number)) || !isWorth(table, below, timeMs, garbage)) {
+        if (expiredShareOf(table, timeMs) * garbage.oneIn >= 1) return inPlace(table, level, 'expired')
+        continue
+      }
       return {
         reason,
         inputs: [{ level, tables: [table] }, ...(below.length > 0 ? [{ level: level + 1, tables: below }] : [])],
@@ -106,20 +146,16 @@ export function isLevel0Worth(version: Version, timeMs: number, oldestSnapshot: 
   const level0 = version.levels[0] ?? []
   if (level0.length === 0 || level0.some((table) => table.sequenceLast > oldestSnapshot)) return false
   if (level0.some((table) => table.rangeTombstones > 0 || table.snapshotSequenceLast > 0)) return true
-  const gone = level0.reduce((sum, table) => sum + 2 * table.tombstones + expiredOf(table, timeMs), 0)
-  return gone > 0 && gone * garbage.oneIn >= entriesOf(level0)
+  return level0.some((table) => hasUnknownExpired(table, timeMs)) || hasEnoughGarbage(level0, [], timeMs, garbage)
 }
 
-/** When enough entries of a table will have expired after `timeMs` to make a merge worthwhile; Infinity if never. */
+/** The first time after `timeMs` at which the expired entries of a table may make a merge worthwhile; Infinity if never. */
 export function nextExpiryMs(version: Version, timeMs: number, { oneIn }: Garbage): number {
   let next = Number.POSITIVE_INFINITY
-  for (const { entries, expiring, expiresFirstMs, expiresLastMs } of version.levels.flat()) {
-    if (expiring * oneIn < entries || expiring === 0) continue
-    const enoughMs = expiresFirstMs + Math.ceil(((expiresLastMs - expiresFirstMs) * entries) / (expiring * oneIn))
-    // When just enough entries of the table have expired, the entries on the level below may still outnumber them. So
-    // the time at which all entries of the table have expired is considered as well.
-    for (const moment of [Math.min(enoughMs, expiresLastMs), expiresLastMs])
-      if (moment > timeMs) next = Math.min(next, moment)
+  for (const { entries, expiring, expiresFirstMs, expiresLastMs, expiryPartsMs } of keyLevelsOf(version).flat()) {
+    if (expiring === 0) continue
+    const moments = [...(expiryPartsMs ?? [expiresFirstMs]), ...(expiring * oneIn >= entries ? [expiresLastMs] : [])]
+    for (const moment of moments) if (moment > timeMs) next = Math.min(next, moment)
   }
   return next
 }

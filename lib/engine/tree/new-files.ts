@@ -32,7 +32,7 @@ export function outputsNeeded(inputs: readonly TableFile[], outputBytes: number,
 }
 
 export const writtenTables = (files: readonly NewFile[], { outputs }: native.JobResult): TableFile[] =>
-  outputs.map(({ file, properties }) => {
+  outputs.map(({ file, properties, expiryPartsMs }) => {
     const { number, id } = files[file] as NewFile
-    return tableFileOf(number, id, properties)
+    return { ...tableFileOf(number, id, properties), ...(properties.expiring > 0 && { expiryPartsMs }) }
   })

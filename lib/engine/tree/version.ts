@@ -26,6 +26,11 @@ export interface TableFile {
   readonly expiring: number
   readonly expiresFirstMs: number
   readonly expiresLastMs: number
+  /**
+   * The times at which one, two, … of `expiryParts` equal parts of the table and its large values have expired. Missing
+   * if nothing expires, and in tables of a repair or of versions up to 0.4.0. Those versions keep it, but do not use it.
+   */
+  readonly expiryPartsMs?: readonly number[]
   readonly sequenceFirst: number
   readonly sequenceLast: number
   readonly snapshotSequenceLast: number
@@ -42,6 +47,9 @@ export interface TableFile {
   /** The part of `valueBytes` that no table refers to. Missing if there is none. */
   readonly garbageBytes?: number
 }
+
+/** `kParts` of native/core/table/expiry_sample.h. */
+export const expiryParts = 8
 
 export type Levels = readonly (readonly TableFile[])[]
 

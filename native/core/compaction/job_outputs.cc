@@ -91,6 +91,7 @@ Status JobOutputs::FinishTable(const std::string* upper) {
   JobOutput output;
   output.file = at;
   output.properties = writer_->properties();
+  output.expiry_parts_ms = writer_->ExpiryPartsMs();
   writer_.reset();
   VARVE_TRY(Verify((*options_.files)[at], output.properties));
   result_->entries_out += output.properties.entries;

@@ -48,6 +48,7 @@ struct MergeFacts {
 struct JobOutput {
   size_t file = 0;  // index of its OutputFile
   TableProperties properties;
+  std::vector<uint64_t> expiry_parts_ms;  // see ExpirySample::PartsMs
 };
 
 struct JobResult {

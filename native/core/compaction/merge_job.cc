@@ -132,7 +132,7 @@ class Merge {
       return Status::Corruption("a job neither wrote nor dropped some of its entries");
     }
     for (const JobOutput& output : value_result_.outputs) {
-      result_->outputs.push_back({1, output.properties});
+      result_->outputs.push_back({1, output.properties, {}});
     }
     outputs_.Keep();
     value_output_.get()->Keep();

@@ -46,6 +46,7 @@ Status TableWriter::Add(Slice key, uint64_t trailer, Slice value) {
   if (needs_separator_) AddSeparator(key);
   const uint64_t hash = Hash64(key);
   CountEntry(key, trailer, value, &properties_);
+  if (const Kind kind = TrailerKind(trailer); HasExpiry(kind)) expiries_.Add(key, kind, value);
   block_.Add(key, hash, trailer, value);
   if (properties_.values > 0) {
     FinishBlock();

@@ -11,6 +11,7 @@
 #include "core/block/compression.h"
 #include "core/entry/range_tombstones.h"
 #include "core/file/file.h"
+#include "core/table/expiry_sample.h"
 #include "core/table/filter.h"
 #include "core/table/format.h"
 #include "core/table/index.h"
@@ -49,6 +50,8 @@ class TableWriter {
   uint64_t file_bytes_estimate() const;
   uint64_t entries() const { return properties_.entries; }
   const TableProperties& properties() const { return properties_; }  // complete after Finish
+  // See ExpirySample::PartsMs. The table does not store them.
+  std::vector<uint64_t> ExpiryPartsMs() const { return expiries_.PartsMs(properties_); }
 
  private:
   Status Check(Slice key, uint64_t trailer, Slice value) const;
@@ -74,6 +77,7 @@ class TableWriter {
   BlockBuilder block_;
   TableIndexBuilder index_;
   FilterBuilder filter_;
+  ExpirySample expiries_;
   RangeTombstones ranges_;
   TableLayout layout_;
   // The last finished block. Its separator depends on the next key.

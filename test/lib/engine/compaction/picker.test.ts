@@ -117,7 +117,8 @@ test('a table with versions for closed snapshots is rewritten on its level when 
 })
 
 test('tables with expired entries are compacted, and fewer expired entries suffice while the database is idle', () => {
-  const facts = { entries: 100, expiring: 100, expiresFirstMs: 1000, expiresLastMs: 2000 }
+  const expiryPartsMs = [1125, 1250, 1375, 1500, 1625, 1750, 1875, 2000]
+  const facts = { entries: 100, expiring: 100, expiresFirstMs: 1000, expiresLastMs: 2000, expiryPartsMs }
   const expiring = at(6, table(8, 0, 9, facts))
   const due = (timeMs: number): (string | undefined)[] => [
     picker.pick(expiring, none, timeMs, noSnapshot)?.reason,
@@ -130,11 +131,31 @@ test('tables with expired entries are compacted, and fewer expired entries suffi
   expect(due(9999)).toEqual(['expired', 'expired'])
   expect(picker.pick(expiring, none, 9999, 7)).toBeUndefined()
   expect(picker.nextReclaimMs(expiring, 0)).toBe(1125)
-  expect(picker.nextReclaimMs(expiring, 1125)).toBe(2000)
+  expect(picker.nextReclaimMs(expiring, 1125)).toBe(1250)
   expect(picker.nextReclaimMs(expiring, 2000)).toBe(Number.POSITIVE_INFINITY)
-  const few = at(6, table(8, 0, 9, { ...facts, expiring: 10 }))
+  const few = at(6, table(8, 0, 9, { ...facts, expiring: 10, expiryPartsMs: [] }))
   expect(picker.reclaim(few, none, 9999, noSnapshot)).toBeUndefined()
   expect(picker.nextReclaimMs(few, 0)).toBe(Number.POSITIVE_INFINITY)
+})
+
+test('a table that does not know when its bytes expire is rewritten when its first entry has expired', () => {
+  const facts = { entries: 100, expiring: 1, expiresFirstMs: 1000, expiresLastMs: 1e9 }
+  for (const level of [0, 6]) {
+    const old = at(level, table(8, 0, 9, facts))
+    expect(picker.nextReclaimMs(old, 0)).toBe(1000)
+    expect(picker.reclaim(old, none, 999, noSnapshot)).toBeUndefined()
+    expect(picker.reclaim(old, none, 1000, noSnapshot)?.outputLevel).toBe(6)
+    expect(picker.pick(old, none, 1000, noSnapshot)).toBeUndefined()
+  }
+  expect(picker.pick(at(6, table(8, 0, 9, { ...facts, expiring: 50 })), none, 1000, noSnapshot)?.reason).toBe('expired')
+})
+
+test('expired entries above a much larger level are removed on their own level', () => {
+  const facts = { expiring: 1, expiresFirstMs: 1000, expiresLastMs: 1000, expiryPartsMs: new Array(8).fill(1000) }
+  const below = table(1, 0, 99, { entries: 100, fileBytes: 100_000 })
+  const version = versionOf([[], [], [], [], [], [table(8, 0, 9, facts)], [below]])
+  const picked = summary(picker.reclaim(version, none, 1000, noSnapshot))
+  expect(picked).toMatchObject({ reason: 'expired', inputs: [[5, [8]]], outputLevel: 5 })
 })
 
 test('tombstones are merged down to the entries that they delete, and dropped if there are none', () => {
@@ -270,6 +291,7 @@ test('reclaiming garbage always ends: no table is compacted twice for the same g
         expiring,
         expiresFirstMs,
         expiresLastMs: expiring === 0 ? 0 : expiresFirstMs + below(100),
+        ...(expiring > 0 && below(2) === 0 && { expiryPartsMs: new Array(below(9)).fill(expiresFirstMs) }),
         snapshotSequenceLast: below(5) === 0 ? 1 : 0
       })
     }
@@ -306,8 +328,8 @@ function afterMerge(version: Version, picked: Compaction, timeMs: number, next: 
     .slice(outputLevel)
     .every((tables) => tables.every((other) => [...taken].every((one) => !overlaps(other, one.keyFirst, one.keyLast))))
   for (const one of taken) {
-    const kept = isMove ? one : { ...one, number: next(), snapshotSequenceLast: 0 }
-    const without = { tombstones: 0, rangeTombstones: 0, ...afterExpiry(one, timeMs) }
+    const kept = isMove ? one : { ...one, number: next(), snapshotSequenceLast: 0, ...afterExpiry(one, timeMs) }
+    const without = { tombstones: 0, rangeTombstones: 0 }
     const left = isMove || !isLast ? kept : { ...kept, ...without }
     // Inputs of two levels may overlap, but outputs must not.
     const clashes = levels[outputLevel]?.some((other) => overlaps(other, one.keyFirst, one.keyLast))
@@ -316,9 +338,12 @@ function afterMerge(version: Version, picked: Compaction, timeMs: number, next: 
   return { ...version, levels }
 }
 
-function afterExpiry({ expiresFirstMs, expiresLastMs, expiring }: TableFile, timeMs: number): Partial<TableFile> {
-  if (expiring === 0 || timeMs >= expiresLastMs) return { expiring: 0, expiresFirstMs: 0, expiresLastMs: 0 }
-  return { expiresFirstMs: Math.max(expiresFirstMs, timeMs + 1) }
+function afterExpiry(file: TableFile, timeMs: number): Partial<TableFile> {
+  const { expiresFirstMs, expiresLastMs, expiring } = file
+  const expiryPartsMs = (file.expiryPartsMs ?? []).filter((partMs) => partMs > timeMs)
+  if (expiring > 0 && timeMs < expiresLastMs)
+    return { expiresFirstMs: Math.max(expiresFirstMs, timeMs + 1), expiryPartsMs }
+  return { expiring: 0, expiresFirstMs: 0, expiresLastMs: 0, expiryPartsMs, tombstones: file.tombstones + expiring }
 }
 
 describe('a value GC', () => {
