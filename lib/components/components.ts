@@ -86,7 +86,7 @@ export class Components {
   readonly events = new EventEmitter()
   /** Running checkpoints, backups and changes of the format. Closing the database aborts or awaits them. */
   readonly copies = new Set<Promise<unknown>>()
-  /** Running passes of the orphan GC of indexes and collections. Closing the database waits for them. */
+  /** Running passes of the orphan GC of indexes and collections, and steps of `compact`. Closing the database waits for them. */
   readonly orphanGcPasses = new Set<Promise<void>>()
   /** @see Database.skipUnbuiltIndexes */
   skipsUnbuiltIndexes = false
@@ -264,7 +264,7 @@ export class Components {
   }
 
   #makeIdleMaintenance(): IdleMaintenance {
-    const { engine, tree, log, health, scheduler, settings, time, pins, emit } = this
+    const { engine, tree, health, scheduler, settings, time, pins, emit } = this
     return new IdleMaintenance({
       engine,
       tree,
@@ -278,11 +278,7 @@ export class Components {
         timeMs: pins.oldestTimeMs()
       }),
       position: () => this.position(),
-      advanceTime: (timeMs) => {
-        if (!this.#isMember) return !this.writer.isWriting && log.advanceTime(timeMs)
-        this.emit('time-wanted', { timeMs })
-        return true
-      },
+      advanceTime: (timeMs) => this.advanceTime(timeMs),
       written: () => (this.applier ?? this.writer).counts.payloadBytes,
       rotate: () => this.writer.whenFree(() => this.rotate()),
       shrinkLog: this.#isMember ? undefined : () => shrinkWhileIdle(this),
@@ -460,6 +456,13 @@ export class Components {
   snapshot(opened: (...options: never[]) => unknown): Snapshot {
     this.checkOpen()
     return new Snapshot(this.pins, this.now(), opened)
+  }
+
+  /** Adds an empty record with this time to the log; a member asks its leader for one. Returns false if it cannot. */
+  advanceTime(timeMs: number): boolean {
+    if (!this.#isMember) return !this.writer.isWriting && this.log.advanceTime(timeMs)
+    this.emit('time-wanted', { timeMs })
+    return true
   }
 
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */

@@ -6,10 +6,10 @@ import type { Backup } from '../backup/copies/backup.ts'
 import type { CopySource } from '../backup/copies/source.ts'
 import { invalid } from '../base/errors.ts'
 import type { HealthState } from '../base/events.ts'
-import { compactSpan } from '../engine/compaction/manual.ts'
 import { valueSizesOf } from '../engine/tree/version.ts'
 import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { CompressionName } from '../options/options.ts'
+import { runCompaction } from './compacting.ts'
 import type { Components } from './components.ts'
 import { runCopy } from './copying.ts'
 import type { Admin, CompactedSpan } from './open-mode.ts'
@@ -39,9 +39,8 @@ export class LocalAdmin implements Admin {
     await this.#components.fileGc.collect()
   }
 
-  async compact(span: CompactedSpan): Promise<void> {
-    await this.#components.log.shrink(this.#components.tree.version.flushed.index)
-    await compactSpan(this.#components, span)
+  compact(span: CompactedSpan): Promise<void> {
+    return runCompaction(this.#components, span)
   }
 
   resume(): Promise<void> {

@@ -4,11 +4,12 @@
 // A log that is kept for others is not flushed early, because the flush would shorten it. That is the log of a cluster
 // member, and one with a history.
 
+import native from '#native'
 import type { Scheduler } from '../engine/compaction/scheduler.ts'
 import type { Log } from '../engine/log/log.ts'
 import type { FileGc } from '../engine/tree/file-gc.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
-import { bytesOf } from '../engine/tree/version.ts'
+import { bytesOf, type FlushedState } from '../engine/tree/version.ts'
 import type { Writer } from '../engine/write/writer.ts'
 
 export interface ShrinkingContext {
@@ -19,6 +20,7 @@ export interface ShrinkingContext {
   readonly fileGc: FileGc
   /** Freezes the memtable unless it is empty. */
   rotate(): void
+  position(): FlushedState
 }
 
 /** A log is long from this share of the tables and value files on. So a large database gets no small tables. */
@@ -46,9 +48,38 @@ async function flushMemtable(components: ShrinkingContext): Promise<boolean> {
   return isFrozen
 }
 
-async function dropFlushed({ log, tree }: ShrinkingContext): Promise<void> {
+// The log may end in records that only advance its time. They keep their segment until a flush names their position.
+async function flushEmptyRecords(components: ShrinkingContext): Promise<void> {
+  const { writer, tree, scheduler } = components
+  const index = await writer.whenFree(() => {
+    const position = components.position()
+    const { entries, rangeTombstones } = native.memtableStats(tree.memtable)
+    if (entries + rangeTombstones > 0 || position.index <= tree.version.flushed.index) return 0
+    tree.rotate(position)
+    return position.index
+  })
+  await scheduler.drainFlushes(index)
+}
+
+async function dropFlushed(components: ShrinkingContext): Promise<void> {
+  const { log, tree } = components
+  if (log.isKeptForOthers || log.usedBytes < longBytesMin.start) return
+  await flushEmptyRecords(components)
   const { index } = tree.version.flushed
-  if (!log.isKeptForOthers && index === log.state().index) await log.shrink(index, longBytesMin.start)
+  if (index === log.state().index) await log.shrink(index, longBytesMin.start)
+}
+
+/**
+ * Removes the files that have the records so far, unless an open feed or the archive needs them. The history that a
+ * shared database keeps without being asked goes too.
+ */
+export async function emptyLog(components: ShrinkingContext): Promise<void> {
+  const { log, tree } = components
+  if (tree.version.member !== undefined || (tree.version.options?.historyBytes ?? 0) > 0) return
+  await log.beginUnusedSegment()
+  await flushMemtable(components)
+  await flushEmptyRecords(components)
+  await log.dropUnread(tree.version.flushed.index)
 }
 
 // A process that ends soon would cancel each compaction, and its tables would pile up.

@@ -791,7 +791,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /**
    * Merges all tables of the range into one sorted run, which takes the least space and is read fastest. This is
-   * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces.
+   * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces,
+   * collections and indexes, and leaves nothing that is expired, deleted or dropped unless a snapshot or the history needs it.
    */
   async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
     this.components.checkOwner()

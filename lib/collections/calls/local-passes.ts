@@ -1,9 +1,10 @@
 // The background passes of a stand-alone database: one deletes the sub-entries of collections whose head is gone
 // (structures/orphans.ts), and one removes expired fields (field-removal.ts). Each step is a decision.
 
+import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
-import { timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { tiers } from '../../engine/read/reader.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
@@ -47,6 +48,8 @@ function write({ spaces }: CollectionsContext, workspace: Workspace): Promise<vo
   }, false)
 }
 
+/** The cost of a step in point reads. */
+const stepWeight = 256
 const ownersPerStep = 64
 /** The pause after a step is this many times as long as the step. */
 const pauseFactor = 30
@@ -78,9 +81,13 @@ export class LocalOrphanPass {
     return this.#pass.isRunning ? Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor) : passMs
   }
 
+  /** It ends early if the database closes. */
   async runWhole(): Promise<void> {
-    do await this.#pass.step()
-    while (this.#pass.isRunning)
+    while (!this.#context.isClosed) {
+      if (!(await this.#pass.step())) await sleep(keepAliveTimers, 1)
+      else if (this.#pass.isRunning) await this.#context.turn.spend(stepWeight)
+      else return
+    }
   }
 
   #delete(workspace: Workspace, from: Uint8Array | undefined, mayBlock: boolean): OrphanStep {
@@ -133,6 +140,11 @@ export class LocalRemovalPass {
       this.#pass.restart()
       throw error
     }
+  }
+
+  /** Makes steps until no timer is due. */
+  async runWhole(): Promise<void> {
+    while (await this.#pass.step()) await this.#context.turn.spend(stepWeight)
   }
 
   async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {

@@ -37,10 +37,7 @@ export class OrphanGc {
       return orphans.step(passMs)
     })
     if (!this.#removesFields || context.dataFormat < 4 || this.#fieldDriver !== undefined) return
-    const pass = new LocalRemovalPass(context, {
-      mayRun: () => this.#removesFields,
-      isServed: (name) => this.servedSpaces.includes(name)
-    })
+    const pass = this.#createRemovalPass()
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass.step())
   }
 
@@ -56,9 +53,24 @@ export class OrphanGc {
     this.#fieldDriver?.end()
   }
 
-  /** Makes a whole pass over the orphans without pauses. REQUIRES: `end` was called before the first step. */
+  /** Makes a whole pass over the orphans without pauses. */
   runWholePass(): Promise<void> {
     return this.#createOrphanPass().runWhole()
+  }
+
+  /** Removes the fields that have expired and then all orphans, beside the passes in the background. */
+  async removeAll(): Promise<void> {
+    const { dataFormat, applier } = this.#context
+    if (this.#isEnded || dataFormat < 3 || applier !== undefined) return
+    if (dataFormat >= 4) await this.#createRemovalPass().runWhole()
+    await this.runWholePass()
+  }
+
+  #createRemovalPass(): LocalRemovalPass {
+    return new LocalRemovalPass(this.#context, {
+      mayRun: () => this.#removesFields,
+      isServed: (name) => this.servedSpaces.includes(name)
+    })
   }
 
   #createOrphanPass(): LocalOrphanPass {

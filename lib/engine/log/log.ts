@@ -417,6 +417,11 @@ export class Log {
     if (this.#retention.hasUnneeded(index)) await this.dropBelow(index)
   }
 
+  /** `dropBelow` without regard to the history. */
+  dropUnread(index: number): Promise<void> {
+    return this.dropAll(Math.min(index, this.#retention.firstNeeded - 1))
+  }
+
   /** `dropBelow` without regard to `keepFrom`. */
   async dropAll(index: number, isBurst = false): Promise<void> {
     // A segment may only be dropped when a later segment is on disk. With durability 'os' nothing else syncs the log.
@@ -438,6 +443,13 @@ export class Log {
     if (this.#closed || native.walSizes(this.#options.engine).activeUsedBytes < bytesMin) return
     await this.prepare()
     if (await this.#options.whenFree(() => this.rotate())) await this.dropBelow(index)
+  }
+
+  /** Continues in a file that has never held records. The next flush can then drop all files that have any. */
+  async beginUnusedSegment(): Promise<void> {
+    await this.stopReserving()
+    do await this.prepare()
+    while (!this.#closed && !this.keepsNext && !(await this.#options.whenFree(() => this.rotate())))
   }
 
   /** Removes the next segment and the files that wait for reuse, until much is written again. */

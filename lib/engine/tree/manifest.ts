@@ -368,6 +368,11 @@ export class Manifest {
     })
   }
 
+  /** Lets the next `renew` replace a file that has edits. They name the first and last keys of removed tables. */
+  forgetEdits(): void {
+    if (this.#editBytes > 0) this.#editBytes = Number.POSITIVE_INFINITY
+  }
+
   /** The database is closing: lets `renew` replace a file that has much fewer edits. */
   preferShort(): void {
     this.#editBytesMax = editBytesMax.closed

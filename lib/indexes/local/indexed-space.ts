@@ -76,6 +76,16 @@ export class IndexedSpace implements Derived {
     }
   }
 
+  /** Deletes the entries of the undeclared indexes that writes have bypassed. Their next declaration builds new ones. */
+  static async clearOutdated(context: IndexContext): Promise<void> {
+    for (const indexed of IndexedSpace.#all(context)) {
+      for (const { id, name } of indexed.#records.values()) {
+        if (indexed.#live.has(name) || !isOutdatedIn(indexed.#latest().source, systemSpace, id)) continue
+        await indexed.store.writeNow((batch) => sinkOf(batch).deleteRange(id, {})).done
+      }
+    }
+  }
+
   static #all({ spaces }: IndexContext): IndexedSpace[] {
     const all = [spaces.default, ...spaces.some(spaces.count)].map(({ derived }) => derived)
     return all.filter((derived) => derived instanceof IndexedSpace)
