@@ -30,6 +30,7 @@ const withOwnTest = [
   'workloads',
   'micro',
   'gaps',
+  'soak',
   'turns',
   'compare',
   'manual',
@@ -81,6 +82,12 @@ test('workloads: those of the default, and every name', async () => {
 test('micro: every file of bench/micro', async () => {
   const { stdout } = await trial(...suites.micro.names)
   for (const path of pathsUnder('bench/micro', /\.mjs$/)) expect(stdout).toContain(`${/(\w+)\.mjs/.exec(path)?.[1]}: `)
+})
+
+test('soak, and a picture of its curves', async () => {
+  expect((await trial('soak')).stdout).toMatch(/^disk, never closed +[▁-█]{3} /m)
+  const { stdout } = await runNode(['bench/run.mjs', 'picture', at('soak.json')])
+  expect(stdout).toMatch(/^<svg.*3 days at a constant amount of live data/)
 })
 
 test('gaps, and a picture of its results', async () => {

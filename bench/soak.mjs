@@ -1,0 +1,111 @@
+// A month of virtual time at a constant amount of live data (soak/site.mjs). Disk, memory, descriptors and threads must
+// stay level. One database is never closed, and another one is restarted each night, because a restart hides some leaks
+// and causes others. Descriptors and threads are counted only on Linux.
+
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { hourMs, Site } from './soak/site.mjs'
+import { JumpingTime } from './soak/time.mjs'
+import { hundredths, limit, median } from './support/report.mjs'
+import { sized } from './support/trial.mjs'
+
+const hours = sized(24, 2)
+/** The live data grows for two days, and its garbage for another one. */
+const warmUpDays = sized(3, 0)
+
+const countOf = (name) => (existsSync('/proc/self') ? readdirSync(`/proc/self/${name}`).length : 0)
+const megabytes = (bytes) => hundredths(bytes / 1e6)
+const bytesIn = (path) =>
+  readdirSync(path).reduce((sum, name) => sum + (statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0), 0)
+
+function heapBytes() {
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}
+
+/**
+ * A gauge is read each hour, and its curve has the highest value of each day. `isNightly`: it is read once a day.
+ * `growthMax`: by how many percent it may grow and still count as level.
+ */
+const gaugesOf = ([kept, restarted]) => [
+  { name: 'disk, never closed', unit: 'MB', growthMax: 15, read: () => megabytes(bytesIn(kept)) },
+  { name: 'disk, restarted', unit: 'MB', growthMax: 15, read: () => megabytes(bytesIn(restarted)) },
+  { name: 'heap and buffers', unit: 'MB', growthMax: 10, read: () => megabytes(heapBytes()), isNightly: true },
+  { name: 'resident memory', unit: 'MB', growthMax: 15, read: () => megabytes(process.memoryUsage.rss()) },
+  { name: 'descriptors', unit: '', growthMax: 15, read: () => countOf('fd') },
+  { name: 'threads', unit: '', growthMax: 15, read: () => countOf('task') }
+]
+
+/** Passes some seconds one by one, so that the databases notice that they are idle. */
+async function rest(time, sites) {
+  for (let second = 0; second < 12; second++) {
+    time.jump(1000)
+    await sleep(2)
+    for (const site of sites) await site.drain()
+  }
+}
+
+/** Returns the value of each gauge. */
+async function liveADay(time, sites, gauges) {
+  const values = gauges.map(() => 0)
+  for (let hour = 1; hour <= hours; hour++) {
+    for (const site of sites) await site.workForAnHour()
+    time.jump(hourMs)
+    await sleep(1)
+    if (hour === hours) await rest(time, sites)
+    for (const [i, { read, isNightly }] of gauges.entries())
+      if (hour === hours || !isNightly) values[i] = Math.max(values[i], read())
+  }
+  return values
+}
+
+/** Compares the medians of the first and the last third of the days after the warm-up. */
+function curveOf({ name, unit, growthMax }, values) {
+  const warm = values.slice(warmUpDays)
+  const third = Math.floor(warm.length / 3)
+  const [early, late] = [median(warm.slice(0, third)), median(warm.slice(-third))].map(hundredths)
+  const growth = early === 0 ? 0 : Math.round(100 * (late / early - 1))
+  return { name, unit, values, early, late, growth, growthMax, isLevel: growth <= growthMax }
+}
+
+function lineOf({ name, unit, values, early, late, isLevel }) {
+  const most = Math.max(...values) || 1
+  const bars = values.map((value) => '▁▂▃▄▅▆▇█'[Math.round((7 * value) / most)]).join('')
+  return `${name.padEnd(18)}  ${bars}  ${isLevel ? 'level' : 'GROWS'}  ${early} → ${late} ${unit}`.trimEnd()
+}
+
+export async function run({ count: days = sized(30, 3), entries, directory, UsageError }) {
+  if (days < warmUpDays + 3) throw new UsageError(`soak takes at least ${warmUpDays + 3} days, not --count=${days}.`)
+  const time = new JumpingTime()
+  const paths = ['kept', 'restarted'].map((name) => join(directory, name))
+  const [gauges, sites] = [gaugesOf(paths), paths.map((path) => new Site(path, time.dateMs, entries))]
+  const readings = []
+  try {
+    for (const site of sites) await site.open()
+    while (readings.length < days) {
+      readings.push(await liveADay(time, sites, gauges))
+      process.stdout.write(readings.length < days ? '.' : '.\n')
+      await sites[1].close()
+      if (readings.length < days) await sites[1].open()
+    }
+    await sites[0].close()
+  } finally {
+    time.end()
+  }
+  const curves = gauges.map((gauge, i) =>
+    curveOf(
+      gauge,
+      readings.map((values) => values[i])
+    )
+  )
+  console.log(`${days} days, with a bar for each, on a scale from zero:\n${curves.map(lineOf).join('\n')}`)
+  return {
+    curves,
+    limits: curves.map(({ name, growth, growthMax }) => limit(`growth of ${name}`, growth, growthMax, '%'))
+  }
+}
