@@ -71,10 +71,12 @@ const kinds: Record<string, readonly [write: Step, remove?: Step]> = {
     async (db) => {
       await db.list('queue').pushMany([...some(2000, marked), 'stays'])
       await db.hash('hash').setMany([...fields(300), ['stays', 'v']])
+      await db.sortedSet('ranks').addMany(some(1500, (i) => [i % 3 === 0 ? `${i}` : marked(i), i]))
       await Promise.all(some(300, (i) => db.stream('events').add({ field: marked(i) })))
     },
     async (db) => {
       await db.list('queue').shiftMany(2000)
+      await db.sortedSet('ranks').deleteMany(some(1500, marked))
       await db.hash('hash').deleteMany(fields(300).map(([field]) => field))
       await db.stream('events').add({ field: 'stays' }, { trim: { maxSize: 1 } })
     }
