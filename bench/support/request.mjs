@@ -27,7 +27,7 @@ export const suites = {
   databases: { file: './databases.mjs', names: ['databases'] },
   serve: { file: './serve.mjs', names: ['serve'] },
   starts: { file: './starts.mjs', names: ['starts'] },
-  soak: { file: './soak.mjs', names: ['soak'], entries: 10_000 },
+  soak: { file: './soak.mjs', names: ['soak'], entries: 5_000 },
   copies: { file: './copies.mjs', names: ['copies'], entries: 1_000_000 },
   archive: { file: './archive.mjs', names: ['archive'], entries: 2_000_000 },
   gaps: { file: './gaps.mjs', names: ['gaps'], entries: 500_000 },
