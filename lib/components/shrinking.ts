@@ -69,17 +69,14 @@ async function dropFlushed(components: ShrinkingContext): Promise<void> {
   if (index === log.state().index) await log.shrink(index, longBytesMin.start)
 }
 
-/**
- * Removes the files that have the records so far, unless an open feed or the archive needs them. The history that a
- * shared database keeps without being asked goes too.
- */
+/** Removes the files that have the records so far, unless the history or a reader of the log needs them. */
 export async function emptyLog(components: ShrinkingContext): Promise<void> {
   const { log, tree } = components
-  if (tree.version.member !== undefined || (tree.version.options?.historyBytes ?? 0) > 0) return
+  if (log.isKeptForOthers) return
   await log.beginUnusedSegment()
   await flushMemtable(components)
   await flushEmptyRecords(components)
-  await log.dropUnread(tree.version.flushed.index)
+  await log.dropBelow(tree.version.flushed.index)
 }
 
 // A process that ends soon would cancel each compaction, and its tables would pile up.

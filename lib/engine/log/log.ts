@@ -417,11 +417,6 @@ export class Log {
     if (this.#retention.hasUnneeded(index)) await this.dropBelow(index)
   }
 
-  /** `dropBelow` without regard to the history. */
-  dropUnread(index: number): Promise<void> {
-    return this.dropAll(Math.min(index, this.#retention.firstNeeded - 1))
-  }
-
   /** `dropBelow` without regard to `keepFrom`. */
   async dropAll(index: number, isBurst = false): Promise<void> {
     // A segment may only be dropped when a later segment is on disk. With durability 'os' nothing else syncs the log.

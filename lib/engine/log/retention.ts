@@ -40,11 +40,6 @@ export class Retention {
     return this.#keepFrom !== Number.POSITIVE_INFINITY || this.hasHistory
   }
 
-  /** The first entry that a reader needs; Infinity if there is no reader. */
-  get firstNeeded(): number {
-    return this.#keepFrom
-  }
-
   get hasHistory(): boolean {
     return this.#historyBytes > 0
   }

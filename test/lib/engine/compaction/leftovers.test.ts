@@ -162,20 +162,14 @@ test('nothing is left in an index by function that was not declared when its doc
   expect(await declare(again).iterator().all()).toHaveLength(3)
 })
 
-test('nothing is left if the call comes from a handle that shares the database', async () => {
+test('only the log is left in a shared database, whose feeds need it for a takeover', async () => {
   const { path, time, db, reopen } = await opened({ shared: true })
   const other = await reopen()
   for (const kind of ['expired entries', 'an expired collection']) await kinds[kind]?.[0](other)
-  const feed = other.changes({ since: 'start' })
-  await feed.next()
   await other.compact()
-  await other.put('read', 'v', ttl)
-  await other.compact()
-  expect((await feed.next())?.sequence).toBe(2)
-  feed.close()
   time.ms += hourMs
   await other.compact()
-  expect(filesWithMark(path)).toEqual([])
+  expect(filesWithMark(path).filter((name) => !name.endsWith('.wal'))).toEqual([])
   await db.put('later', 'v')
   expect(await other.keys().all()).toEqual(['later'])
   await other.close()
