@@ -23,7 +23,8 @@ const bytesIn = (path) =>
 
 function heapBytes() {
   setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
+  // Buffers are freed on another thread, for which the second collection waits.
+  runInNewContext('gc(); gc()')
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
 }
