@@ -2,9 +2,11 @@
 // background work still owes come first, and the log's time is advanced. In the end the log and the manifest are replaced,
 // because they have copies of what the merge has dropped.
 
-import { noop } from '../base/empty.ts'
+import { noBytes, noop } from '../base/empty.ts'
+import { spaceEnd, splitKey, storedKey } from '../bytes/codec.ts'
 import { isFull } from '../disk/fs.ts'
 import { compactSpan, everySpace } from '../engine/compaction/manual.ts'
+import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import type { Components } from './components.ts'
 import type { CompactedSpan } from './open-mode.ts'
@@ -13,13 +15,27 @@ import { emptyLog } from './shrinking.ts'
 /** REQUIRES: the earlier writes of the caller are flushed. */
 export async function runCompaction(components: Components, span: CompactedSpan): Promise<void> {
   const { log, tree } = components
-  // The elements of collections and the entries of indexes lie outside of every other span.
-  if (span.first.equals(everySpace.first) && span.last.equals(everySpace.last)) await deleteLeftovers(components)
+  const { space } = splitKey(span.first)
+  const isOneSpace = isSame(span, spanOf(space))
+  if (isOneSpace || isSame(span, everySpace)) await deleteLeftovers(components)
   await runStep(components, advanceTime)
   await log.shrink(tree.version.flushed.index)
   await compactSpan(components, span)
+  // The elements of collections and the entries of indexes lie outside of the span of their space.
+  if (isOneSpace) {
+    for (const id of [systemSpace, ...IndexedSpace.idsOfIndexes(components, space)])
+      if (!components.isClosed) await compactSpan(components, spanOf(id), 'garbage')
+  }
   await runStep(components, replaceLogAndManifest)
 }
+
+function spanOf(space: number): CompactedSpan {
+  const first = storedKey(space, noBytes)
+  return { first, last: spaceEnd(first) }
+}
+
+const isSame = (one: CompactedSpan, other: CompactedSpan): boolean =>
+  one.first.equals(other.first) && one.last.equals(other.last)
 
 // Closing waits for a step. A full disk only ends the step, because the merge may free the space that is missing.
 async function runStep(components: Components, step: (components: Components) => Promise<void>): Promise<void> {
@@ -36,7 +52,9 @@ async function runStep(components: Components, step: (components: Components) =>
 async function deleteLeftovers(components: Components): Promise<void> {
   if (components.applier !== undefined) return
   const { sequence } = components.tree.version.flushed
-  await runStep(components, ({ orphanGc }) => orphanGc.removeAll())
+  // The removal of fields needs puts, which a full disk refuses. The deletes of orphans go on.
+  await runStep(components, ({ orphanGc }) => orphanGc.removeExpiredFields())
+  await runStep(components, ({ orphanGc }) => orphanGc.removeOrphans())
   // These include the sweeps of indexes, whose snapshots also keep the deleted entries.
   await Promise.all(components.orphanGcPasses)
   await runStep(components, IndexedSpace.clearOutdated)

@@ -129,6 +129,11 @@ export class RemovalPass {
     this.#host = host
   }
 
+  /** The time of the timer at which the last step has ended. */
+  get dueMs(): number {
+    return this.#dueMs
+  }
+
   /** Makes a step if one is needed. Resolves to whether the next one should follow at once. */
   async step(): Promise<boolean> {
     const from = this.#next ?? this.#begin()

@@ -142,9 +142,12 @@ export class LocalRemovalPass {
     }
   }
 
-  /** Makes steps until no timer is due. */
+  /** Removes the fields that have expired before the call. Writers may add later ones as fast as they are removed. */
   async runWhole(): Promise<void> {
-    while (await this.#pass.step()) await this.#context.turn.spend(stepWeight)
+    const { time, turn } = this.#context
+    const untilMs = time.now()
+    while ((await this.#pass.step()) && this.#pass.dueMs <= untilMs) await turn.spend(stepWeight)
+    await Promise.all(this.#unstored.splice(0))
   }
 
   async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {

@@ -65,12 +65,14 @@ export class OrphanGc {
     return this.#createOrphanPass().runWhole()
   }
 
-  /** Removes the fields that have expired and then all orphans, beside the passes in the background. */
-  async removeAll(): Promise<void> {
-    const { dataFormat, applier } = this.#context
-    if (this.#isEnded || dataFormat < 3 || applier !== undefined) return
-    if (dataFormat >= 4) await this.#createRemovalPass().runWhole()
-    await this.runWholePass()
+  /** Removes the fields that have expired, beside the pass in the background. REQUIRES: the database is no member. */
+  async removeExpiredFields(): Promise<void> {
+    if (this.#context.dataFormat >= 4) await this.#createRemovalPass().runWhole()
+  }
+
+  /** Removes all orphans, beside the pass in the background. REQUIRES: the database is no member. */
+  async removeOrphans(): Promise<void> {
+    if (!this.#isEnded && this.#context.dataFormat >= 3) await this.runWholePass()
   }
 
   #createRemovalPass(): LocalRemovalPass {

@@ -58,6 +58,8 @@ const quietTicks = 5
 const quietShare = 1 / 80
 /** The shortest time between two empty records. */
 const advanceMsMin = 60_000
+/** A timer misses a suspend and a jump of the date, so the date is read this often while an expiry is awaited. */
+const readingMsMax = 60_000
 /** From this share of garbage in the files on, levels are merged. */
 const worthMerging = 1 / 6
 /** The share of garbage is estimated again when later writes may have raised it by this much. */
@@ -72,8 +74,12 @@ const level0BytesMin = 4 << 20
 export class IdleMaintenance {
   readonly #context: IdleMaintenanceContext
   readonly #worthBytes: number
-  readonly #alarm = new Alarm(() => this.#tick())
+  readonly #alarm = new Alarm(() => this.#ring())
   #isAwake = false
+  /** The date at which the sleep ends. */
+  #dueMs = 0
+  /** The date at which the last step began. It may have missed what has expired since. */
+  #steppedMs = 0
   #quiet = 0
   #written = 0
   /** For how many seconds nothing at all has been written. */
@@ -113,6 +119,16 @@ export class IdleMaintenance {
     this.#quiet = 0
     this.#alarm.clear()
     this.#alarm.set(tickMs)
+  }
+
+  #ring(): void {
+    if (this.#isAwake || this.#context.now() >= this.#dueMs) this.#tick()
+    else this.#awaitDue()
+  }
+
+  #awaitDue(): void {
+    if (this.#dueMs === Number.POSITIVE_INFINITY) return
+    this.#alarm.set(Math.min(Math.max(this.#dueMs - this.#context.now(), tickMs), readingMsMax))
   }
 
   #tick(): void {
@@ -187,22 +203,22 @@ export class IdleMaintenance {
   // Sleeps until it is woken or more entries will have expired. It continues after a second while the disk is full, and
   // until the writes have ended so that the log can shrink.
   #sleep(): void {
-    const { tree, picker, now, health, shrinkLog } = this.#context
+    const { tree, picker, health, shrinkLog } = this.#context
     this.#isAwake = false
     this.#reads = undefined
     if (health.refusal !== undefined || (shrinkLog !== undefined && !this.#isStill)) {
       this.wake()
       return
     }
-    const nowMs = now()
     const soonestMs = this.#timePassedMs + advanceMsMin
-    const nextMs = this.#waitsForTime ? soonestMs : Math.max(soonestMs, picker.nextReclaimMs(tree.version, nowMs))
-    if (nextMs !== Number.POSITIVE_INFINITY) this.#alarm.set(Math.max(nextMs - nowMs, tickMs))
+    this.#dueMs = Math.max(soonestMs, this.#waitsForTime ? 0 : picker.nextReclaimMs(tree.version, this.#steppedMs))
+    this.#awaitDue()
   }
 
   // Returns whether something was done, so that there may be more to do.
   async #step(): Promise<boolean> {
-    const { scheduler, position, pinned } = this.#context
+    const { scheduler, position, pinned, now } = this.#context
+    this.#steppedMs = now()
     this.#waitsForPins = false
     this.#waitsForTime = false
     this.#makeRoom()
@@ -212,7 +228,7 @@ export class IdleMaintenance {
     if (await this.#compact(() => this.#reclaimable(Math.min(position().timeMs, timeMs), sequence))) return true
     if (this.#isMemtableWorth()) return await this.#flush()
     if (this.#advanceTime()) return true
-    this.#waitsForPins = this.#reclaimable(this.#context.now(), Number.MAX_SAFE_INTEGER) !== undefined
+    this.#waitsForPins = this.#reclaimable(now(), Number.MAX_SAFE_INTEGER) !== undefined
     return (await this.#mergeDown()) || (await this.#shrinkLog())
   }
 

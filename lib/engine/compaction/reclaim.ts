@@ -38,7 +38,7 @@ export interface Garbage {
   readonly withUnknown: boolean
 }
 
-const hasExpired = ({ expiring, expiresFirstMs }: TableFile, timeMs: number): boolean =>
+export const hasExpired = ({ expiring, expiresFirstMs }: TableFile, timeMs: number): boolean =>
   expiring > 0 && timeMs >= expiresFirstMs
 
 /** Such a table is rewritten once, because its output has `expiryPartsMs`. */

@@ -87,6 +87,12 @@ export class IndexedSpace implements Derived {
     }
   }
 
+  /** The ids under which the indexes of a space store their entries. */
+  static idsOfIndexes(context: IndexContext, spaceId: number): number[] {
+    const indexed = IndexedSpace.#all(context).find(({ space }) => space.id === spaceId)
+    return indexed === undefined ? [] : [...indexed.#records.values()].map(({ id }) => id)
+  }
+
   static #all({ spaces }: IndexContext): IndexedSpace[] {
     const all = [spaces.default, ...spaces.some(spaces.count)].map(({ derived }) => derived)
     return all.filter((derived) => derived instanceof IndexedSpace)

@@ -83,6 +83,18 @@ test('entries that have expired in the log of a killed process are freed', async
   await machine.run(db.close())
 })
 
+test('entries that expire while the machine is suspended are freed soon after it resumes', async () => {
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open(options))
+  await fill(machine, db, [logins, remembered])
+  await pass(machine, 20_000)
+  expect(await diskBytes(machine)).toBeGreaterThan(1e6)
+  time.ms += hourMs
+  await pass(machine, 90_000)
+  expect(await diskBytes(machine)).toBeLessThan(100_000)
+  await machine.run(db.close())
+})
+
 test('a few expired entries cause no compaction, although the others expire too', async () => {
   const machine = new Machine(1)
   const db = await machine.run(machine.open(options))
@@ -91,7 +103,8 @@ test('a few expired entries cause no compaction, although the others expire too'
     { ...remembered, count: 1000 }
   ])
   await pass(machine, 10_000)
-  await pass(machine, 20 * 24 * hourMs)
+  time.ms += 20 * 24 * hourMs
+  await pass(machine, 2 * hourMs)
   expect(db.stats().upkeep).toMatchObject({ reclaims: 0, emptyRecords: 0 })
   await machine.run(db.close())
 })

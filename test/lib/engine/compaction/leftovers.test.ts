@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import type { Components } from '../../../../lib/components/components.ts'
 import { type Database, type OpenOptions, open, verify } from '../../../../lib/index.ts'
 import { scratch } from '../../../support/directory.ts'
 
@@ -124,6 +125,65 @@ for (const [name, [write, remove]] of Object.entries(kinds)) {
     await db.close()
   })
 }
+
+test('the compaction of a space covers its collections and indexes, and rewrites them only for garbage', async () => {
+  const { path, time, db } = await opened()
+  const space = documents(db)
+  await space.index('tag', 'tag').ready
+  await space.put('stays', { tag: 'v' })
+  await putDocuments(db, 20, ttl)
+  await space.hash('overwritten').setMany(some(300, (i) => [`f${i}`, { tag: marked(i) }]))
+  await db.hash('stays').setMany(some(300, (i) => [`f${i}`, 'v']))
+  await db.compact()
+  await space.put('overwritten', { tag: 'v' })
+  time.ms += hourMs
+  await space.compact()
+  expect(filesWithMark(path)).toEqual([])
+  const { compactions } = db.stats().background
+  await space.compact()
+  expect(db.stats().background.compactions).toBe(compactions + 1)
+  expect(await db.hash('stays').size()).toBe(300)
+  await db.close()
+})
+
+test('a compaction ends although fields keep expiring as fast as they are removed', async () => {
+  const { time, db } = await opened()
+  let count = 0
+  const add = (): Promise<unknown> => Promise.all(some(300, () => db.hash(`h${count++}`).set('f', 'v', { ttl: 1 })))
+  await add()
+  time.ms++
+  await add()
+  const { orphanGc, turn } = Reflect.get(db, 'components') as Components
+  const spend = turn.spend.bind(turn)
+  let steps = 0
+  // Between two steps of the removal, more fields expire than a step takes.
+  turn.spend = (weight) => {
+    if (weight !== 256 || ++steps > 20) return spend(weight)
+    time.ms++
+    return add().then(() => {})
+  }
+  await orphanGc.removeExpiredFields()
+  expect(steps).toBeLessThan(20)
+  await db.close()
+})
+
+test('a feed that has read everything, and a reader beside the writer, continue after a compaction', async () => {
+  const { path, time, db } = await opened()
+  const feed = db.changes()
+  await db.put('first', 'v', ttl)
+  await feed.next()
+  const since = feed.token
+  feed.close()
+  const reader = await open(path, { readOnly: true, clock: () => time.ms })
+  time.ms += hourMs
+  await db.compact()
+  await db.put('second', 'v')
+  expect(await db.changes({ since, follow: false }).next()).toMatchObject({ key: 'second' })
+  await reader.refresh()
+  expect(await reader.keys().all()).toEqual(['second'])
+  await reader.close()
+  await db.close()
+})
 
 test('nothing is left in reused files of the log, after compactions of ranges, or in the manifest', async () => {
   const { path, time, db, reopen } = await opened({ memtableBytes: 64 << 10 })
