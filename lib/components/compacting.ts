@@ -2,11 +2,11 @@
 // background work still owes come first, and the log's time is advanced. In the end the log and the manifest are replaced,
 // because they have copies of what the merge has dropped.
 
-import { noBytes, noop } from '../base/empty.ts'
-import { spaceEnd, splitKey, storedKey } from '../bytes/codec.ts'
+import { noop } from '../base/empty.ts'
 import { isFull } from '../disk/fs.ts'
-import { compactSpan, everySpace } from '../engine/compaction/manual.ts'
+import { compactSpan } from '../engine/compaction/manual.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
+import { isEverySpace, spanOfSpace, wholeSpaceOf } from '../engine/write/spaces/space-spans.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import type { Components } from './components.ts'
 import type { CompactedSpan } from './open-mode.ts'
@@ -15,27 +15,18 @@ import { emptyLog } from './shrinking.ts'
 /** REQUIRES: the earlier writes of the caller are flushed. */
 export async function runCompaction(components: Components, span: CompactedSpan): Promise<void> {
   const { log, tree } = components
-  const { space } = splitKey(span.first)
-  const isOneSpace = isSame(span, spanOf(space))
-  if (isOneSpace || isSame(span, everySpace)) await deleteLeftovers(components)
+  const space = wholeSpaceOf(span)
+  if (space !== undefined || isEverySpace(span)) await deleteLeftovers(components)
   await runStep(components, advanceTime)
   await log.shrink(tree.version.flushed.index)
   await compactSpan(components, span)
   // The elements of collections and the entries of indexes lie outside of the span of their space.
-  if (isOneSpace) {
+  if (space !== undefined) {
     for (const id of [systemSpace, ...IndexedSpace.idsOfIndexes(components, space)])
-      if (!components.isClosed) await compactSpan(components, spanOf(id), 'garbage')
+      if (!components.isClosed) await compactSpan(components, spanOfSpace(id), 'garbage')
   }
   await runStep(components, replaceLogAndManifest)
 }
-
-function spanOf(space: number): CompactedSpan {
-  const first = storedKey(space, noBytes)
-  return { first, last: spaceEnd(first) }
-}
-
-const isSame = (one: CompactedSpan, other: CompactedSpan): boolean =>
-  one.first.equals(other.first) && one.last.equals(other.last)
 
 // Closing waits for a step. A full disk only ends the step, because the merge may free the space that is missing.
 async function runStep(components: Components, step: (components: Components) => Promise<void>): Promise<void> {

@@ -21,7 +21,7 @@ export interface ManualContext {
 export const everySpace = { first: Buffer.alloc(1), last: Buffer.alloc(10, 255) } as const
 
 /** `first` and the exclusive `last` are stored keys. */
-interface Span {
+export interface Span {
   readonly first: Buffer
   readonly last: Buffer
 }
