@@ -6,13 +6,16 @@
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { VarveError } from '../base/errors.ts'
+import { wrap } from '../disk/data-key.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {
   currentName,
+  holdsData,
   identityName,
   isAttemptName,
   isSocketName,
   join,
+  keyNames,
   manifestName,
   parseName,
   restoringName,
@@ -22,6 +25,8 @@ import {
 import { Disk, isNotFound } from '../disk/fs.ts'
 import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
+import { checkKeyNameIsFree, findKey, renewKeyCopies } from '../disk/key-files.ts'
+import { refuseOtherStore } from '../disk/other-stores.ts'
 import { firstReservedBytes } from '../engine/log/log.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
@@ -88,7 +93,7 @@ export async function recover(
   role: Role = 'standalone'
 ): Promise<Recovered> {
   const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
-  const held: Held = new Set<native.Handle>([disk.fs])
+  const held: Held = new Set<native.Handle>([disk.stored.fs, disk.fs])
   try {
     const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
     held.add(lock)
@@ -113,7 +118,46 @@ export async function enter(outside: Disk, directory: string, settings: Settings
     if (settings.readOnly || !(settings.createIfMissing || restoresIfMissing(settings))) throw noDatabase(directory)
     await makeDirectories(outside, directory)
   }
-  return outside.hold(directory)
+  const disk = await outside.hold(directory)
+  return settings.encryptionKey === undefined ? disk : disk.encrypted()
+}
+
+/** Refuses another store and a wrong key. It has to come before the lock, which writes to LOCK. */
+export async function checkDirectory(outside: Disk, directory: string, settings: Settings): Promise<void> {
+  const names = await refuseOtherStore(outside, directory)
+  if (mayHaveKey(names, settings)) await findKey(outside, directory, names, settings.encryptionKey)
+}
+
+// A plain open reads no further file. If both copies of the key line are lost, the current manifest reveals that a key is
+// missing. Without CURRENT, recovery would begin a new database, and remove the sealed log as unused.
+const mayHaveKey = (names: readonly string[], { encryptionKey }: Settings): boolean =>
+  encryptionKey !== undefined ||
+  keyNames.some((name) => names.includes(name)) ||
+  (!names.includes(currentName) && names.some(holdsData))
+
+// Gives the disk the data key of the locked directory. A new database gets a new one.
+async function chooseKey(
+  disk: Disk,
+  directory: string,
+  names: string[],
+  { encryptionKey }: Settings,
+  { random }: Environment
+): Promise<void> {
+  const found = await findKey(disk, directory, names, encryptionKey)
+  if (encryptionKey === undefined) return
+  if (found === undefined) await checkKeyNameIsFree(disk, directory)
+  disk.useKey(found ?? wrap(encryptionKey, random))
+}
+
+// These precede the first segment. Without the key line, an open without the key would remove it as unused.
+async function writeKeyAndIdentity(
+  disk: Disk,
+  directory: string,
+  names: string[],
+  { random }: Environment
+): Promise<void> {
+  if (disk.key !== undefined) await renewKeyCopies(disk, directory)
+  if (!names.includes(identityName)) await writeIdentity(disk, directory, random(16))
 }
 
 async function recoverLocked(
@@ -124,8 +168,8 @@ async function recoverLocked(
   { role, lock, engine, held }: Locked
 ): Promise<Recovered> {
   const names = await disk.list(directory)
-  const hasIdentity = names.includes(identityName)
-  if (hasIdentity) await checkIdentity(disk, directory)
+  if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked, environment)
+  if (names.includes(identityName)) await checkIdentity(disk, directory)
   let state = await loadState(disk, directory, names, asked, role)
   checkRole(role, state.version.member, directory, asked)
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
@@ -140,7 +184,7 @@ async function recoverLocked(
 
   let copyTo: native.ReplayRequest['copyTo'] = null
   if (!settings.readOnly) {
-    if (!hasIdentity) await writeIdentity(disk, directory, environment.random(16))
+    await writeKeyAndIdentity(disk, directory, names, environment)
     const place = { engine, disk, directory, held }
     copyTo = await newSegment(place, nextNumber++, segmentBytes, state.version, settings, environment)
   }

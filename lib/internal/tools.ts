@@ -17,8 +17,10 @@ export { TemporaryDirectory } from '../database/temporary-directory.ts'
 export { isIgnorable } from '../disk/files.ts'
 export { Disk } from '../disk/fs.ts'
 export { settleJobs } from '../disk/jobs.ts'
-export { type BucketOptions, isRegion, parseEndpoint, parseKey, parseLocation } from '../options/bucket.ts'
-export type { Environment } from '../options/options.ts'
+export { ScratchFile } from '../disk/scratch-file.ts'
+export { type BucketOptions, isRegion, parseEndpoint, parseLocation } from '../options/bucket.ts'
+export { type Environment, throwawayKey } from '../options/options.ts'
+export { type KeyOption, parseKey } from '../options/values.ts'
 export { checkCollections } from '../repair/collections/check.ts'
 export {
   inspectLevels,
@@ -28,3 +30,4 @@ export {
   inspectWal,
   type SyncMethod
 } from '../repair/inspect.ts'
+export { leftoversOf } from '../repair/leftovers.ts'

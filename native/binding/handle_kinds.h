@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "binding/handles.h"
+#include "core/encryption/encrypted_file_system.h"
 #include "core/engine.h"
 #include "core/file/file.h"
 #include "core/load/sorter.h"
@@ -26,8 +27,9 @@ namespace varve::binding {
 
 struct DiskHandle {
   std::shared_ptr<FileSystem> fs;
-  MemoryFileSystem* memory = nullptr;    // the same object, if it is a memory file system
-  std::shared_ptr<DescriptorPool> pool;  // keeps the limit of a memory file system
+  MemoryFileSystem* memory = nullptr;        // the same object, if it is a memory file system
+  EncryptedFileSystem* encrypted = nullptr;  // the same object, if it is encrypted
+  std::shared_ptr<DescriptorPool> pool;      // keeps the limit of a memory file system
 };
 
 struct ExecutorHandle {

@@ -105,7 +105,7 @@ bool DescriptorPool::CloseOne(bool only_minor, Closed* closed) {
 
 ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file,
                                OpenMode mode, FileRank rank)
-    : File(file->path()),
+    : File(file.get()),
       fs_(std::move(fs)),
       pool_(DescriptorPool::Of(*fs_)),
       rank_(rank),

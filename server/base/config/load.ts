@@ -7,7 +7,7 @@ import { configOf, type ServerConfig } from './config.ts'
 import { type Environment, readEnvironmentLayer } from './environment.ts'
 import { readFileLayer } from './file.ts'
 import { type KeyName, keyNames, type Layer, type LayerResult, type Setting, table, type Values } from './keys.ts'
-import { bareSecret } from './readers.ts'
+import { bareSecret, keyFileFault } from './readers.ts'
 
 /** The values of flags by configuration key; flags that were not given are undefined. */
 export type FlagValues = { readonly [Name in KeyName]?: Values[Name] | undefined }
@@ -53,7 +53,7 @@ export function loadConfig({
   if (readSecret !== undefined) {
     for (const [secret, file] of secrets)
       if (secret.startsWith(secretsOf)) openSecret(secret, file, settings, readSecret, faults)
-    if (faults.length === 0) faults.push(...archiveSecretFaults(settings))
+    if (faults.length === 0) faults.push(...secretFaults(settings, secretsOf))
   }
   const expiries = settings.get('storage.log_expiries')
   if (expiries?.value === true && !settings.get('storage.history')?.value) {
@@ -107,13 +107,13 @@ function etcdFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
 }
 
 /** No reader has seen the secrets that come from files. */
-function archiveSecretFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
+function secretFaults(settings: ReadonlyMap<KeyName, Setting>, section: string): string[] {
   const pair: KeyName[] = ['archive.access_key_id', 'archive.secret_access_key']
   const missing = pair.find((name) => settings.get(name)?.value === undefined)
-  return [...pair, 'archive.encryption_key' as const].flatMap((name) => {
+  return [...pair, ...(['archive.encryption_key', 'storage.encryption_key'] as const)].flatMap((name) => {
     const { value, origin } = settings.get(name) ?? byDefault(name)
     const { read, what } = table[name].reader
-    if (value === undefined) return []
+    if (value === undefined || !name.startsWith(section)) return []
     if (read(value) === undefined) return `${origin}: the file of ${name} must contain ${what}.`
     return pair.includes(name) && missing !== undefined ? `${origin}: ${name} needs ${missing}.` : []
   })
@@ -130,7 +130,8 @@ function flagLayer(flags: FlagValues): Layer {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined)
   return new Map(
     given.map(([name, value]) => {
-      const option = name.startsWith('http.') ? name.replace('.', '-') : (name.split('.')[1] ?? name)
+      const usual = name.startsWith('http.') ? name.replace('.', '-') : (name.split('.')[1] ?? name)
+      const option = name === 'storage.encryption_key_file' ? 'storage-key-file' : usual
       return [name as KeyName, { value, origin: `--${value === false ? 'no-' : ''}${option.replaceAll('_', '-')}` }]
     })
   )
@@ -172,6 +173,7 @@ function openSecret(
   try {
     settings.set(secret, { value: bareSecret(readSecret(path)), origin })
   } catch (error) {
-    faults.push(`${origin}: ${file} cannot be read: ${messageOf(error)}.`)
+    const why = secret.endsWith('.encryption_key') ? keyFileFault(path, messageOf(error)) : messageOf(error)
+    faults.push(`${origin}: ${file} cannot be read: ${why}.`)
   }
 }
