@@ -1,6 +1,7 @@
 // The background passes of a stand-alone database: one deletes the sub-entries of collections whose head is gone
 // (structures/orphans.ts), and one removes expired fields (field-removal.ts). Each step is a decision.
 
+import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
@@ -48,6 +49,8 @@ function write({ spaces }: CollectionsContext, workspace: Workspace): Promise<vo
   }, false)
 }
 
+/** The cost of a step in point reads. */
+const stepWeight = 256
 const ownersPerStep = 64
 /** The pause after a step is this many times as long as the step. */
 const pauseFactor = 30
@@ -95,9 +98,12 @@ export class LocalOrphanPass {
     return this.#pass.isRunning ? Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor) : passMs
   }
 
+  /** It ends early if the database closes. */
   async runWhole(): Promise<void> {
-    do await this.#storedStep()
-    while (this.#pass.isRunning)
+    while (!this.#context.isClosed) {
+      if (!(await this.#storedStep())) await sleep(keepAliveTimers, 1)
+      else if (!this.#pass.isRunning) return
+    }
   }
 
   /** Unlike the steps for which writers wait, it waits until its deletes are stored, and rejects if they are not. */
@@ -176,6 +182,14 @@ export class LocalRemovalPass {
       this.#pass.restart()
       throw error
     }
+  }
+
+  /** Removes the fields that have expired before the call. Writers may add later ones as fast as they are removed. */
+  async runWhole(): Promise<void> {
+    const { time, turn } = this.#context
+    const untilMs = time.now()
+    while ((await this.#pass.step()) && this.#pass.dueMs <= untilMs) await turn.spend(stepWeight)
+    await Promise.all(this.#unstored.splice(0))
   }
 
   async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {

@@ -50,10 +50,7 @@ export class OrphanGc {
       return this.#orphans
     })
     if (!this.#removesFields || context.dataFormat < 4 || this.#fieldDriver !== undefined) return
-    const pass = new LocalRemovalPass(context, {
-      mayRun: () => this.#removesFields,
-      isServed: (name) => this.servedSpaces.includes(name)
-    })
+    const pass = this.#createRemovalPass()
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass)
   }
 
@@ -97,9 +94,26 @@ export class OrphanGc {
     this.#fieldDriver?.end()
   }
 
-  /** Makes a whole pass over the orphans without pauses. REQUIRES: `end` was called before the first step. */
+  /** Makes a whole pass over the orphans without pauses. */
   runWholePass(): Promise<void> {
     return this.#createOrphanPass().runWhole()
+  }
+
+  /** Removes the fields that have expired, beside the pass in the background. REQUIRES: the database is no member. */
+  async removeExpiredFields(): Promise<void> {
+    if (this.#context.dataFormat >= 4) await this.#createRemovalPass().runWhole()
+  }
+
+  /** Removes all orphans, beside the pass in the background. REQUIRES: the database is no member. */
+  async removeOrphans(): Promise<void> {
+    if (!this.#isEnded && this.#context.dataFormat >= 3) await this.runWholePass()
+  }
+
+  #createRemovalPass(): LocalRemovalPass {
+    return new LocalRemovalPass(this.#context, {
+      mayRun: () => this.#removesFields,
+      isServed: (name) => this.servedSpaces.includes(name)
+    })
   }
 
   #createOrphanPass(): LocalOrphanPass {

@@ -461,6 +461,13 @@ export class Log {
     if (await this.#options.whenFree(() => this.rotate())) await this.dropBelow(index)
   }
 
+  /** Continues in a file that has never held records. The next flush can then drop all files that have any. */
+  async beginUnusedSegment(): Promise<void> {
+    await this.stopReserving()
+    do await this.prepare()
+    while (!this.#closed && !this.keepsNext && !(await this.#options.whenFree(() => this.rotate())))
+  }
+
   /** Removes the next segment and the files that wait for reuse, until much is written again. */
   async stopReserving(): Promise<void> {
     this.#recentBytes = 0

@@ -77,6 +77,22 @@ export class IndexedSpace implements Derived {
     }
   }
 
+  /** Deletes the entries of the undeclared indexes that writes have bypassed. Their next declaration builds new ones. */
+  static async clearOutdated(context: IndexContext): Promise<void> {
+    for (const indexed of IndexedSpace.#all(context)) {
+      for (const { id, name } of indexed.#records.values()) {
+        if (indexed.#live.has(name) || !isOutdatedIn(indexed.#latest().source, systemSpace, id)) continue
+        await indexed.store.writeNow((batch) => sinkOf(batch).deleteRange(id, {})).done
+      }
+    }
+  }
+
+  /** The ids under which the indexes of a space store their entries. */
+  static idsOfIndexes(context: IndexContext, spaceId: number): number[] {
+    const indexed = IndexedSpace.#all(context).find(({ space }) => space.id === spaceId)
+    return indexed === undefined ? [] : [...indexed.#records.values()].map(({ id }) => id)
+  }
+
   static #all({ spaces }: IndexContext): IndexedSpace[] {
     const all = [spaces.default, ...spaces.some(spaces.count)].map(({ derived }) => derived)
     return all.filter((derived) => derived instanceof IndexedSpace)

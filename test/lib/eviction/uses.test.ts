@@ -47,7 +47,7 @@ const ofSpace: Methods = {
     explain: [byGroup],
     ...scans
   },
-  uncalled: `${handles} put del batch load deleteRange clear putIf delIf increment touch persist compact changes
+  uncalled: `${handles} put del batch putSync delSync batchSync load deleteRange clear putIf delIf increment touch persist compact changes
     estimateCount approximateSize withIndexes indexes dropIndex
     getRespEncoded storedEntry countsInTables scan access putZeroCopy delAtOwner`
 }
