@@ -1,7 +1,6 @@
 // The background passes of a stand-alone database: one deletes the sub-entries of collections whose head is gone
 // (structures/orphans.ts), and one removes expired fields (field-removal.ts). Each step is a decision.
 
-import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
@@ -98,12 +97,10 @@ export class LocalOrphanPass {
     return this.#pass.isRunning ? Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor) : passMs
   }
 
-  /** It ends early if the database closes. */
-  async runWhole(): Promise<void> {
-    while (!this.#context.isClosed) {
-      if (!(await this.#storedStep())) await sleep(keepAliveTimers, 1)
-      else if (!this.#pass.isRunning) return
-    }
+  /** Runs the rest of the pass. Resolves to false if it was put off, or if the database has closed. */
+  async runWhole(): Promise<boolean> {
+    while (!this.#context.isClosed && (await this.#storedStep())) if (!this.#pass.isRunning) return true
+    return false
   }
 
   /** Unlike the steps for which writers wait, it waits until its deletes are stored, and rejects if they are not. */

@@ -1,9 +1,10 @@
 // OrphanGc: starts and ends the background passes of a stand-alone database (local-passes.ts). Among the threads and
 // processes that share a database, only the owner runs them.
+import { sleep } from '../../base/clock.ts'
 import { toVarveError } from '../../base/errors.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
-import { timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
@@ -95,8 +96,8 @@ export class OrphanGc {
   }
 
   /** Makes a whole pass over the orphans without pauses. */
-  runWholePass(): Promise<void> {
-    return this.#createOrphanPass().runWhole()
+  async runWholePass(): Promise<void> {
+    await this.#createOrphanPass().runWhole()
   }
 
   /** Removes the fields that have expired, beside the pass in the background. REQUIRES: the database is no member. */
@@ -106,7 +107,9 @@ export class OrphanGc {
 
   /** Removes all orphans, beside the pass in the background. REQUIRES: the database is no member. */
   async removeOrphans(): Promise<void> {
-    if (!this.#isEnded && this.#context.dataFormat >= 3) await this.runWholePass()
+    if (this.#isEnded || this.#context.dataFormat < 3) return
+    const pass = this.#createOrphanPass()
+    while (!(await pass.runWhole()) && !this.#context.isClosed) await sleep(keepAliveTimers, 1)
   }
 
   #createRemovalPass(): LocalRemovalPass {
