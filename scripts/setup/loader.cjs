@@ -25,6 +25,11 @@ function fileOf(name) {
     if (name === 'database' || running.has('database')) file = require('./code-cache.cjs')(name)
     file ??= read()
   } catch (cause) {
+    if ((cause.code === 'EMFILE' || cause.code === 'ENFILE') && bundles.has('base')) {
+      const { VarveError } = load('base', 'lib/base/errors.ts')
+      const text = `varve could not load its bundle '${name}': Too many open files; raise the limit with ulimit -n.`
+      throw new VarveError('VARVE_IO_ERROR', text, { cause })
+    }
     const advice =
       cause.code === 'ERR_ACCESS_DENIED'
         ? `Start Node.js with --allow-fs-read=${__dirname}.`

@@ -5,7 +5,8 @@
 // full disk, or without descriptors, they are refused instead.
 
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { sleep, WakeSignal } from '../../base/clock.ts'
+import { type Cancel, sleep, WakeSignal } from '../../base/clock.ts'
+import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { isFull, isOutOfDescriptors, isPermanent, isShortage } from '../../disk/fs.ts'
@@ -55,6 +56,7 @@ export class Scheduler {
   readonly #pacing: Pacing
   readonly #gate: WriterGate
   readonly #wakeSignal = new WakeSignal()
+  readonly #pauses = new RetryPauses()
   readonly #firstWake = new Alarm(() => this.wake())
   #flushing: Promise<void> | undefined
   #compacting: Promise<void> | undefined
@@ -200,7 +202,7 @@ export class Scheduler {
       if (this.#failure !== undefined) throw this.#failure
       this.wake()
       const failed = new Promise<void>((_, reject) => this.#flushWaiters.push(reject))
-      await Promise.race([this.#flushing, failed])
+      await this.#pauses.awaited(Promise.race([this.#flushing, failed]))
     }
   }
 
@@ -216,7 +218,8 @@ export class Scheduler {
 
   /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
   async finishCompactions(): Promise<void> {
-    for (let count = 0; count < followingMax && !this.#gaveUp; count++) await this.#compacting
+    for (let count = 0; count < followingMax && !this.#gaveUp; count++)
+      await (this.#compacting && this.#pauses.awaited(this.#compacting))
   }
 
   /** Runs a requested compaction. `pick` chooses it when no other compaction is running. */
@@ -236,7 +239,7 @@ export class Scheduler {
   async exclusively(work: () => Promise<void>): Promise<void> {
     this.#paused++
     try {
-      while (this.#compacting !== undefined) await this.#compacting
+      while (this.#compacting !== undefined) await this.#pauses.awaited(this.#compacting)
       const running = work()
       const over = running
         .then(
@@ -284,7 +287,7 @@ export class Scheduler {
         if (tries >= (isShortage(error) ? 2 : toldTries))
           for (const reject of this.#flushWaiters.splice(0)) reject(error as Error)
         const delayMs = backoffMs(failures, isOutOfDescriptors(error) ? descriptorBackoff : backoff)
-        const end = await sleep(timers, delayMs, this.#wakeSignal)
+        const end = await this.#pauses.paused(sleep(timers, delayMs, this.#wakeSignal))
         if (end === 'interrupted' || tries >= triesMax) return
       }
     }
@@ -332,6 +335,37 @@ export class Scheduler {
     this.#compactions.close()
     await this.#flushing
     await this.#compacting
+  }
+}
+
+/** The pause before failed work is repeated keeps the process alive only while a call waits for that work. */
+class RetryPauses {
+  readonly #counts = { pauses: 0, calls: 0 }
+  #cancelKeepAlive: Cancel | undefined
+
+  paused<Result>(pause: Promise<Result>): Promise<Result> {
+    return this.#counted('pauses', pause)
+  }
+
+  awaited<Result>(work: Promise<Result>): Promise<Result> {
+    return this.#counted('calls', work)
+  }
+
+  #counted<Result>(kind: 'pauses' | 'calls', pending: Promise<Result>): Promise<Result> {
+    const end = (): void => this.#add(kind, -1)
+    this.#add(kind, 1)
+    pending.then(end, end)
+    return pending
+  }
+
+  #add(kind: 'pauses' | 'calls', count: number): void {
+    this.#counts[kind] += count
+    if (this.#counts.pauses > 0 && this.#counts.calls > 0) {
+      this.#cancelKeepAlive ??= timers.after(Number.MAX_SAFE_INTEGER, noop, true)
+    } else {
+      this.#cancelKeepAlive?.()
+      this.#cancelKeepAlive = undefined
+    }
   }
 }
 

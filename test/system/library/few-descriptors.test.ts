@@ -25,6 +25,8 @@ test.runIf(skipUnless('open and close', existsSync('/proc/self/fd'), 'needs /pro
       thread: true,
       withPool: true,
       withoutPool: 'VARVE_IO_ERROR true',
+      flush: 'VARVE_IO_ERROR true',
+      firstUse: 'VARVE_IO_ERROR true',
       afterShortage: true,
       verified: true,
       repaired: true

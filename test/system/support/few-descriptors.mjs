@@ -79,6 +79,10 @@ async function inShortage(db) {
     takeAll()
     found.withoutPool = await db.put('filler', 'v'.repeat(60_000)).catch(causeOf)
   }
+  // Nothing else keeps the process alive until the flush is repeated.
+  found.flush = await db.flush().catch(causeOf)
+  takeAll()
+  found.firstUse = await db.transaction(() => {}).catch(causeOf)
   for (const descriptor of taken) closeSync(descriptor)
   await db.resume()
   await db.del('filler')
