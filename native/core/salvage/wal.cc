@@ -65,8 +65,9 @@ class WalSalvager {
       read = 0;
     }
     HeaderState state = HeaderState::kInvalid;
-    VARVE_TRY(DecodeStoredHeader(*segment.file, bytes.substr(0, read), &segment.header, &state)
-                  .At(listed.path, 0));
+    VARVE_TRY(
+        DecodeStoredHeader(*segment.file, Slice(bytes).substr(0, read), &segment.header, &state)
+            .At(listed.path, 0));
     segment.begun = state == HeaderState::kValid;
     segment.is_stale = segment.begun && segment.header.identity.number < listed.number;
     segment.is_in_log = state != HeaderState::kBlank;

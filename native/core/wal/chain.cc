@@ -21,7 +21,7 @@ Status ReadHeader(ListedSegment* segment) {
     bytes.resize(read);
   }
   HeaderState state = HeaderState::kInvalid;
-  VARVE_TRY(DecodeStoredHeader(*segment->file, std::move(bytes), &segment->header, &state));
+  VARVE_TRY(DecodeStoredHeader(*segment->file, bytes, &segment->header, &state));
   segment->begun = state == HeaderState::kValid;
   return Status::Ok();
 }

@@ -127,7 +127,7 @@ Status DescribeSegment(FileSystem* fs, const std::string& path,
   VARVE_TRY(file->ReadAt(0, bytes.size(), bytes.data(), &read));
   SegmentHeader header;
   HeaderState state = HeaderState::kInvalid;
-  VARVE_TRY(DecodeStoredHeader(*file, bytes.substr(0, read), &header, &state));
+  VARVE_TRY(DecodeStoredHeader(*file, Slice(bytes).substr(0, read), &header, &state));
   const bool begun = state == HeaderState::kValid;
   if (!begun) line(state == HeaderState::kBlank ? "not begun" : "no valid header");
   if (begun) line(DescribeHeader(header));

@@ -26,12 +26,13 @@ Status WriteSegmentHeader(File* file, const SegmentHeader& header) {
   return file->WriteAt(0, bytes);
 }
 
-Status DecodeStoredHeader(const File& file, std::string bytes, SegmentHeader* header,
+Status DecodeStoredHeader(const File& file, Slice stored, SegmentHeader* header,
                           HeaderState* state) {
-  const auto size = static_cast<size_t>(ClaimedHeaderBytes(bytes));
-  if (!file.cipher() || size == 0) return DecodeSegmentHeader(bytes, header, state);
+  const auto size = static_cast<size_t>(ClaimedHeaderBytes(stored));
+  if (!file.cipher() || size == 0) return DecodeSegmentHeader(stored, header, state);
   *state = HeaderState::kInvalid;
-  if (bytes.size() < size + kSealBytes) return Status::Ok();
+  if (stored.size() < size + kSealBytes) return Status::Ok();
+  std::string bytes(stored.substr(0, size + kSealBytes));
   char* const rest = bytes.data() + kSegmentHeaderFixedBytes;
   if (!file.cipher()->Unseal(kPlaceOfHeader, Slice(bytes.data(), kSegmentHeaderFixedBytes),
                              Slice(rest, size + kSealBytes - kSegmentHeaderFixedBytes), rest)) {

@@ -30,7 +30,7 @@ inline constexpr size_t kStoredHeaderBytesMax = kSegmentHeaderBytesMax + kSealBy
 std::string StartOfSegment(const File& file, const SegmentHeader& header);
 Status WriteSegmentHeader(File* file, const SegmentHeader& header);
 // DecodeSegmentHeader for the first bytes of the file.
-Status DecodeStoredHeader(const File& file, std::string bytes, SegmentHeader* header,
+Status DecodeStoredHeader(const File& file, Slice stored, SegmentHeader* header,
                           HeaderState* state);
 
 // `record` has no checksum. `to` has room for kSealBytes more.
