@@ -9,7 +9,6 @@ import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { BitmapScan } from './bitmap-scan.ts'
 import type { Bounds } from './bounds.ts'
-import { noteAllocated } from './heap-anchors.ts'
 import type { KeptView } from './kept-view.ts'
 import { decodePage, type Page, type PageEncodings, type Shape } from './page.ts'
 import { viewMsMax } from './pins.ts'
@@ -188,7 +187,6 @@ export class PageReader<Item> {
         this.#isDone = (flags & done) !== 0
         this.#pageMax = entriesMax
         this.#ownBytes = Math.min(ownBytesMax, Math.max(2 * slabBytes, 4 * this.#ownBytes))
-        for (const value of own) noteAllocated(value)
         for (const next of nextSlabs) slabs.continueIn(asSlab(next))
         if (isShared || nextSlabs.length > 0) slabs.offset += pageInfo[1] ?? 0
         this.#decode(count, pageKeys, slab, start, pageSizes, pageInfo, own, nextSlabs)

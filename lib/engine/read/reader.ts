@@ -8,7 +8,6 @@ import { decodeText, type Encoding } from '../../bytes/codec.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import { noteAllocated } from './heap-anchors.ts'
 import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
 import { weightOf } from './turn.ts'
 
@@ -161,10 +160,7 @@ export class Reader {
       size = native.getBytes(engine, space, key, sequence, clock(), tier, slabs.slab, slabs.offset)
     // Every read makes this comparison, so the first absent key does not make V8 discard the optimised code.
     if (size === missing) return undefined
-    if (typeof size !== 'number') {
-      noteAllocated(size)
-      return asView ? new Uint8Array(size.buffer, size.byteOffset, size.length) : size
-    }
+    if (typeof size !== 'number') return asView ? new Uint8Array(size.buffer, size.byteOffset, size.length) : size
     if (size >= 0) {
       const start = slabs.offset
       slabs.offset = start + size
@@ -317,7 +313,6 @@ export class Reader {
     const own = values[i] as Buffer | string | undefined
     if (own === undefined) return this.get(keys[i] as Key, encoding, sequence, nowMs, tier)
     if (typeof own === 'string') return fromTextAt(keys[i] as Key, encoding, own)
-    noteAllocated(own)
     return encoding.kind === 'buffer' ? own : decodeValueAt(keys[i] as Key, encoding, own)
   }
 }

@@ -2,7 +2,6 @@
 // never changes, and keeps at most one slab alive.
 
 import { noBytes } from '../../base/empty.ts'
-import { noteAllocated } from './heap-anchors.ts'
 
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
@@ -20,7 +19,6 @@ export function newSlab(bytes = slabBytes): Buffer {
 export function asSlab(slab: Buffer): Buffer {
   markUntransferable ??= process.getBuiltinModule('node:worker_threads').markAsUntransferable
   markUntransferable(slab.buffer)
-  noteAllocated(slab)
   return slab
 }
 

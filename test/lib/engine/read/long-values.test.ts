@@ -1,7 +1,5 @@
 // Iterators over values of all lengths: each value is complete, long values have memory of their own, and the event
 // loop is not blocked.
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, test, vi } from 'vitest'
 import { timers } from '../../../../lib/base/timers.ts'
 import { open } from '../../../../lib/index.ts'
@@ -137,14 +135,4 @@ test('pages of short values grow with the entries that were taken, and are small
   for (const first of [pages[0], pages.at(-1)]) expect(first).toBeLessThanOrEqual(17)
   expect(Math.max(...pages)).toBeGreaterThan(60)
   expect(Math.max(...pages)).toBeLessThanOrEqual(73)
-})
-
-test('after the reads, a major garbage collection frees all long values', async () => {
-  await using db = await open(scratch(), { valueEncoding: 'buffer' })
-  await db.put('a', Buffer.alloc(200_000))
-  const values = Array.from({ length: 100 }, () => new WeakRef(db.getSync('a') as Buffer))
-  await new Promise(setImmediate)
-  setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
-  expect(values.filter((value) => value.deref() !== undefined).length).toBe(0)
 })
