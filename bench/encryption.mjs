@@ -1,7 +1,6 @@
 // Gets, scans and puts with and without `encryptionKey`, beside lmdb with its `encryptionKey`. `entries` is the number of
-// small values. The stores take turns, and the median of the rounds counts.
+// small values. The stores take short turns, because the speed of a machine varies, and the median of the turns counts.
 
-import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { open as openLmdb } from 'lmdb'
 import { open } from '../dist/lib/index.js'
@@ -39,64 +38,63 @@ const stores = {
   }
 }
 
-async function rateOf(count, work) {
+const turns = sized(21, 1)
+const turnMs = sized(50, 1)
+
+/** Repeats `step`, which makes `count` operations, for one turn. Returns the operations a second. */
+async function rateOf(count, step) {
   const start = performance.now()
-  await work()
-  return (1000 * count) / (performance.now() - start)
+  let steps = 0
+  do await step(steps++)
+  while (performance.now() - start < turnMs)
+  return (1000 * steps * count) / (performance.now() - start)
 }
 
-/** Returns the operations a second of each workload. */
-async function measure(openStore, path, count, valueBytes) {
-  const random = makeRandom()
-  const nextValue = makeValues(random, valueBytes)
-  const keyAt = (i) => keyOf(scattered(i, count))
-  const rates = {}
-  let store = await openStore(path, false)
-  const put = (i) => store.put(keyAt(i), nextValue())
-  const get = () => {
-    for (let i = 0; i < count; i++) store.get(keyAt(i))
+/** Returns a row for each workload. */
+async function measure(directory, count, valueBytes) {
+  const nextValue = makeValues(makeRandom(), valueBytes)
+  const names = Object.keys(stores)
+  const openAll = (isCached) =>
+    Promise.all(names.map((name, i) => stores[name](join(directory, `${valueBytes}-${i}`), isCached)))
+  let position = 0
+  const nextKey = () => keyOf(scattered(position++ % count, count))
+  const puts = (store, total, inFlight) => each(total, inFlight, () => store.put(nextKey(), nextValue()))
+  const gets = (store, total) => {
+    for (let i = 0; i < total; i++) store.get(nextKey())
   }
-  // lmdb commits each of these by itself, which takes much longer.
-  const singles = Math.ceil(count / 20)
-  rates['puts, one at a time'] = await rateOf(singles, () => each(singles, 1, put))
-  rates['puts, 64 in flight'] = await rateOf(count, () => each(count, 64, put))
-  await store.settle()
-  rates['uncached gets'] = await rateOf(count, get)
-  const scans = Math.ceil(count / scanEntries)
-  rates['uncached scans'] = await rateOf(count, () => each(scans, 1, (i) => store.scan(keyOf(i * scanEntries))))
-  await store.close()
-  store = await openStore(path, true)
-  for (let i = 0; i < 2; i++) get()
-  rates['cached gets'] = await rateOf(count, get)
-  await store.close()
-  rmSync(path, { recursive: true })
-  return rates
+  const rows = []
+  const compare = async (workload, operations, step) => {
+    const rates = names.map(() => [])
+    for (let turn = 0; turn < turns; turn++) {
+      for (const [i, store] of opened.entries()) rates[i].push(await rateOf(operations, (n) => step(store, n)))
+    }
+    const row = Object.fromEntries(names.map((name, i) => [name, Math.round(median(rates[i]))]))
+    rows.push({ name: `${workload}, ${valueBytes} bytes`, ...row, ratio: hundredths(row.encrypted / row.plain) })
+  }
+
+  let opened = await openAll(true)
+  for (const store of opened) {
+    await puts(store, count, 1000)
+    await store.settle()
+    for (let i = 0; i < 2; i++) gets(store, count)
+  }
+  await compare('cached gets', 100, (store) => gets(store, 100))
+  for (const store of opened) await store.close()
+  opened = await openAll(false)
+  await compare('uncached gets', 100, (store) => gets(store, 100))
+  const scanned = Math.min(scanEntries, count)
+  await compare('uncached scans', scanned, (store, n) => store.scan(keyOf((n * scanned) % (count - scanned + 1))))
+  await compare('puts, one at a time', 16, (store) => puts(store, 16, 1))
+  await compare('puts, 64 in flight', 256, (store) => puts(store, 256, 64))
+  for (const store of opened) await store.close()
+  return rows
 }
 
 export async function run({ entries, directory }) {
-  const results = []
-  for (const [valueBytes, count] of [
-    [100, entries],
-    [16_000, Math.ceil(entries / 25)]
-  ]) {
-    const rounds = Object.fromEntries(Object.keys(stores).map((name) => [name, []]))
-    for (let round = 0; round < sized(5, 1); round++) {
-      for (const [name, openStore] of Object.entries(stores))
-        rounds[name].push(await measure(openStore, join(directory, 'store'), count, valueBytes))
-    }
-    for (const workload of Object.keys(rounds.plain[0])) {
-      const medians = Object.entries(rounds).map(([name, all]) => [
-        name,
-        Math.round(median(all.map((one) => one[workload])))
-      ])
-      const rates = Object.fromEntries(medians)
-      results.push({
-        name: `${workload}, ${valueBytes} bytes`,
-        ...rates,
-        ratio: hundredths(rates.encrypted / rates.plain)
-      })
-    }
-  }
+  const results = [
+    ...(await measure(directory, entries, 100)),
+    ...(await measure(directory, Math.ceil(entries / 25), 16_000))
+  ]
   printRows(results)
   const leastOf = (name) => (name.startsWith('cached') ? 0.95 : 0.75)
   return { results, limits: results.map(({ name, ratio }) => floor(name, ratio, leastOf(name), 'of the plain rate')) }
