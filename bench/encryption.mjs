@@ -38,7 +38,7 @@ const stores = {
   }
 }
 
-const turns = sized(21, 1)
+const turns = sized(20, 1)
 const turnMs = sized(50, 1)
 
 /** Repeats `step`, which makes `count` operations, for one turn. Returns the operations a second. */
@@ -66,7 +66,9 @@ async function measure(directory, count, valueBytes) {
   const compare = async (workload, operations, step) => {
     const rates = names.map(() => [])
     for (let turn = 0; turn < turns; turn++) {
-      for (const [i, store] of opened.entries()) rates[i].push(await rateOf(operations, (n) => step(store, n)))
+      // A store also pays for the flushes of the one before it, so the order changes.
+      for (const i of turn % 2 === 0 ? [0, 1, 2] : [1, 0, 2])
+        rates[i].push(await rateOf(operations, (n) => step(opened[i], n)))
     }
     const row = Object.fromEntries(names.map((name, i) => [name, Math.round(median(rates[i]))]))
     rows.push({ name: `${workload}, ${valueBytes} bytes`, ...row, ratio: hundredths(row.encrypted / row.plain) })
