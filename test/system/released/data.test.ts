@@ -2,7 +2,7 @@
 // them. One archive is in test/fixtures, with the script that created it. A larger one may exist beside the project.
 // A further archive has the files of format 2.
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type Database, open, restore, verify, verifyBackup } from '../../../lib/index.ts'
@@ -28,6 +28,18 @@ const listed = (path: string): string[] => readFileSync(path, 'utf8').trimEnd().
 
 const filesOf = (directory: string): Record<string, string> =>
   Object.fromEntries(readdirSync(directory).map((name) => [name, readFileSync(join(directory, name), 'latin1')]))
+
+/** Copies an open database within one turn. A thread may meanwhile remove files that the manifest has dropped. */
+function copyOpen(path: string, copy: string): void {
+  mkdirSync(copy, { recursive: true })
+  for (const name of readdirSync(path)) {
+    try {
+      copyFileSync(join(path, name), join(copy, name))
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    }
+  }
+}
 
 async function withDatabase<Result>(
   path: string,
@@ -92,7 +104,7 @@ describe('a database of the first release', () => {
     await withDatabase(path, {}, async (db) => {
       expect(db.describe()).not.toContain('format 2')
       // The compaction that follows the flush replaces all old tables.
-      db.on('flush', () => cpSync(path, mixed, { recursive: true }))
+      db.on('flush', () => copyOpen(path, mixed))
       await db.put('large text', (await db.get('large text')) ?? '')
       await db.flush()
       expect(db.describe()).toMatch(/values: 1 files.*\n.*format 2/)
