@@ -49,9 +49,9 @@ export const longOnly = `long/
   server/cli/import/live server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
   server/core/collections/bitmaps server/core/commands/search/queries server/core/scripts/cluster
   server/core/store/index-campaign server/start/archive server/start/collections server/start/streams
-  system/adapters/level-threads
+  system/adapters/level-suite system/adapters/level-threads
   system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/rescue system/cli/simulate
-  system/cli/unix-socket
+  system/cli/examples system/cli/unix-socket
   system/clients/bullmq-full-disk system/clients/failover system/clients/queue-workers system/clients/upstash-servers
   system/cluster/all-killed system/cluster/archive system/cluster/changes system/cluster/cities
   system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/drill
@@ -72,7 +72,7 @@ export const longOnly = `long/
   system/processes/commands
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
   system/project/scripts
-  system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/live
+  system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/live system/redis/round-trip
   system/server/additions-like-redis system/server/collection-features system/server/console-overview
   system/shards/clients system/shards/command-line system/shards/copies system/shards/disk-snapshots
   system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
