@@ -3,6 +3,7 @@
 
 import { type KeyName, type Setting, table } from './keys.ts'
 import type { Effective } from './load.ts'
+import { looksLikeKey } from './readers.ts'
 
 const hidden = '***'
 
@@ -13,9 +14,12 @@ export function shownSettings({ settings }: Effective, all: boolean): ReadonlyMa
 }
 
 const shownOf = (name: KeyName, { value, origin }: Setting): Setting => ({
-  value: table[name].isSecret ? hidden : sized(name, value),
+  value: table[name].isSecret || isKeyInPlaceOfFile(name, value) ? hidden : sized(name, value),
   origin
 })
+
+const isKeyInPlaceOfFile = (name: KeyName, value: unknown): boolean =>
+  name.endsWith('.encryption_key_file') && looksLikeKey(String(value))
 
 /** A byte count with its unit, because readers of sizes reject a bare number or interpret it as a number of entries. */
 const sized = (name: KeyName, value: unknown): unknown =>

@@ -93,9 +93,11 @@ export const region: Reader<string> = {
 /** Removes what editors and `echo` put around a secret: a byte order mark, and line breaks at the end. */
 export const bareSecret = (secret: string): string => secret.replace(/^\ufeff|[\r\n]+$/g, '')
 
+export const looksLikeKey = (text: string): boolean => /^([\da-f]{64}|[\w+/-]{43}=)$/i.test(text.trim())
+
 /** The message about a key's file that cannot be read. It must not show a key that was given in place of the name. */
 export const keyFileFault = (path: string, message: string): string =>
-  /^([\da-f]{64}|[\w+/-]{43}=)$/i.test(path.trim()) ? 'it takes the name of a file, not the key itself' : message
+  looksLikeKey(path) ? 'it takes the name of a file, not the key itself' : message
 
 /** Node.js replaces the bytes of a variable that are not UTF-8 by U+FFFD, so such a secret is not the one that was meant. */
 export const secretText: Reader<string> = {

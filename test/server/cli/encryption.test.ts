@@ -101,6 +101,9 @@ test('a key that is given in place of its file is not shown', async () => {
       expect(ended).toMatchObject(refusal('not the key itself'))
       expect(ended.stderr).not.toContain(key)
     }
+    const env = { VARVE_STORAGE_ENCRYPTION_KEY_FILE: key, VARVE_ARCHIVE_ENCRYPTION_KEY_FILE: key }
+    const { stdout } = await succeeds(['config', 'print'], env)
+    expect(stdout.match(/encryption_key_file: "\*\*\*"/g)).toHaveLength(2)
   }
 })
 
