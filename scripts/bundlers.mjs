@@ -5,15 +5,15 @@
 //   node scripts/bundlers.mjs webpack  one of them
 //
 // The tools are too large to be development dependencies, so the script installs them below .setup/. Exits with 77 if
-// the npm registry cannot be reached.
+// they cannot be installed.
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { runChecks } from './support/checks.mjs'
 import { helpIfAsked } from './support/help.mjs'
-import { CheckError, documentedLines, makeProject, nodeBinary, packPackage, runIn } from './support/package.mjs'
+import { CheckError, documentedLines, makeProject, packPackage, runIn } from './support/package.mjs'
 import { inRoot } from './support/project.mjs'
-import { fetchTools } from './support/tools.mjs'
+import { fetchNode, fetchTools } from './support/tools.mjs'
 
 helpIfAsked(import.meta.url)
 
@@ -154,7 +154,7 @@ function tryTool(name, installed) {
       mkdirSync(dirname(join(project, path)), { recursive: true })
       writeFileSync(join(project, path), text)
     }
-    check(project, (file) => join(cache, 'node_modules', file), nodeBinary(24))
+    check(project, (file) => join(cache, 'node_modules', file), fetchNode(24))
   } finally {
     rmSync(project, { recursive: true, force: true })
   }

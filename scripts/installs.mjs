@@ -4,7 +4,8 @@
 //   node scripts/installs.mjs                  all of it
 //   node scripts/installs.mjs Node tarball     only the checks with one of these words in their title
 //
-// The package managers and versions of Node.js come from the npm registry. Exits with 77 if it cannot be reached.
+// The package managers come from the npm registry, and the versions of Node.js from conda-forge. Exits with 77 if they
+// cannot be installed.
 import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +17,6 @@ import {
   installedSize,
   makeProject,
   megabytes,
-  nodeBinary,
   nodeOnly,
   packPackage,
   playQuickStarts,
@@ -24,7 +24,7 @@ import {
   withPath
 } from './support/package.mjs'
 import { root } from './support/project.mjs'
-import { fetchTools } from './support/tools.mjs'
+import { fetchNode, fetchTools } from './support/tools.mjs'
 
 helpIfAsked(import.meta.url)
 
@@ -35,7 +35,7 @@ const clone = join(work, 'varve.git')
 /** Returns the program of a package manager, and a version of Node.js that the package manager supports. */
 const manager = (name, version, file, major) => () => ({
   file: join(fetchTools(`${name}-${version}`, [`${name}@${version}`]), 'node_modules', name, file),
-  node: nodeBinary(major)
+  node: fetchNode(major)
 })
 const managers = {
   npm10: manager('npm', '10', 'bin/npm-cli.js', 20),
@@ -87,7 +87,7 @@ function install(title, command, { by, options = [], files = {}, fromGit = false
 function runOn(major) {
   const project = makeProject(join(work, 'versions'))
   runIn(project, 'npm', ['install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', tarball])
-  playQuickStarts(project, nodeBinary(major))
+  playQuickStarts(project, fetchNode(major))
   return 'by import and by require'
 }
 

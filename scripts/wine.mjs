@@ -5,8 +5,8 @@
 //   node scripts/wine.mjs                 everything
 //   node scripts/wine.mjs <test file>…    only these test files
 //
-// Exits with 77 if Wine or the compiler (Debian: wine64, g++-mingw-w64-x86-64-posix) is missing, or if the npm registry
-// cannot be reached.
+// Exits with 77 if Wine or the compiler (Debian: wine64, g++-mingw-w64-x86-64-posix) is missing, or if micromamba
+// cannot install Node.js.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { makeCertificates } from '../support/certificates.mjs'
-import { CondaEnvironment } from './conda.mjs'
+import { CondaEnvironment } from '../support/conda.mjs'
 
 const programs = new CondaEnvironment('kubernetes', ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd'])
 const program = (name) => join(programs.directory, 'bin', name)

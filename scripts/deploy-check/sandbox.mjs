@@ -5,8 +5,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, write
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CondaEnvironment } from '../support/conda.mjs'
 import { inRoot, output } from '../support/project.mjs'
-import { CondaEnvironment } from './conda.mjs'
 
 const packages = ['terraform=1.15', 'terraform-provider-aws=6.46', 'moto=5', 'flask', 'flask-cors']
 const programs = new CondaEnvironment('terraform', packages)

@@ -5,7 +5,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync
 import { delimiter, join } from 'node:path'
 import { readPackReport } from './npm-pack.mjs'
 import { inRoot, output } from './project.mjs'
-import { fetchTools } from './tools.mjs'
 
 /** A check has failed. Scripts print only the message, without a stack trace. */
 export class CheckError extends Error {}
@@ -39,12 +38,6 @@ export function nodeOnly(folder, node = process.execPath) {
     if (!existsSync(join(folder, name))) symlinkSync(target, join(folder, name))
   }
   return folder
-}
-
-/** Installs a major version of Node.js from npm if necessary, and returns the path of its program. */
-export function nodeBinary(major) {
-  const name = `node-linux-${process.arch}`
-  return join(fetchTools(`node-${major}`, [`${name}@${major}`]), 'node_modules', name, 'bin', 'node')
 }
 
 export const withPath = (...folders) => ({ ...process.env, PATH: folders.join(delimiter) })

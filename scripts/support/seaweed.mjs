@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsClient } from 'aws4fetch'
-import { CondaEnvironment } from '../deploy-check/conda.mjs'
+import { CondaEnvironment } from './conda.mjs'
 import { steadyPorts } from './ports.mjs'
 import { ServerProcess } from './servers.mjs'
 

@@ -1,7 +1,8 @@
 // Installs packages that only some scripts need, and that are too large for `npm ci`: compilers, bundlers, and other
-// versions of Node.js and npm. They are installed only once, below .setup/tools/.
+// versions of Node.js and npm. They are installed only once: those of npm below .setup/tools/, Node.js in .cache/.
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { CondaEnvironment } from './conda.mjs'
 import { ensureScratch, output } from './project.mjs'
 
 /** The packages could not be installed. Scripts then exit with `exitNotThere`. */
@@ -38,4 +39,13 @@ export function fetchTools(name, packages, options = []) {
     rmSync(partial, { recursive: true })
   }
   return folder
+}
+
+/** Installs a major version of Node.js from conda-forge if necessary, and returns the path of its program. */
+export function fetchNode(major, { isForWindows = false } = {}) {
+  const environment = isForWindows
+    ? new CondaEnvironment(`node-${major}-windows`, [`nodejs=${major}`], ['--platform', 'win-64'])
+    : new CondaEnvironment(`node-${major}`, [`nodejs=${major}`])
+  if (!environment.install()) throw new Unreachable(`micromamba is missing, or could not install Node.js ${major}`)
+  return join(environment.directory, isForWindows ? 'node.exe' : 'bin/node')
 }

@@ -6,7 +6,7 @@
 //       await using redis = await product.start()
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { CondaEnvironment } from '../../../../scripts/deploy-check/conda.mjs'
+import { CondaEnvironment } from '../../../../scripts/support/conda.mjs'
 import { type Launch, launchRedis, type RedisOnPort } from '../../../server/support/redis-server.ts'
 import { commandPath, skipUnless } from '../../../support/skip.ts'
 

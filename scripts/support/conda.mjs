@@ -1,14 +1,17 @@
 // Installs programs that only checks and tests need, from conda-forge into .cache/.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { hasCommand, inRoot, run } from '../support/project.mjs'
+import { hasCommand, inRoot, run } from './project.mjs'
 
 export class CondaEnvironment {
   #packages
+  #options
 
-  constructor(name, packages) {
+  /** `options` are further arguments of `micromamba create`. */
+  constructor(name, packages, options = []) {
     this.directory = resolve(process.env.VARVE_CHECK_CACHE || inRoot('.cache'), name)
     this.#packages = packages
+    this.#options = options
   }
 
   /** Installs the packages if necessary, or waits for the process that does. Returns false if micromamba is missing or fails. */
@@ -22,7 +25,7 @@ export class CondaEnvironment {
       if (isInstalled()) return true
       console.log(`Installing ${wanted} into ${this.directory} …`)
       rmSync(this.directory, { recursive: true, force: true })
-      const source = ['--override-channels', '--channel', 'conda-forge']
+      const source = ['--override-channels', '--channel', 'conda-forge', ...this.#options]
       const args = ['create', '--yes', '--quiet', '--prefix', this.directory, ...source, ...this.#packages]
       if (run('micromamba', args) !== 0) return false
       writeFileSync(stamp, wanted)
