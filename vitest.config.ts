@@ -38,7 +38,8 @@ const long = 'test/long/**/*.test.ts'
 const tidy = 'test/tidy.test.ts'
 const setup = 'test/support/setup.ts'
 /** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
-const shortRunFlags = ['--no-turbo-inlining', '--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
+const shortRunFlags = ['--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
+if (!isLong) shortRunFlags.push('--no-turbo-inlining')
 const tier = process.env['VARVE_TIER']
 const outsideTier = filesOutside(tier)
 const project = (name: string, include: string[], { exclude = [], ...options }: TestProjectOptions = {}) => ({

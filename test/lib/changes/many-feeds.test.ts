@@ -50,14 +50,12 @@ test.each(['owner', 'attached'])('fast, slow and late feeds of the %s thread get
   await using owner = await open(scratch(), { memtableBytes: 128 << 10, durability: 'os' })
   await using attached = await open(owner.path, { attach: true })
   const db = role === 'owner' ? owner : attached
-  const written: string[] = []
   const consumers = Array.from({ length: 6 }, (_, i) => {
     const prefix = ['', 'a', 'b'][i % 3] as string
-    return { prefix, feed: db.changes({ prefix }), seen: [] as string[] }
+    return { prefix, feed: db.changes({ prefix }), due: [] as string[], seen: [] as string[] }
   })
-  const due = (prefix: string) => written.filter((text) => text.startsWith(`put ${prefix}`))
-  const consume = async ({ prefix, feed, seen }: (typeof consumers)[number], most: number): Promise<void> => {
-    for (let left = Math.min(most, due(prefix).length - seen.length); left > 0; left--) {
+  const consume = async ({ feed, due, seen }: (typeof consumers)[number], most: number): Promise<void> => {
+    for (let left = Math.min(most, due.length - seen.length); left > 0; left--) {
       seen.push(textOf((await feed.next()) as Change))
     }
   }
@@ -66,7 +64,8 @@ test.each(['owner', 'attached'])('fast, slow and late feeds of the %s thread get
       { length: 1 + below(below(5) === 0 ? 1500 : 20) },
       (_, i) => `${'abc'[below(3)]}${round}.${i}`
     )
-    written.push(...keys.map((key) => `put ${key}`))
+    for (const { prefix, due } of consumers)
+      due.push(...keys.filter((key) => key.startsWith(prefix)).map((key) => `put ${key}`))
     const writing = owner.batch(keys.map((key) => put(key, 'v'.repeat(50))))
     await Promise.all([
       writing,
@@ -76,7 +75,7 @@ test.each(['owner', 'attached'])('fast, slow and late feeds of the %s thread get
   }
   for (const one of consumers) {
     await consume(one, Number.POSITIVE_INFINITY)
-    expect(one.seen.join()).toBe(due(one.prefix).join())
+    expect(one.seen.join()).toBe(one.due.join())
   }
 })
 

@@ -18,7 +18,7 @@ const bytesOf = (files: Files): number => [...files.values()].reduce((sum, { len
 const ending = (files: Files, end: string): Files => new Map([...files].filter(([name]) => name.endsWith(end)))
 const logOf = async (machine: Machine): Promise<Files> => ending(await filesOf(machine), '.wal')
 
-type End = (machine: Machine, db: Database) => Promise<unknown>
+type End = (machine: Machine, db: { close(): Promise<void> }) => Promise<unknown>
 const closed: End = (machine, db) => machine.run(db.close())
 const killed: End = (machine, db) => {
   native.memoryKill(machine.fs)
@@ -101,7 +101,7 @@ test.each(ends)('a member that is $name keeps its entries and its vote in one se
     member.log.append([at(term, term, put('key', 'value'))])
     member.log.setHardState({ term, vote: 7, commit: 0 })
     await machine.run(member.log.sync())
-    await end(machine, member.database as unknown as Database)
+    await end(machine, member)
   }
   // A member that is killed leaves the segment that it has prepared.
   expect((await logOf(machine)).size).toBeLessThanOrEqual(2 + Math.floor(starts / 200))
