@@ -45,7 +45,7 @@ function runPart({ name, files, programs, isTimed }) {
   console.log(`\n=== ${name}, seed ${seed}`)
   const env = { VARVE_SEED: String(seed) }
   const statuses = Object.fromEntries(programs.map((line) => [line, run(process.execPath, entriesOf(line), { env })]))
-  const tests = ['scripts/test.mjs', ...(isTimed ? ['--maxWorkers=1'] : []), ...files]
+  const tests = ['scripts/test.mjs', ...(isTimed ? ['--no-file-parallelism'] : []), ...files]
   if (files.length > 0) statuses.tests = run(process.execPath, tests, { env: { ...env, VARVE_LONG: '1' } })
   const stepsWith = (passes) => Object.keys(statuses).filter((step) => passes(statuses[step]))
   const result = {
