@@ -18,7 +18,8 @@ export class EngineTime {
   readonly #scheduler: Scheduler
   readonly #onTimer: (() => void) | undefined
   readonly #replaced = { monotonicMs: timers.monotonicMs, after: timers.after }
-  readonly #pending = new Set<{ readonly atMs: number }>()
+  /** The scheduler keeps a cancelled timer until it is due. So it does not get the callback, which may hold a database. */
+  readonly #pending = new Map<{ readonly atMs: number }, () => void>()
 
   constructor({ scheduler = new Scheduler(), startMs = 0, msPerReading = 0, onTimer }: EngineTimeOptions = {}) {
     this.#scheduler = scheduler
@@ -40,10 +41,12 @@ export class EngineTime {
   readonly after = (ms: number, call: () => void): Cancel => {
     const delayMs = Math.min(Math.max(1, Math.ceil(ms)), timerMsMax)
     const timer = { atMs: this.nowMs + delayMs }
-    this.#pending.add(timer)
+    this.#pending.set(timer, call)
     this.#scheduler.after(delayMs, () => {
-      if (!this.#pending.delete(timer)) return
-      call()
+      const due = this.#pending.get(timer)
+      if (due === undefined) return
+      this.#pending.delete(timer)
+      due()
       this.#onTimer?.()
     })
     return () => void this.#pending.delete(timer)
@@ -59,7 +62,7 @@ export class EngineTime {
   /** Advances the clock to the next timer. Returns false if none is due by `lastMs`. */
   passToNextTimer(lastMs = Number.MAX_VALUE): boolean {
     let nextMs = Number.POSITIVE_INFINITY
-    for (const { atMs } of this.#pending) nextMs = Math.min(nextMs, atMs)
+    for (const { atMs } of this.#pending.keys()) nextMs = Math.min(nextMs, atMs)
     if (nextMs > lastMs) return false
     this.pass(nextMs - this.nowMs)
     return true
