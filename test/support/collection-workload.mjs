@@ -6,6 +6,9 @@ import { drawsOf, randomOf } from './random.mjs'
 const nameOf = (n) => `${n}`.padEnd(n % 20 === 0 ? 300 : 100, '.')
 const byName = ([a], [b]) => (a < b ? -1 : 1)
 
+/** These limit the state. Each check reads all of it, and a campaign checks it a thousand times. */
+const [queueSize, pendingIds] = [1_000, 1_000]
+
 /** The operations in the order in which they first come. */
 const kinds = ['push', 'rank', 'take', 'move', 'cut', 'rank', 'take', 'trim', 'move', 'forget', 'push', 'drop']
 
@@ -47,7 +50,7 @@ export function perform(db, prefix, operation, options) {
   const { queue, done, board, tasks } = handlesOf(db, prefix)
   if (kind === 'push') return queue.pushMany(names, options)
   if (kind === 'move') return queue.moveTo(done, options)
-  if (kind === 'trim') return queue.trim(score, undefined, options)
+  if (kind === 'trim') return queue.trim(score, queueSize, options)
   if (kind === 'rank') return board.addMany(scored(operation), options)
   if (kind === 'cut') return board.deleteRange({ score: { gte: score, lt: score + 40 }, ...options })
   if (kind === 'forget') return tasks.deleteMany(names, options)
@@ -72,7 +75,8 @@ async function record(log, values) {
   const added = Number.parseInt((await log.info()).lastId, 10)
   await Promise.all(values.map((value, i) => log.add({ value }, { id: `${added + i + 1}-0` })))
   const ids = (await group.consumer('c').read({ limit: readCount })).map(({ id }) => id)
-  await group.acknowledgeMany(ids.filter((id) => isAcknowledged(Number.parseInt(id, 10))))
+  const old = values.flatMap((_, i) => (added + i < pendingIds ? [] : `${added + i + 1 - pendingIds}-0`))
+  await group.acknowledgeMany([...old, ...ids.filter((id) => isAcknowledged(Number.parseInt(id, 10)))])
   await log.trim({ maxSize: logSize })
 }
 
@@ -83,7 +87,10 @@ function afterRecord({ log, added, delivered, pending }, values) {
     log: all.slice(-logSize),
     added: added + values.length,
     delivered: ids.at(-1) ?? delivered,
-    pending: [...pending, ...ids.filter((id) => !isAcknowledged(id))]
+    pending: [
+      ...pending.filter((id) => id > added + values.length - pendingIds),
+      ...ids.filter((id) => !isAcknowledged(id))
+    ]
   }
 }
 
@@ -106,7 +113,7 @@ export function after(state, operation) {
   const { queue, done, board, tasks, taken } = state
   if (kind === 'push') return { ...state, queue: [...queue, ...names] }
   if (kind === 'move') return { ...state, queue: queue.slice(1), done: [...done, ...queue.slice(0, 1)] }
-  if (kind === 'trim') return { ...state, queue: queue.slice(score) }
+  if (kind === 'trim') return { ...state, queue: queue.slice(score, queueSize) }
   if (kind === 'rank') return { ...state, board: merged(board, scored(operation)).sort((a, b) => a[1] - b[1]) }
   if (kind === 'cut') return { ...state, board: board.filter(([, its]) => its < score || its >= score + 40) }
   if (kind === 'forget') return { ...state, tasks: tasks.filter(([name]) => !names.includes(name)) }
@@ -134,7 +141,7 @@ export async function stateIn(db, prefix) {
   }
 }
 
-export const isSameState = (a, b) => JSON.stringify(a) === JSON.stringify(b)
+export const isSameState = (a, b) => a.added === b.added && JSON.stringify(a) === JSON.stringify(b)
 
 /** The highest number of operations, up to `most`, that lead from one state to the other; -1 if there is none. */
 export function operationsBetween(before, found, seed, most) {
