@@ -52,13 +52,13 @@ const ioredisSentinel =
   }
 
 const nodeRedisSentinel =
-  (createSentinel: typeof createSentinel6): Connect =>
+  (createSentinel: typeof createSentinel6, socketOfLeader = {}): Connect =>
   async (ports, { login, tls }) => {
     const options = { ...login, ...(tls && { socket: { tls: true as const, ca: tls.ca } }) }
     const client = createSentinel({
       name: 'varve',
       sentinelRootNodes: nodesOf(ports),
-      nodeClientOptions: options,
+      nodeClientOptions: { ...options, socket: { ...options.socket, ...socketOfLeader } },
       sentinelClientOptions: options
     })
     client.on('error', () => {})
@@ -76,7 +76,11 @@ export const clients: readonly (readonly [string, Connect])[] = [
   ['ioredis 6 Sentinel', ioredisSentinel(Redis6)],
   ['ioredis 5 Sentinel', ioredisSentinel(Redis5 as unknown as typeof Redis6)],
   ['node-redis 6 Sentinel', nodeRedisSentinel(createSentinel6)],
-  ['node-redis 5 Sentinel', nodeRedisSentinel(createSentinel5 as unknown as typeof createSentinel6)]
+  // docs/cluster/clients.md gives this setting for the loss of the leader.
+  [
+    'node-redis 5 Sentinel',
+    nodeRedisSentinel(createSentinel5 as unknown as typeof createSentinel6, { reconnectStrategy: false })
+  ]
 ]
 
 /** Writes increasing numbers to its own key and checks that none is lost. */
