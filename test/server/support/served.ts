@@ -2,7 +2,7 @@
 
 import { expect } from 'vitest'
 import type { ServerClock } from '../../../server/base/net/clock.ts'
-import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
+import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/core/store/stand-alone.ts'
 import type { ServerOptions } from '../../../server/start/server.ts'
 import { Server } from '../../../server/start/server.ts'
 import { atEnd } from '../../support/cleanup.ts'
@@ -13,8 +13,8 @@ import type { RawClient } from './raw-client.ts'
 
 export { atEnd }
 
-export async function databaseStore(path = scratch()): Promise<DatabaseStore> {
-  const store = await DatabaseStore.open(path)
+export async function databaseStore(path = scratch(), options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {
+  const store = await DatabaseStore.open(path, options)
   atEnd(() => store.close())
   return store
 }

@@ -6,6 +6,7 @@ import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { argumentsOf, type DocsArgument } from '../../../../server/core/commands/server/usage-arguments.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
 import { campaign, isLong, seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { callOf } from '../../support/decoding-client.ts'
 import { databaseStore, FakeClock, served } from '../../support/served.ts'
@@ -110,7 +111,10 @@ const unrelated = ['CLIENT INFO', 'ACL GENPASS', 'QUIT']
 async function start(rules: string, others: readonly string[][]) {
   let random = randomOf(0)
   const users = await usersWith('ann', rules)
-  const server = await served({ store: await databaseStore(), users, clock: new FakeClock(), random: () => random() })
+  // With a running clock, a key would expire on one of the servers first.
+  const clock = new FakeClock()
+  const store = await databaseStore(scratch(), { clock: clock.dateMs })
+  const server = await served({ store, users, clock, random: () => random() })
   const [admin, ann] = [await callOf(server.address.port), await callOf(server.address.port)]
   const write = async (requests: readonly string[][]): Promise<void> => {
     const replies = await Promise.all(requests.map((words) => admin(...words)))
