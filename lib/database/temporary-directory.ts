@@ -60,6 +60,11 @@ export class TemporaryDirectory {
     }
   }
 
+  /** The directory in which the one with this `path` was created. */
+  static parentOf(path: string): string {
+    return resolve(path, '..', '..')
+  }
+
   /** What cannot be listed or removed stays for a later sweep. */
   static async #sweep(parent: string): Promise<void> {
     for (const name of await readdir(parent).catch(() => [])) {

@@ -6,6 +6,7 @@ import { encodeRequest } from '../../../server/base/protocol/resp-requests.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { requestsOfCommand } from '../../../server/cli/import/redis/follow/requests.ts'
 import { Spool, TransactionReader } from '../../../server/cli/import/redis/follow/stream.ts'
+import { commandDirectory } from '../../../server/cli/local/temporary-directory.ts'
 import { heldTime } from '../../../server/core/store/import-record.ts'
 import { serve } from '../../../server/start/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -155,4 +156,11 @@ test('a spool keeps its order over several files, which have no names', () => {
   for (let i = 0; i < 40; i++) expect(spool.take(2 ** 20)?.equals(Buffer.alloc(2 ** 20, i))).toBe(true)
   expect(spool.take(1)).toBeUndefined()
   spool.close()
+})
+
+test('a spool that cannot be written names the directory that the user has chosen', async () => {
+  const parent = scratch()
+  const { path, remove } = await commandDirectory(parent)
+  remove()
+  expect(() => new Spool(path).append(Buffer.of(1))).toThrow(`cannot be stored in ${parent}: `)
 })

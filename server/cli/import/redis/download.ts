@@ -4,6 +4,7 @@
 import { accessSync, constants, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
+import { TemporaryDirectory } from '../../../../lib/internal/tools.ts'
 import { type CommandDirectory, commandDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say, sizeText } from '../../../cli/terminal/output.ts'
@@ -84,6 +85,7 @@ export class Download {
   }
 
   #noRoom(reason: string): Exit {
-    return exit(exitCodes.failed, `The download cannot be stored in ${dirname(this.#directory)}: ${reason}. ${advice}`)
+    const parent = TemporaryDirectory.parentOf(this.#directory)
+    return exit(exitCodes.failed, `The download cannot be stored in ${parent}: ${reason}. ${advice}`)
   }
 }

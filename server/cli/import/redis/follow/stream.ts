@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto'
 import { statfsSync, unlinkSync } from 'node:fs'
-import { dirname } from 'node:path'
 import { noBytes } from '../../../../../lib/internal/base.ts'
+import { TemporaryDirectory } from '../../../../../lib/internal/tools.ts'
 import { type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
 import { exit, exitCodes, messageOf } from '../../../terminal/exit.ts'
 import { ArrayParser } from '../../resp-arrays.ts'
@@ -48,7 +48,8 @@ export class Spool {
       segment.written += chunk.length
       this.bytes += chunk.length
     } catch (error) {
-      const fault = `The writes of the source cannot be stored in ${dirname(this.#directory)}: ${messageOf(error)}.`
+      const parent = TemporaryDirectory.parentOf(this.#directory)
+      const fault = `The writes of the source cannot be stored in ${parent}: ${messageOf(error)}.`
       throw exit(exitCodes.failed, `${fault} TMPDIR names another directory for them.`)
     }
   }
