@@ -102,8 +102,9 @@ function configurationFaults(pods) {
     const labels = Object.entries(metadata.labels).map(([name, value]) => [`metadata.labels['${name}']`, value])
     const fields = { 'metadata.name': metadata.name, ...Object.fromEntries(labels) }
     const env = {}
-    for (const { name, value, valueFrom } of spec.containers[0].env)
-      env[name] = value?.replace(/\$\((\w+)\)/g, (_, other) => env[other]) ?? fields[valueFrom.fieldRef.fieldPath]
+    // The API server leaves out an empty value.
+    for (const { name, value = '', valueFrom } of spec.containers[0].env)
+      env[name] = valueFrom ? fields[valueFrom.fieldRef.fieldPath] : value.replace(/\$\((\w+)\)/g, (_, one) => env[one])
     const args = [inRoot('dist', 'server', 'cli.js'), 'config', 'print', '-f', join(directory, 'config.yaml')]
     const { status, stdout, stderr } = spawnSync(process.execPath, args, {
       encoding: 'utf8',
