@@ -90,6 +90,7 @@ export const longParts = {
   'mixed-model': { tests: 'lib/campaigns/ system/library/metamorphic' },
   library: { tests: 'lib/ native-binding/' },
   simulation: { tests: 'server/cli/simulation/ system/cluster/simulation' },
+  commands: { tests: 'server/core/commands/' },
   server: { tests: 'server/' },
   'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/member-crashes' },
   'encrypted-faults': {
@@ -98,14 +99,18 @@ export const longParts = {
   'encrypted-damage': { tests: 'system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/repair' },
   encryption: { tests: 'system/library/campaigns/encrypted/' },
   damage: { tests: 'system/library/campaigns/' },
+  'library-kills': { tests: 'system/library/kill system/library/power-cut' },
   processes: { tests: 'system/library/ system/processes/ system/adapters/' },
   'shard-simulation': { tests: 'system/shards/simulation system/cluster/campaigns/' },
   transactions: { tests: 'system/cluster/transactions system/cluster/changes system/cluster/indexes' },
-  'cluster-load': { tests: 'system/cluster/noise system/cluster/drill system/cluster/archive', isTimed: true },
-  'cluster-kills': {
-    tests: `system/cluster/all-killed system/cluster/kill system/cluster/stop system/cluster/power-cut
-      system/cluster/partition system/cluster/clients system/cluster/exactly-once system/cluster/waits`,
+  'cluster-load': {
+    tests: 'system/cluster/noise system/cluster/drill system/cluster/archive system/server/console-browser',
     isTimed: true
+  },
+  'cluster-kills': { tests: 'system/cluster/kill system/cluster/stop system/cluster/partition', isTimed: true },
+  'cluster-restarts': {
+    tests: `system/cluster/all-killed system/cluster/power-cut system/cluster/clients system/cluster/exactly-once
+      system/cluster/waits`
   },
   languages: { tests: 'system/cluster/languages', isTimed: true },
   cluster: { tests: 'system/cluster/' },
