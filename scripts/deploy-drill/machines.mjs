@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { createCipheriv } from 'node:crypto'
 import { appendFileSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { output, run } from '../support/project.mjs'
 
 export class DrillError extends Error {}
@@ -128,6 +128,22 @@ export class Volume {
   }
 }
 
+/**
+ * Creates a control group below that of this process, in each hierarchy that systemd uses. Machines in the same group
+ * would share the groups of their services, and remove them from each other.
+ */
+function createControlGroups(name) {
+  const own = readFileSync('/proc/self/cgroup', 'utf8')
+  const hierarchies = { '': '', unified: '', systemd: 'name=systemd' }
+  return Object.entries(hierarchies).flatMap(([mount, controller]) => {
+    const path = new RegExp(`^\\d+:${controller}:(.*)$`, 'm').exec(own)?.[1] ?? ''
+    const parent = join('/sys/fs/cgroup', mount, path)
+    if (!existsSync(join(parent, 'cgroup.procs'))) return []
+    mkdirSync(join(parent, name))
+    return join(parent, name)
+  })
+}
+
 export class Machine {
   #child
   #ended
@@ -150,10 +166,15 @@ export class Machine {
       `--machine=${name}`,
       `--network-namespace-path=${network}`
     ]
-    this.#child = spawn('systemd-nspawn', ['--boot', '--register=no', '--keep-unit', ...place, ...binds], {
+    const groups = createControlGroups(`varve-drill-${process.pid}-${basename(out)}`)
+    const inGroups = 'while [ "$1" != -- ]; do echo $$ >"$1/cgroup.procs"; shift; done; shift; exec "$@"'
+    const command = ['systemd-nspawn', '--boot', '--register=no', '--keep-unit', ...place, ...binds]
+    this.#child = spawn('sh', ['-ec', inGroups, 'sh', ...groups, '--', ...command], {
       stdio: ['ignore', console, console]
     })
-    this.#ended = new Promise((resolve) => this.#child.once('exit', resolve))
+    this.#ended = new Promise((resolve) => this.#child.once('exit', resolve)).then(() => {
+      for (const group of groups) run('find', [group, '-type', 'd', '-delete'])
+    })
   }
 
   /** The id of the machine's first process, as the host sees it; undefined unless the machine runs. */
