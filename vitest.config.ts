@@ -39,6 +39,7 @@ const tidy = 'test/tidy.test.ts'
 const setup = 'test/support/setup.ts'
 /** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
 const shortRunFlags = ['--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
+// The long forms gain from inlining.
 if (!isLong) shortRunFlags.push('--no-turbo-inlining')
 const tier = process.env['VARVE_TIER']
 const outsideTier = filesOutside(tier)

@@ -108,6 +108,7 @@ export const longParts = {
     isTimed: true
   },
   'cluster-kills': { tests: 'system/cluster/kill system/cluster/stop system/cluster/partition', isTimed: true },
+  // These files check no duration.
   'cluster-restarts': {
     tests: `system/cluster/all-killed system/cluster/power-cut system/cluster/clients system/cluster/exactly-once
       system/cluster/waits`

@@ -60,7 +60,7 @@ export class TemporaryDirectory {
     }
   }
 
-  /** The directory in which the one with this `path` was created. */
+  /** The `parent` that `create` was given, from the `path` of its result. */
   static parentOf(path: string): string {
     return resolve(path, '..', '..')
   }

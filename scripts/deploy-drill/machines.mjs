@@ -135,13 +135,15 @@ export class Volume {
 function createControlGroups(name) {
   const own = readFileSync('/proc/self/cgroup', 'utf8')
   const hierarchies = { '': '', unified: '', systemd: 'name=systemd' }
-  return Object.entries(hierarchies).flatMap(([mount, controller]) => {
+  const groups = Object.entries(hierarchies).flatMap(([mount, controller]) => {
     const path = new RegExp(`^\\d+:${controller}:(.*)$`, 'm').exec(own)?.[1] ?? ''
     const parent = join('/sys/fs/cgroup', mount, path)
     if (!existsSync(join(parent, 'cgroup.procs'))) return []
     mkdirSync(join(parent, name))
     return join(parent, name)
   })
+  if (groups.length === 0) console.log('drill: the machines share a control group, so a service may fail to start')
+  return groups
 }
 
 export class Machine {

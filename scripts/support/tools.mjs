@@ -1,5 +1,5 @@
 // Installs packages that only some scripts need, and that are too large for `npm ci`: compilers, bundlers, and other
-// versions of Node.js and npm. They are installed only once: those of npm below .setup/tools/, Node.js in .cache/.
+// versions of Node.js and npm. Each is installed once: from npm below .setup/tools/, or from conda-forge in .cache/.
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CondaEnvironment } from './conda.mjs'

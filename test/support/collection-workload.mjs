@@ -6,7 +6,7 @@ import { drawsOf, randomOf } from './random.mjs'
 const nameOf = (n) => `${n}`.padEnd(n % 20 === 0 ? 300 : 100, '.')
 const byName = ([a], [b]) => (a < b ? -1 : 1)
 
-/** These limit the state. Each check reads all of it, and a campaign checks it a thousand times. */
+/** These limit the collections that grow fastest. Each check reads them whole, and a campaign has a thousand checks. */
 const [queueSize, pendingIds] = [1_000, 1_000]
 
 /** The operations in the order in which they first come. */

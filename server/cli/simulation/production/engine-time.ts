@@ -18,7 +18,7 @@ export class EngineTime {
   readonly #scheduler: Scheduler
   readonly #onTimer: (() => void) | undefined
   readonly #replaced = { monotonicMs: timers.monotonicMs, after: timers.after }
-  /** The scheduler keeps a cancelled timer until it is due. So it does not get the callback, which may hold a database. */
+  /** The callbacks stay here, because the scheduler keeps a cancelled timer until it is due, and a callback may hold a database. */
   readonly #pending = new Map<{ readonly atMs: number }, () => void>()
 
   constructor({ scheduler = new Scheduler(), startMs = 0, msPerReading = 0, onTimer }: EngineTimeOptions = {}) {
