@@ -12,7 +12,7 @@ import type { ServerOptions } from '../../../server/start/server.ts'
 import { scratch } from '../../support/directory.ts'
 import { connectTo } from '../support/ask.ts'
 import { LossyProxy } from '../support/lossy-proxy.ts'
-import { atEnd, served } from '../support/served.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 import { useCheapHashes, usersWith } from '../support/users.ts'
 import { codeOf, useFakeConnections } from './support/fake-connections.ts'
 
@@ -21,8 +21,7 @@ useCheapHashes()
 useFakeConnections()
 
 async function start(storage: DatabaseStoreOptions = {}, options: Partial<ServerOptions> = {}, path = scratch()) {
-  const store = await DatabaseStore.open(path, storage)
-  atEnd(() => store.close())
+  const store = await databaseStore(path, storage)
   const { address, view } = await served({ store, ...options })
   const client = await Client.connect({ ...address, ...(options.users && { password: 'secret' }) })
   atEnd(() => client.close())

@@ -1,15 +1,13 @@
 // An idle server sets few timers besides its tick of each second, and still reports expiries in time.
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { askLines } from '../support/ask.ts'
-import { atEnd, clientOf, FakeClock, served } from '../support/served.ts'
+import { clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 test('with expiring keys and fields, and a subscriber of expiries', async () => {
   const clock = new FakeClock()
-  const store = await DatabaseStore.open(scratch(), { clock: clock.dateMs })
-  atEnd(() => store.close())
+  const store = await databaseStore(scratch(), { clock: clock.dateMs })
   const after = vi.spyOn(clock as { after: FakeClock['after'] }, 'after')
   const server = await served({ store, clock, keyspaceEvents: 'Exh' })
   const [client, subscriber] = [await clientOf(server), await clientOf(server)]

@@ -8,7 +8,6 @@ import { isSubEntryKey, isTimerKey, ownerOf } from '../../../../lib/collections/
 import { Database } from '../../../../lib/database/database.ts'
 import { repair, restore, verify } from '../../../../lib/index.ts'
 import { Backups } from '../../../../server/core/backup/backups.ts'
-import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../../support/directory.ts'
 import { run as varve } from '../../cli/support/in-process.ts'
 import { type Call, outcomeOf } from '../../support/decoding-client.ts'
@@ -139,8 +138,7 @@ test('the change feed names the key of each change, and shows no head and no par
 
 test('on a full disk, nothing is added, and pops and deletes go on', async () => {
   const before = await filledWorld()
-  const store = await DatabaseStore.open(await stop(before), { diskReserveBytes: 2 ** 52 })
-  atEnd(() => store.close())
+  const store = await databaseStore(await stop(before), { diskReserveBytes: 2 ** 52 })
   await expect.poll(() => store.database.health, { interval: 5 }).toBe('stopped')
   const world = await worldOn(store)
   const { call } = world

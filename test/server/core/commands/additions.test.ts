@@ -7,7 +7,7 @@ import { scratch } from '../../../support/directory.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { startCluster } from '../../cluster/support/steered-cluster.ts'
 import { askLines, connectTo } from '../../support/ask.ts'
-import { atEnd, databaseStore, FakeClock, served } from '../../support/served.ts'
+import { databaseStore, FakeClock, served } from '../../support/served.ts'
 import { turns } from '../../support/turns.ts'
 
 const idsIn = (reply: string): number[] => [...reply.matchAll(/ (\d+)-0 /g)].map(([, id]) => Number(id))
@@ -69,8 +69,7 @@ test('WAITAOF counts the followers that have the writes, on every member and in 
 
 test('XREADGROUP CLAIM waits until an entry is idle, also behind consumers that claim later or never', async () => {
   const clock = new FakeClock()
-  const store = await DatabaseStore.open(scratch(), { clock: clock.dateMs })
-  atEnd(() => store.close())
+  const store = await databaseStore(scratch(), { clock: clock.dateMs })
   const server = await served({ store, clock })
   const ask = await connectTo(server.address)
   await ask('XGROUP CREATE s g 0 MKSTREAM')

@@ -6,7 +6,6 @@ import { expect, test, vi } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { Expiries } from '../../../../server/core/services/notifications/expiries.ts'
 import { ExpirySchedule } from '../../../../server/core/services/notifications/expiry-schedule.ts'
-import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { Store, StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { stopClock } from '../../../support/clock.ts'
@@ -94,8 +93,7 @@ test.each([
 })
 
 test('the times on disk are encrypted if the database is', async () => {
-  const store = await DatabaseStore.open(scratch(), { encryptionKey: '1a'.repeat(32) })
-  atEnd(() => store.close())
+  const store = await databaseStore(scratch(), { encryptionKey: '1a'.repeat(32) })
   const pass = stopClock()
   await store.write(Array.from({ length: 50 }, (_, i) => put(`marked-key-${i}`, 1_000)))
   const { expired } = listen(store, 1)

@@ -5,7 +5,6 @@ import { CommandRefusal } from '../../../../server/core/commands/base/keyspace.t
 import { estimateOf } from '../../../../server/core/commands/hyperloglog/estimate.ts'
 import { ElementHash } from '../../../../server/core/commands/hyperloglog/hash.ts'
 import { registerCount, Sketch } from '../../../../server/core/commands/hyperloglog/sketch.ts'
-import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { WriteLock } from '../../../../server/core/store/write-lock.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -13,7 +12,7 @@ import { type Ask, connectTo } from '../../support/ask.ts'
 import { damaged } from '../../support/damaged-sketches.ts'
 import { randomOf } from '../../support/random.ts'
 import { requestOf } from '../../support/raw-client.ts'
-import { atEnd, databaseStore, served } from '../../support/served.ts'
+import { databaseStore, served } from '../../support/served.ts'
 import { useCheapHashes, usersWith } from '../../support/users.ts'
 
 useCheapHashes()
@@ -128,8 +127,7 @@ test('after a restart on a full disk, PFCOUNT works and PFADD is refused', async
   expect(await (await connectTo(server.address))('PFADD h', ...elements)).toBe(':1')
   await server.stop()
   await before.close()
-  const store = await DatabaseStore.open(path, { diskReserveBytes: 2 ** 52 })
-  atEnd(() => store.close())
+  const store = await databaseStore(path, { diskReserveBytes: 2 ** 52 })
   await expect.poll(() => store.database.health, { interval: 5 }).toBe('stopped')
   const ask = await connectTo((await served({ store })).address)
   expect([await ask('PFCOUNT h'), await ask('PFADD h 7'), await isCached(ask)]).toEqual([':29850', ':0', false])

@@ -1,9 +1,8 @@
 // The scripts and transactions that go on with a full disk, and above maxmemory.
 import { expect, test, vi } from 'vitest'
-import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../../support/directory.ts'
 import { type Ask, connectTo } from '../../support/ask.ts'
-import { atEnd, databaseStore, served } from '../../support/served.ts'
+import { databaseStore, served } from '../../support/served.ts'
 import { eventually, longPrefix } from '../scripts/support.ts'
 
 async function start(isFull: boolean) {
@@ -13,8 +12,7 @@ async function start(isFull: boolean) {
   await (await connectTo(first.address))('RPUSH l a b c d e f g h i j k')
   await first.stop(0)
   await roomy.close()
-  const store = await DatabaseStore.open(path, isFull ? { diskReserveBytes: 2 ** 52 } : {})
-  atEnd(() => store.close())
+  const store = await databaseStore(path, isFull ? { diskReserveBytes: 2 ** 52 } : {})
   if (isFull) await expect.poll(() => store.database.health, eventually).toBe('stopped')
   return { store, ask: await connectTo((await served({ store, dataBytesMax: isFull ? 0 : 1 })).address) }
 }

@@ -8,7 +8,7 @@ import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
 import { type Call, callOf, type Words } from '../../support/decoding-client.ts'
 import { declaring, pipeline, schemaField, settled, withProbes } from '../../support/index-probes.ts'
 import { type Random, randomOf } from '../../support/random.ts'
-import { atEnd, served } from '../../support/served.ts'
+import { atEnd, databaseStore, served } from '../../support/served.ts'
 
 const rounds = campaign('indexes of a server', { short: 6, long: 300 })
 const databases = [0, 1]
@@ -135,8 +135,7 @@ async function verify(port: number, pass?: () => unknown): Promise<void> {
 test('a single server keeps its indexes, also with cold caches after restarts', async () => {
   const [workload, path] = [new Workload(), scratch()]
   for (let round = 0; round < rounds; ) {
-    const store = await DatabaseStore.open(path)
-    atEnd(() => store.close())
+    const store = await databaseStore(path)
     const server = await served({ store, ...withProbes })
     for (const end = round + 3; round < end; round++) {
       await workload.round(server.address.port)

@@ -7,7 +7,7 @@ import { seedOf } from '../../../support/campaign.ts'
 import { scratch } from '../../../support/directory.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { type Ask, connectTo } from '../../support/ask.ts'
-import { atEnd, databaseStore, served } from '../../support/served.ts'
+import { databaseStore, served } from '../../support/served.ts'
 import { table } from './support/commands.ts'
 
 async function expectOnlyRemovals(ask: Ask): Promise<void> {
@@ -26,8 +26,7 @@ test('a single server with a full disk accepts removals, and tells a session to 
   const id = /\d+-[0-9a-f]{16}/.exec(await (await connectTo(first.address))('VARVE.SESSION OPEN'))?.[0]
   await first.stop(0)
   await roomy.close()
-  const store = await DatabaseStore.open(path, { diskReserveBytes: 2 ** 52 })
-  atEnd(() => store.close())
+  const store = await databaseStore(path, { diskReserveBytes: 2 ** 52 })
   await expect.poll(() => store.database.health, { timeout: 30_000, interval: 5 }).toBe('stopped')
   const ask = await connectTo((await served({ store, commands: table })).address)
   expect(await ask(`VARVE.ONCE ${id} 1 1 SHRINK k`)).toBe('-NOSESSION the disk has no room for the session')
