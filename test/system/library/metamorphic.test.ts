@@ -12,7 +12,7 @@ import { campaign, isInstrumented, isLong, report, seedOf } from '../../support/
 
 const size = campaign('metamorphic', {
   short: { programs: 2, operations: 5_600 },
-  long: { programs: 25, operations: 5_600 },
+  long: { programs: 50, operations: 5_600 },
   instrumented: { programs: 1, operations: 400 }
 })
 const spaces = 3
