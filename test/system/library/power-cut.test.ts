@@ -3,7 +3,10 @@
 //
 // There are two kinds of cuts: the kernel shuts the file system down, which leaves the disk unchanged; and simulated
 // drives lose all or a part of their write cache.
-import { mkdirSync } from 'node:fs'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { verify } from '../../../lib/repair/verify.ts'
@@ -11,6 +14,7 @@ import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { skipUnless } from '../../support/skip.ts'
+import { tracked } from '../../support/varve.ts'
 import { Drive, drivesNeed, hasDrives } from '../support/drive.ts'
 import { diskKinds } from '../support/file-systems.ts'
 import { hasPowerSwitch, PowerDisk, powerSwitchNeeds } from '../support/power.ts'
@@ -117,5 +121,24 @@ test.runIf(skipUnless('power cuts of drives', hasDrives, drivesNeed)).each(diskK
   async (kind) => {
     await using disk = await Drive.start(kind)
     await cutAgainAndAgain(`power cuts of drives with ${kind}`, disk)
+  }
+)
+
+// Other tests start processes in mount namespaces of their own, which begin with a copy of every mount.
+test.runIf(skipUnless('power cuts of drives', hasDrives, drivesNeed))(
+  'a drive loses its power also if another mount namespace holds its file system',
+  async () => {
+    await using disk = await Drive.start('ext4')
+    const holder = tracked(spawn('unshare', ['--mount', 'sh', '-c', 'echo; cat']))
+    await once(holder.stdout, 'data')
+    disk.cut(seed)
+    // This fails, or it changes only the kernel's cache.
+    spawnSync('mkdir', [disk.directory])
+    spawnSync('sync', ['--file-system', dirname(disk.directory)])
+    disk.restore()
+    expect(existsSync(disk.directory)).toBe(false)
+    mkdirSync(disk.directory)
+    holder.stdin.end()
+    await once(holder, 'close')
   }
 )

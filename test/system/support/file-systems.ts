@@ -1,6 +1,6 @@
 // Mounts file systems of several kinds for a test and removes them afterwards. This requires root.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hasCommand, isRoot } from '../../support/skip.ts'
@@ -69,8 +69,10 @@ export class Mounts {
     return this.mount(kind, '-o', options, image)
   }
 
+  /** Unmounts and removes a mount point. The removal also detaches the copies that other mount namespaces hold. */
   unmount(path: string): void {
     run('umount', path)
+    rmdirSync(path)
     this.#mounted.splice(this.#mounted.indexOf(path), 1)
   }
 
