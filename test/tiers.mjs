@@ -65,7 +65,7 @@ export const longOnly = `long/
   system/library/campaigns/copy-faults system/library/campaigns/disk-full system/library/campaigns/random-indexes
   system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/faults
   system/library/campaigns/encrypted/member-crashes system/library/campaigns/encrypted/mixed-model
-  system/library/campaigns/encrypted/repair
+  system/library/campaigns/encrypted/repair system/library/campaigns/encrypted/short-writes
   system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
   system/library/release-orders system/library/sharing
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
@@ -92,9 +92,12 @@ export const longParts = {
   simulation: { tests: 'server/cli/simulation/ system/cluster/simulation' },
   commands: { tests: 'server/core/commands/' },
   server: { tests: 'server/' },
-  'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/member-crashes' },
+  'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/short-writes' },
   'encrypted-faults': {
-    tests: 'system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/member-crashes'
+    tests: 'system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/short-writes'
+  },
+  'member-crashes': {
+    tests: 'system/library/campaigns/member-crashes system/library/campaigns/encrypted/member-crashes'
   },
   'encrypted-damage': { tests: 'system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/repair' },
   encryption: { tests: 'system/library/campaigns/encrypted/' },
