@@ -28,6 +28,7 @@ jobs:
       - run: >
           apt-get update -qq && sed 's/#.*//' scripts/debian-packages.txt | xargs apt-get install -y -qq --no-install-recommends
           qemu-user-static libstdc++6-arm64-cross musl g++-mingw-w64-x86-64-posix wine64 valgrind
+          systemd-container debootstrap
       # The checks install Node.js, servers and other programs with micromamba.
       - uses: mamba-org/setup-micromamba@v2
         with:
