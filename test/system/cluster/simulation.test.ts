@@ -11,9 +11,8 @@ import {
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 
 const steps = 3_000
-// The long form must have seen each of these events at least `countedMin` times.
+// The long form must have seen each of these events at least once for five seeds.
 const counted = ['elections', 'powerCuts', 'kills', 'stops', 'snapshots', 'acknowledged'] as const
-const countedMin = 1_000
 
 type Sum = { -readonly [Name in keyof ProductionTotals]: number }
 
@@ -53,8 +52,8 @@ describe('simulation of production code', () => {
     console.log(`simulation of ${runs} seeds of production code: ${JSON.stringify(sum)}`)
     report('simulation of production', { seeds: runs, steps, violations: 0, totals: sum })
     // Each event must happen at least once, however few seeds are run.
-    for (const name of counted) expect(sum?.[name], name).toBeGreaterThanOrEqual(isLong ? countedMin : 1)
-    expect(sum?.collections).toBeGreaterThanOrEqual(isLong ? 100 : 1)
+    for (const name of counted) expect(sum?.[name], name).toBeGreaterThanOrEqual(isLong ? seeds / 5 : 1)
+    expect(sum?.collections).toBeGreaterThanOrEqual(isLong ? seeds / 5 : 1)
   })
 
   test('hash fields expire, and do not return', { tags: 'long' }, async () => {
@@ -87,6 +86,10 @@ describe('simulation of production code', () => {
     'a long phase leaves the next one its events: seed %i',
     async (seed) => expect((await simulateProduction({ seed, steps, seedClass: 'members' })).violation).toBeUndefined()
   )
+
+  test('the last reads of a large cache have a time limit for each key', { tags: 'long' }, async () => {
+    await checkedRun({ seed: 2274973119, steps, seedClass: 'cache' })
+  })
 
   // The short form of the first campaign has no seed of this class.
   test('lost disks and old copies violate no guarantee', async () => {

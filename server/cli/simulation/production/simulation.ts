@@ -263,6 +263,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
     if (this.#seedClass.tuning.transactionClients !== undefined) this.#transactions.readAll()
     yield until('reads from a leader without writes', () => clients.completedMin > completedThen)
     clients.isStopped = true
+    yield* this.#transactions.untilAllRead()
     yield until('an end of open reads', () => clients.isIdle && this.#transactions.isIdle)
   }
 

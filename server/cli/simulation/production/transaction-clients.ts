@@ -2,6 +2,7 @@
 // client keeps its connection until an operation fails, and then opens another.
 import { Queues } from '../queues.ts'
 import type { Random } from '../random.ts'
+import { type Phase, until } from '../runner.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Workload } from '../transactions.ts'
 
@@ -22,6 +23,8 @@ export class TransactionClients<Connection extends { close(): void }> {
   isStopped = false
   readonly #context: ClientsContext<Connection>
   #working = 0
+  /** The number of objects that `readAll` has not read yet. */
+  #unread = 0
 
   constructor(workload: Workload<Connection>, context: ClientsContext<Connection>) {
     this.workload = workload
@@ -53,15 +56,23 @@ export class TransactionClients<Connection extends { close(): void }> {
 
   readAll(): void {
     const { objectCount } = this.workload
-    let object = 0
+    this.#unread = objectCount
     void this.#work(
-      () => object === objectCount,
+      () => this.#unread === 0,
       async (connection) => {
-        const isRead = await this.workload.read(connection, object)
-        if (isRead) object++
+        const isRead = await this.workload.read(connection, objectCount - this.#unread)
+        if (isRead) this.#unread--
         return isRead
       }
     )
+  }
+
+  /** Waits for `readAll`. A long run has thousands of objects, so each read has a time limit of its own. */
+  *untilAllRead(): Generator<Phase> {
+    while (this.#unread > 0) {
+      const unread = this.#unread
+      yield until('a last read of an object', () => this.#unread < unread)
+    }
   }
 
   think(): Promise<void> {

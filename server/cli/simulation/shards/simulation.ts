@@ -196,6 +196,7 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
     for (const group of groups) for (const node of group.nodes) group.restart(node)
     yield until('a next leader in each shard', () => groups.every(hasConverged))
     for (const clients of this.#clients) clients.readAll()
+    for (const clients of this.#clients) yield* clients.untilAllRead()
     yield until('an end of the last reads', () => this.#isAtRest())
   }
 
