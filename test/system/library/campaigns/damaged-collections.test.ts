@@ -71,9 +71,10 @@ function change(store: WatchedStore, type: PlainType, count: number, addedShare:
 /** The states of a collection that grows to three levels, and then changes. */
 function historyOf(type: PlainType): State[] {
   const store = new WatchedStore(seed)
-  // The leaves of a list hold twice as many of these names.
-  const first = type === 'list' ? 200 : 100
-  return [first, 2 * first, 20, 20, 3, 1].map((count, i) => {
+  // The leaves of a list hold twice as many of these names. Each head must count more than `fewSubEntriesMax` pages,
+  // because the delete of a smaller list removes only the pages that its head knows.
+  const [first, second] = type === 'list' ? [400, 200] : [100, 200]
+  return [first, second, 20, 20, 3, 1].map((count, i) => {
     change(store, type, count, i < 2 ? 1 : 0.7)
     return { head: store.get(key) as Entry, subEntries: new Map(store.subEntries) }
   })
@@ -165,10 +166,12 @@ describe.each(plainTypes)('a damaged %s', (type) => {
 it.each(['list', 'sortedSet'] as const)('the pages of a %s may refer to each other in any way', (type) => {
   const last = historyOf(type).at(-1) as State
   const pages = [...last.subEntries.keys()].filter((name) => name[0] === '\x01' && name[13] === '\0')
+  // A long element has a page of its own. Other bytes in that page are another element, and no damage.
+  const ofTree = pages.filter((name) => last.subEntries.get(name)?.length !== nameAt(0).length)
   for (let number = 0; number < cases; number++) {
     const store = storeWith(last, number)
-    const any = (): string => pages[store.below(pages.length)] as string
-    for (let i = 0; i < 10; i++) store.subEntries.set(any(), last.subEntries.get(any()) as Buffer)
+    const oneOf = (names: readonly string[]): string => names[store.below(names.length)] as string
+    for (let i = 0; i < 10; i++) store.subEntries.set(oneOf(ofTree), last.subEntries.get(oneOf(pages)) as Buffer)
     expect(isRefused(() => finish(verifyCollection(opened(store, type))))).toBe(true)
     isRefused(() => elementsOf(opened(store, type)))
     finish(rebuild(opened(store, type)))
