@@ -53,6 +53,8 @@ function runTests() {
     env: {
       VARVE_TEST_SUMMARY: '',
       VARVE_INSTRUMENTED: '1',
+      // The short forms are sized for their fixed seeds, with which the figures also repeat.
+      VARVE_SEED: '',
       VARVE_SOURCES: '1',
       ...(existsSync(binding) ? { VARVE_NATIVE_BINDING: binding } : {})
     }

@@ -1,8 +1,10 @@
 // Users for tests. The password of each is its name.
 import crypto from 'node:crypto'
+import { syncBuiltinESMExports } from 'node:module'
 import { vi } from 'vitest'
 import { Users } from '../../../server/core/auth/users.ts'
 import { commands } from '../../../server/core/commands/table.ts'
+import { atEndOfFile } from '../../support/cleanup.ts'
 
 /**
  * Lowers the cost of scrypt until setup.ts restores the mocks after the file, which saves tens of milliseconds for each
@@ -13,6 +15,9 @@ export function useCheapHashes(): void {
   vi.spyOn(crypto, 'scrypt').mockImplementation((password, salt, length, options, done) =>
     scrypt(password, salt, length, { ...options, N: 16 }, done)
   )
+  // The sources, which coverage runs, import the function by its name.
+  syncBuiltinESMExports()
+  atEndOfFile(syncBuiltinESMExports)
 }
 
 export async function usersWith(name: string, rules: string): Promise<Users> {
