@@ -83,6 +83,8 @@ const thresholds = {
   'zset-max-listpack-entries': 128,
   'zset-max-listpack-value': 64
 }
+/** Undoes the settings of a round. */
+export const defaultThresholds: Words = ['CONFIG', 'SET', ...Object.entries(thresholds).flat().map(String)]
 
 /** For the commands that add members: the threshold for their number, and the words for each. */
 const additions: Readonly<Record<string, readonly [threshold: string, width: number]>> = {
@@ -111,13 +113,13 @@ export class Round {
     this.#lexScore = random.pick(['0', '-1.5', 'inf'])
   }
 
-  /** Empties the server, sets the thresholds and creates the collections. */
+  /** Sets the thresholds and creates the collections. */
   opening(): Words[] {
     const isLowered = this.size < 20 && this.oneIn(3)
     if (isLowered) this.#thresholds = new Map(Object.keys(thresholds).map((name) => [name, this.random.below(8)]))
     const settings = [...this.#thresholds].flat().map(String)
     const filled = Object.entries(keysOf).flatMap(([kind, keys]) => keys.map((key) => this.filled(kind as Kind, key)))
-    return [['FLUSHALL'], ['CONFIG', 'SET', ...settings], ['SET', 'text', '1'], ...filled]
+    return [['CONFIG', 'SET', ...settings], ['SET', 'text', '1'], ...filled]
   }
 
   /** A command that adds about `size` different members. */
@@ -454,6 +456,15 @@ function mutated(r: Round, words: Words): Words {
 export const wholeOf = (name: string, key: string): Words =>
   name.startsWith('Z') ? ['ZRANGE', key, '0', '-1', 'WITHSCORES'] : [name.startsWith('H') ? 'HGETALL' : 'SMEMBERS', key]
 
+/** Redis 7.0 and varve accept a weight that is empty or begins with a space. Redis 8.8 refuses it. */
+function withoutBlankWeights(r: Round, sort: Words): Words[] {
+  if (sort.includes('BY')) return keysOf.hash.map((key) => ['HSET', key, 'm1', r.ordinaryScore()])
+  if (sort.includes('ALPHA')) return []
+  const blanks = ['', ' 1']
+  const ofLists = blanks.map((blank) => ['LREM', 'kept', '0', blank])
+  return [['SREM', 'kept', ...blanks], ['ZREM', 'kept', ...blanks], ...ofLists]
+}
+
 /** A command, with those before and after it that collection-replies.ts needs to judge its reply. */
 export function someCommands(r: Round): Words[] {
   if (r.oneIn(60)) return [r.pick(onStrings)(r)]
@@ -471,8 +482,10 @@ export function someCommands(r: Round): Words[] {
   if (/^(HGETALL|HKEYS|HVALS|SMEMBERS)$/.test(name)) return [encoding, words]
   if (/^.(SCAN|RAND)/.test(name)) return [wholeOf(name, key), encoding, words]
   // SORT in Redis changes the encoding of its source, and fails after a number that was out of range, which ZADD resets.
-  if (name.startsWith('SORT') && words.length > 1)
-    return [['COPY', key, 'kept'], ['ZADD', 'missing', 'XX', '1', 'm'], words.with(1, 'kept'), ['DEL', 'kept']]
+  if (name.startsWith('SORT') && words.length > 1) {
+    const prepared = [['COPY', key, 'kept'], ...withoutBlankWeights(r, words), ['ZADD', 'missing', 'XX', '1', 'm']]
+    return [...prepared, words.with(1, 'kept'), ['DEL', 'kept']]
+  }
   // The servers pop different members, so both get the set back.
   if (name === 'SPOP')
     return [['COPY', key, 'kept'], wholeOf(name, key), encoding, words, wholeOf(name, key), ['RENAME', 'kept', key]]

@@ -7,11 +7,12 @@ import { Server } from '../../../server/start/server.ts'
 import { differences, differencesOf, respelled } from '../../server/core/commands/differences.ts'
 import { neverBusy } from '../../server/core/scripts/support.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
-import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
+import { defaultThresholds, Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
 import { RawClient, type Request, requestOf } from '../../server/support/raw-client.ts'
 import type { RedisServer } from '../../server/support/redis-server.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
 import { redis8 } from '../redis/support/products.ts'
 import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
@@ -152,6 +153,10 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
     const [pair, listeners] = [await connectBoth(), await connectBoth()]
     await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
     const rounds = new Rounds(pair, listeners)
+    atEnd(async () => {
+      await askBoth(pair, [requestOf(...defaultThresholds), requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
     // Even the short form plays each shape. Afterwards, small shapes come more often, because they take less time.
     const small = shapes.filter(({ sizes }) => Math.max(...sizes) < 100)
     for (let i = 0; i < shapes.length || rounds.count < collectionCommandsMin; i++) {
@@ -168,8 +173,6 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
       expect(names.filter((name) => !rounds.succeeded.has(name.toUpperCase()))).toEqual([])
     }
     report('differential collections', { commands: rounds.count })
-    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
-    for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
   })
 
   test.each([2, 3])('answer commands with thousands of elements alike, in RESP%i', async (version) => {
