@@ -19,7 +19,7 @@ afterAll(() => {
 })
 
 describe('mutants of the library', () => {
-  test.each(mixedMutants)('detects a library that $name', { timeout: 10 * huntSeconds * 1000 }, async (mutant) => {
+  test.each(mixedMutants)('detects a library that $name', async (mutant) => {
     const result = await hunts.hunt(mutate(sources, mutant), { seconds: huntSeconds, form: 'library' })
     // Without the last steps, which contain paths of this machine.
     const [sentence = ''] = (result.sentence ?? '').split('\n')

@@ -19,7 +19,7 @@ afterAll(() => {
 })
 
 describe('mutants of turns', () => {
-  test.each(turnMutants)('detects a server that $name', { timeout: 10 * huntSeconds * 1000 }, async (mutant) => {
+  test.each(turnMutants)('detects a server that $name', async (mutant) => {
     const result = await hunts.hunt(mutate(sources, mutant), { seconds: huntSeconds, form: 'turns' })
     const [sentence = ''] = (result.sentence ?? '').split('\n')
     console.log(`${mutant.name}: ${result.promised ?? 'NOT SEEN'} after ${result.seeds} seeds. ${sentence}`)

@@ -12,7 +12,17 @@ import { type Stored, spaceIn } from './model.ts'
 import { check, Violation } from './promises.ts'
 import { overlapReleases, shareProcesses } from './sharing.ts'
 import { type Crash, historyBytes, World } from './world.ts'
-import { burst, changeExpiry, clear, compressSpace, deleteLargeRange, dropSpace, load, write } from './writes.ts'
+import {
+  burst,
+  changeExpiry,
+  clear,
+  compressSpace,
+  deleteLargeRange,
+  dropSpace,
+  load,
+  ttlMsMax,
+  write
+} from './writes.ts'
 
 type Work = (world: World) => Promise<unknown>
 type Step = readonly [
@@ -78,6 +88,7 @@ const steps: readonly Step[] = [
   [3, 'kill', (world) => crash(world, 'kill')],
   [4, 'power cut', (world) => crash(world, 'power cut')],
   [1, 'continue with a checkpoint', (_, copies) => copies.useCheckpoint()],
+  [1, 'let the last puts before a checkpoint expire', expireInCheckpoint],
   [2, 'copy the files', (_, copies) => copies.copyFiles()],
   ...(['backup', 'restore', 'checkpoint', 'repair'] as const).flatMap((verb): Step[] => [
     [1, verb, (_, copies) => copies[verb]('library')],
@@ -151,6 +162,17 @@ async function checkMirror(world: World, mirror: Mirror): Promise<void> {
   // This reports the error that has ended the feed, if there is one.
   else if (difference() !== undefined) await host.run(mirror.leave())
   check('a mirror equals the database', difference() === undefined, `In ${mirror.name}, ${difference()}.`)
+}
+
+/** The checkpoint lacks the log of these puts, and the mirrors hold their entries before they expire. */
+async function expireInCheckpoint(world: World, copies: Copies): Promise<void> {
+  await world.host.run(burst(world))
+  await copies.checkpoint('library')
+  await copies.useCheckpoint()
+  for (const mirror of world.mirrors) await checkMirror(world, mirror)
+  world.tell(`${ttlMsMax} ms pass`)
+  world.host.nowMs += ttlMsMax
+  for (const mirror of world.mirrors) await checkMirror(world, mirror)
 }
 
 async function checkIndexes(world: World): Promise<void> {

@@ -21,9 +21,11 @@ export function somePerson({ below, oneOf }: World): Person {
   }
 }
 
+export const ttlMsMax = 8000
+
 export function someEntry(world: World, space: string): Entry {
   const isJson = space !== 'notes' || world.below(5) > 0
-  const expiresAt = world.below(4) === 0 ? Date.now() + 1 + world.below(8000) : undefined
+  const expiresAt = world.below(4) === 0 ? Date.now() + 1 + world.below(ttlMsMax) : undefined
   return entryOf(isJson ? JSON.stringify(somePerson(world)) : `note ${world.below(1e6)}`, expiresAt)
 }
 

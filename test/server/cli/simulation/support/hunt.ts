@@ -9,6 +9,8 @@ import { compile } from './mutants.ts'
 
 const hunter = fileURLToPath(new URL('hunt.mjs', import.meta.url))
 const root = fileURLToPath(new URL('../../../../../', import.meta.url))
+/** A hunt ends by its processor time, however busy the machine is. One that takes this long hangs. */
+const hangMs = 3_600_000
 const manifest = {
   name: 'varve',
   version: '0.0.0',
@@ -62,7 +64,7 @@ export class Hunts {
       writeFileSync(target, text === this.#sources.get(path) ? (this.#compiled.get(path) ?? '') : compile(path, text))
     }
     const args = [hunter, folder, form, seedClass, String(seconds), String(firstSeed)]
-    const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 4 * seconds * 1000 + 60_000 })
+    const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: hangMs })
     return JSON.parse(stdout)
   }
 
