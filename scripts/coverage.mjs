@@ -13,6 +13,8 @@ import { helpIfAsked } from './support/help.mjs'
 import { exitNotThere, filesUnder, inRoot, output, root, run, runTool } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
+// The short forms are sized for their fixed seeds.
+delete process.env.VARVE_SEED
 
 const percentMin = 90
 const ignoresMax = 10
@@ -53,8 +55,6 @@ function runTests() {
     env: {
       VARVE_TEST_SUMMARY: '',
       VARVE_INSTRUMENTED: '1',
-      // The short forms are sized for their fixed seeds, with which the figures also repeat.
-      VARVE_SEED: '',
       VARVE_SOURCES: '1',
       ...(existsSync(binding) ? { VARVE_NATIVE_BINDING: binding } : {})
     }
