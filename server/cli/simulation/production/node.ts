@@ -78,6 +78,8 @@ export class ProductionNode {
   #server: SimulatedServer | undefined
   #transfers: Transfers | undefined
   #notedIndex = 0
+  /** A copy from a cloned cluster has committed the entries up to here in another history. */
+  #foreignIndex = 0
 
   constructor(id: NodeId, host: Host, context: NodeContext, random: Random) {
     this.id = id
@@ -318,6 +320,7 @@ export class ProductionNode {
     if (settings.hasServer) this.#startServer(store, isAlive)
     this.#transfers = transfers
     this.#notedIndex = 0
+    this.#foreignIndex = this.sent.isOldCopy ? Math.max(member.applied.index, member.log.hardState.commit) : 0
     const drift = Math.round((tickMs * this.#random.between(-driftPercent, driftPercent)) / 100)
     this.#tickAfter(this.#random.between(1, tickMs), Math.max(1, tickMs + drift))
   }
@@ -417,7 +420,7 @@ export class ProductionNode {
     if (applied === undefined || applied.index === this.#notedIndex) return
     this.#notedIndex = applied.index
     this.#context.trace.note('applied', this.id, applied.index, applied.sequence)
-    this.#context.applied(this.id, applied)
+    if (applied.index > this.#foreignIndex) this.#context.applied(this.id, applied)
   }
 }
 
