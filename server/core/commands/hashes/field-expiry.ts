@@ -260,6 +260,7 @@ const hsetex: Command = {
     hash.isCompact &&= count <= db.collections.thresholds.hashEntries
     // A time that has passed leaves missing fields as they are, but has the same events.
     hash.isChanged = true
+    if (!hash.isStored && !hash.exists) db.notify('new', hash.key)
     yield* saveInSlices(db, hash, 'hset', atMs === undefined ? undefined : eventOf(db, atMs))
     return integerReply(countsNew ? added : 1)
   }

@@ -84,6 +84,15 @@ test('the replies and events of the commands', async () => {
   await expectEvents(subscriber, 'hset hexpire hpersist hexpire hexpire hincrby hset hset hpersist hdel hdel hdel del')
 })
 
+test('HSETEX with a time that has passed reports a missing key as new, as Redis does', async () => {
+  const { ask, connect } = await started()
+  await ask('CONFIG SET notify-keyspace-events Kghn')
+  const subscriber = await connect()
+  await subscriber('PSUBSCRIBE *')
+  await askLines(ask.peer, 'HSETEX h EX 0 FIELDS 1 a 1', 'HSET h a 1', 'HSETEX h EX 0 FIELDS 1 a 1')
+  await expectEvents(subscriber, 'new hset hdel del new hset hset hdel del')
+})
+
 test.each(['SET h v KEEPTTL', 'MSETEX 1 h v KEEPTTL'])('%s keeps the expiry of the key only', async (line) => {
   const { ask } = await started()
   const hash = ['DEL h', 'HSETEX h PX 100 FIELDS 1 a 1']
