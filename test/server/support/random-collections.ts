@@ -458,8 +458,11 @@ export const wholeOf = (name: string, key: string): Words =>
 
 /** Redis 7.0 and varve accept a weight that is empty or begins with a space. Redis 8.8 refuses it. */
 function withoutBlankWeights(r: Round, sort: Words): Words[] {
-  if (sort.includes('BY')) return keysOf.hash.map((key) => ['HSET', key, 'm1', r.ordinaryScore()])
-  if (sort.includes('ALPHA')) return []
+  const by = sort.includes('BY') ? sort[sort.indexOf('BY') + 1] : undefined
+  const weigh = (key: string): Words =>
+    r.oneIn(4) ? ['HDEL', key, 'm1'] : ['HSET', key, 'm1', r.oneIn(8) ? 'x' : r.ordinaryScore()]
+  if (by === 'h*->m1') return keysOf.hash.map(weigh)
+  if (by !== undefined || sort.includes('ALPHA')) return []
   const blanks = ['', ' 1']
   const ofLists = blanks.map((blank) => ['LREM', 'kept', '0', blank])
   return [['SREM', 'kept', ...blanks], ['ZREM', 'kept', ...blanks], ...ofLists]

@@ -11,10 +11,11 @@ describe('simulation of shards', () => {
     const seeds = campaign('simulation of shards', { short: shardClasses.length, long: 600 })
     const first = seedOf('simulation of shards')
     const sums: Record<string, number> = {}
-    // The long form must see each event, such as a kill of either leader after each step, once for a hundred seeds.
-    const tooRare = (): string[] =>
-      Object.keys(sums).filter((name) => isLong && name !== 'undecided' && (sums[name] ?? 0) <= seeds / 100)
+    // The long form must see each event, such as a kill of either leader after each step, more than once per 100
+    // seeds. Further seeds run while one is too rare.
     let runs = 0
+    const tooRare = (): string[] =>
+      Object.keys(sums).filter((name) => isLong && name !== 'undecided' && (sums[name] ?? 0) <= runs / 100)
     for (; runs < seeds || (tooRare().length > 0 && runs < 2 * seeds); runs++) {
       const seed = first + runs
       const { violation, totals } = await simulateShards({ seed, steps: 3_000 })

@@ -92,7 +92,8 @@ export const mixedMutants: readonly MixedMutant[] = [
   ),
   mutant(
     'trusts the source text of an index function',
-    [scan, 'a transaction is serializable'],
+    // A second process can notice the wrong index first, and refuses to use it.
+    [scan, 'a transaction is serializable', 'no call fails'],
     'lib/indexes/local/indexed-space.ts',
     'if (!agreesWithIndex(live, hasMark',
     'if (false && !agreesWithIndex(live, hasMark'

@@ -21,6 +21,7 @@ export function somePerson({ below, oneOf }: World): Person {
   }
 }
 
+/** Of a put. */
 export const ttlMsMax = 8000
 
 export function someEntry(world: World, space: string): Entry {

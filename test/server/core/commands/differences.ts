@@ -136,6 +136,14 @@ export const differences: readonly Difference[] = [
     ]
   },
   {
+    name: 'blank weights',
+    reason: 'SORT accepts a weight that is empty or begins with a space, as Redis 7.0 does',
+    example: [
+      ['RPUSH', 'l', '', ' 1'],
+      ['SORT', 'l']
+    ]
+  },
+  {
     name: 'the time of a reply',
     reason: 'two servers do not answer in the same millisecond',
     example: [],

@@ -71,8 +71,8 @@ function change(store: WatchedStore, type: PlainType, count: number, addedShare:
 /** The states of a collection that grows to three levels, and then changes. */
 function historyOf(type: PlainType): State[] {
   const store = new WatchedStore(seed)
-  // The leaves of a list hold twice as many of these names. Each head must count more than `fewSubEntriesMax` pages,
-  // because the delete of a smaller list removes only the pages that its head knows.
+  // Each head of the list counts more than `fewSubEntriesMax` pages. The delete of a smaller list removes only the pages
+  // that its head knows, so newer ones would stay on the disk unless the list was rebuilt first.
   const [first, second] = type === 'list' ? [400, 200] : [100, 200]
   return [first, second, 20, 20, 3, 1].map((count, i) => {
     change(store, type, count, i < 2 ? 1 : 0.7)

@@ -1,4 +1,4 @@
-// A disk call fails and has no effect.
+// A disk call fails before it has changed anything.
 import { campaign } from '../../../support/campaign.ts'
 import { testFaults } from './support/faults.ts'
 

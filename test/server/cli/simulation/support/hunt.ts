@@ -10,7 +10,7 @@ import { compile } from './mutants.ts'
 const hunter = fileURLToPath(new URL('hunt.mjs', import.meta.url))
 const root = fileURLToPath(new URL('../../../../../', import.meta.url))
 /** A hunt ends by its processor time, however busy the machine is. One that takes this long hangs. */
-const hangMs = 3_600_000
+const hangMs = 1_800_000
 const manifest = {
   name: 'varve',
   version: '0.0.0',
