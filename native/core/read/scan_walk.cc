@@ -35,6 +35,13 @@ void ScanWalk::SetPosition(Slice key) {
   is_positioned_ = false;
 }
 
+void ScanWalk::Refresh(std::shared_ptr<const View> view) {
+  // A pending entry is a copy from the old view. It may refer to a value file that the new one
+  // lacks, so the walk finds the entry again.
+  if (is_pending_) SetPosition(KeyAfter(key_));
+  sources_.Reset(std::move(view));
+}
+
 void ScanWalk::MoveToPosition(ReadTier tier) {
   tier_ = tier;
   if (!sources_.opened()) {

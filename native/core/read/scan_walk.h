@@ -35,7 +35,7 @@ class ScanWalk {
   // Sets the position. REQUIRES: it is within the bounds.
   void SetPosition(Slice key);
   // Continues on another view.
-  void Refresh(std::shared_ptr<const View> view) { sources_.Reset(std::move(view)); }
+  void Refresh(std::shared_ptr<const View> view);
 
   // Moves the cursor to the position. Must be called before the functions below.
   void MoveToPosition(ReadTier tier);

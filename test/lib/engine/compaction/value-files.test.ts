@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { restoreIn } from '../../../../lib/backup/copies/restore.ts'
+import { viewMsMax } from '../../../../lib/engine/read/pins.ts'
 import { fileCountOf, format1, noise } from '../../../support/layouts.ts'
 import { contentOf } from '../../support/copies-world.ts'
 import { type Files, filesOf, useMachineTime } from '../../support/machine.ts'
@@ -222,6 +223,25 @@ describe('reads from files', () => {
     expect(bytes).toBeLessThan(14_000 + 2 * 4096)
   })
 })
+
+test.each([false, true])(
+  'an old iterator goes on after compact() has inlined its values (reverse: %s)',
+  async (reverse) => {
+    await using world = await ValueWorld.open()
+    world.put(0, 40)
+    await world.flush()
+    await world.run(world.db.close())
+    await world.start({ largeValueBytes: 0 })
+    // The first page ends when the scan has already found the entry after it.
+    const iterator = world.db.iterator({ reverse })
+    const first = await world.run(iterator.nextv(1))
+    await world.run(world.db.compact())
+    expect(world.db.stats().values.files).toBe(0)
+    world.nowMs += viewMsMax + 1
+    const entries = [...first, ...(await world.run(iterator.all()))]
+    expect(reverse ? entries.reverse() : entries).toEqual(world.entries)
+  }
+)
 
 describe('the format', () => {
   test.each([
