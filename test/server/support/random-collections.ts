@@ -149,7 +149,7 @@ export class Round {
     const members = words.slice(first + Number(name === 'ZADD')).filter((_, i) => i % width === 0)
     const addedMin = words.slice(2, first).some((flag) => /XX/i.test(flag)) ? 0 : new Set(members).size
     const max = this.#thresholds.get(threshold) as number
-    // Redis 8.8 then also keeps a score of -0, which the compact encoding of the first members turns into 0.
+    // In any request above the threshold, Redis 8.8 keeps a score of -0, which the compact encoding turns into 0.
     const mayDiffer = addedMin <= max || (name === 'ZADD' && words.includes('-0'))
     return members.length > max && mayDiffer ? words.slice(0, first + width) : words
   }

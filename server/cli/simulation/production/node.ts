@@ -78,7 +78,7 @@ export class ProductionNode {
   #server: SimulatedServer | undefined
   #transfers: Transfers | undefined
   #notedIndex = 0
-  /** A copy from a cloned cluster has committed the entries up to here in another history. */
+  /** The last committed entry of a copy that has replaced the directory. A clone's entries have another history. */
   #foreignIndex = 0
 
   constructor(id: NodeId, host: Host, context: NodeContext, random: Random) {
