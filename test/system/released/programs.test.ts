@@ -17,9 +17,11 @@ const commands = [
   'api/readme.mjs api/manual-07e1ac3.md',
   'api/readme.mjs api/manual-c1a56ded.md',
   'api/readme.mjs api/manual-1a83d3b2.md',
+  'api/readme.mjs api/manual-7f00269b.md',
   'format-2.mjs open',
   'format-3.mjs open',
-  'format-4.mjs open'
+  'format-4.mjs open',
+  'format-5.mjs open'
 ]
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
