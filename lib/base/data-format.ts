@@ -1,15 +1,22 @@
-/**
- * The format version that the entries of a database need: 3 for collections, 4 for hash fields with an expiry and for
- * schemas and indexes of hashes or vectors, and 5 for neighbours in a unique index. The manifest states it before the
- * first such entry is logged (indexes/local/batch-changes.ts has one exception), and it never falls. Format 2 concerns
- * only files.
- */
-export type DataFormat = 1 | 3 | 4 | 5
+import { type Format, features, firstFormat, newestFormat, supports } from './features.ts'
 
-export const newestFormat = 5
+/**
+ * The format version that the entries of a database need (features.ts). The manifest states it before the first such
+ * entry is logged (indexes/local/batch-changes.ts has one exception), and it never falls. Format 2 concerns only files.
+ */
+export type DataFormat = Exclude<Format, typeof features.valueFilesAndCompression.format>
+
+export const isKnownFormat = (format: unknown): boolean =>
+  typeof format === 'number' && Number.isInteger(format) && format >= firstFormat && format <= newestFormat
 
 /** The data format of a manifest or catalogue that states this format version. */
 export const dataFormatOf = (format: number | undefined): DataFormat =>
-  format === 3 || format === 4 || format === 5 ? format : 1
+  isKnownFormat(format) && format !== features.valueFilesAndCompression.format ? (format as DataFormat) : firstFormat
 
 export const laterFormat = (a: DataFormat = 1, b: DataFormat = 1): DataFormat => (a > b ? a : b)
+
+/** The latest data format that all members of a cluster of this version read. A single server has no version. */
+export function allowedFormat(clusterVersion: number | undefined): DataFormat {
+  const supported = Object.values(features).filter((feature) => supports(clusterVersion, feature))
+  return dataFormatOf(Math.max(firstFormat, ...supported.map(({ format }) => format)))
+}

@@ -1,6 +1,8 @@
 // Describes the state of a database as text, for `db.describe()` and `varve inspect`.
 
 import native from '#native'
+import type { DataFormat } from '../base/data-format.ts'
+import { features, firstFormat } from '../base/features.ts'
 import { splitKey } from '../bytes/codec.ts'
 import { tableName } from '../disk/files.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
@@ -21,7 +23,13 @@ const tableLine = (table: TableFile): string =>
   (table.referredBytes === undefined ? '' : `  refers to ${table.referredBytes} bytes`) +
   (table.garbageBytes === undefined ? '' : `  ${table.garbageBytes} bytes of garbage`) +
   (table.heads === undefined ? '' : `  ${table.heads} heads of collections`) +
-  (formatOf([table]) === 1 ? '' : `  format ${formatOf([table])}`)
+  (formatOf([table]) === firstFormat ? '' : `  format ${formatOf([table])}`)
+
+const formatReasons: Readonly<Record<Exclude<DataFormat, typeof firstFormat>, string>> = {
+  [features.collections.format]: 'collections',
+  [features.fieldExpiry.format]: 'hash fields with an expiry',
+  [features.neighbours.format]: 'neighbouring long integers in a unique index'
+}
 
 export function describeVersion(version: Version): string[] {
   const lines: string[] = []
@@ -33,10 +41,8 @@ export function describeVersion(version: Version): string[] {
   })
   const { index, term, sequence } = version.flushed
   lines.push(`flushed: index ${index}, term ${term}, sequence ${sequence}`)
-  if (version.dataFormat === 3) lines.push('format: 3, for collections')
-  if (version.dataFormat === 4) lines.push('format: 4, for hash fields with an expiry')
-  if (version.dataFormat === 5) lines.push('format: 5, for neighbouring long integers in a unique index')
-  const { member } = version
+  const { dataFormat = firstFormat, member } = version
+  if (dataFormat !== firstFormat) lines.push(`format: ${dataFormat}, for ${formatReasons[dataFormat]}`)
   if (member !== undefined)
     lines.push(`member: ${member.memberId} of cluster ${member.clusterId}, since index ${member.sinceIndex}`)
   return lines

@@ -6,11 +6,19 @@ export { type Backoff, backoffMs } from '../base/backoff.ts'
 export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
 export { closingIterator } from '../base/closing-iterator.ts'
 export { copy, copyAll } from '../base/copy.ts'
-export { type DataFormat, dataFormatOf, laterFormat, newestFormat } from '../base/data-format.ts'
+export { allowedFormat, type DataFormat, dataFormatOf, laterFormat } from '../base/data-format.ts'
 export { digitCountOf, writeDigits } from '../base/digits.ts'
 export { noBytes, noop } from '../base/empty.ts'
 export { invalid, lockAdvice, messageOf, shareClass, VarveError } from '../base/errors.ts'
 export { type EvictionPolicy, evictionPolicies } from '../base/eviction-policies.ts'
+export {
+  type Feature,
+  features,
+  firstClusterVersion,
+  newestClusterVersion,
+  newestFormat,
+  supports
+} from '../base/features.ts'
 export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
 export { cacheBucketOf, cacheBuckets, fnv1a, keyHash, tableHash } from '../base/hash.ts'
 export { checkHeap, fillsHeap, fullHeapText, heapBytesMax, heapCosts } from '../base/heap.ts'

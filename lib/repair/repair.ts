@@ -4,6 +4,7 @@
 
 import { Cancellation, type CopyOptions, checkOptions } from '../backup/copies/cancellation.ts'
 import { invalid } from '../base/errors.ts'
+import { features } from '../base/features.ts'
 import { checkPath } from '../disk/directory.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
@@ -85,7 +86,8 @@ export async function repairIn(
     checkGoesOn: () => cancellation.check()
   }
   const lost = report.files.flatMap((file) => file.lost.flatMap((one) => (one.kind === 'keys' ? one : [])))
-  const collections = dataFormat < 3 ? undefined : await repairCollections({ ...common, lost, onProgress })
+  const collections =
+    dataFormat < features.collections.format ? undefined : await repairCollections({ ...common, lost, onProgress })
   const isWell = (collections?.length ?? 0) === 0
   const isLossy = report.isLossy || !isWell
   const indexes = await repairIndexes({ ...common, isLossy })

@@ -3,6 +3,7 @@
 import native from '#native'
 import { withDatabase } from '../backup/copies/environment.ts'
 import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
+import { features } from '../base/features.ts'
 import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
 import { openComponents } from '../database/open.ts'
@@ -230,11 +231,12 @@ async function withContents(
   { onCollectionProgress: onProgress }: VerifyOptions,
   open: () => Promise<Database<unknown, unknown>>
 ): Promise<Verification> {
-  if (dataFormat < 3 && !files.ok) return files
+  const mayHaveCollections = dataFormat >= features.collections.format
+  if (!mayHaveCollections && !files.ok) return files
   let database: Database<unknown, unknown> | undefined
   try {
     database = await open()
-    const collections = dataFormat < 3 ? undefined : await checkCollections(database, { onProgress })
+    const collections = mayHaveCollections ? await checkCollections(database, { onProgress }) : undefined
     // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
     const isIntact = files.ok && (collections?.damaged.length ?? 0) === 0
     const { checked, unchecked } = isIntact ? await checkIndexes(database) : { checked: [], unchecked: [] }

@@ -11,11 +11,12 @@
 // only the name, size and checksum of each stored file.
 
 import native from '#native'
-import { dataFormatOf, newestFormat } from '../../base/data-format.ts'
+import { dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
+import { features, newestFormat } from '../../base/features.ts'
 import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
 import { type DataKey, type KeyFields, keyFieldsOf, wrappedIn } from '../../disk/data-key.ts'
-import { formatOf, isKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
+import { formatOf, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
 import {
   applyEdit,
   emptyVersion,
@@ -112,7 +113,7 @@ export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
   }
   return {
     ...rest,
-    ...(format > 2 && { dataFormat: dataFormatOf(format) }),
+    ...(format >= features.collections.format && { dataFormat: dataFormatOf(format) }),
     tables: tables.map(({ checksum, ...line }) => ({ ...tableOfLine(line), checksum }))
   }
 }

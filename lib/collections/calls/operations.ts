@@ -7,6 +7,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import { invalid } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import type { Steps } from '../../base/source.ts'
 import { addToCounter } from '../../bytes/counters.ts'
 import { shownKey } from '../../bytes/explained.ts'
@@ -69,8 +70,10 @@ export function isBounded({ name, items, flags }: CollectionRequest): boolean {
 
 /** The format that the directory needs for a write, which may create a collection or let a field expire. */
 export function formatFor({ name, flags }: CollectionRequest): DataFormat {
-  if (flags.expiry !== undefined) return 4
-  return name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup' ? 3 : 1
+  if (flags.expiry !== undefined) return features.fieldExpiry.format
+  return name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
+    ? features.collections.format
+    : 1
 }
 
 /**

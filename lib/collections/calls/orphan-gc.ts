@@ -2,6 +2,7 @@
 // processes that share a database, only the owner runs them.
 import { sleep } from '../../base/clock.ts'
 import { toVarveError } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
@@ -42,7 +43,7 @@ export class OrphanGc {
   /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
   start(): void {
     const context = this.#context
-    if (this.#isEnded || context.dataFormat < 3 || context.applier !== undefined) return
+    if (this.#isEnded || context.dataFormat < features.collections.format || context.applier !== undefined) return
     this.#inheritedBytes ??= this.writtenBytes() === 0 ? this.size().dataBytes % unpacedBytes : 0
     context.writer.backpressure.keepUpWithOrphans = () => this.keepUp()
     this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
@@ -50,7 +51,8 @@ export class OrphanGc {
       this.#orphans ??= this.#createOrphanPass()
       return this.#orphans
     })
-    if (!this.#removesFields || context.dataFormat < 4 || this.#fieldDriver !== undefined) return
+    if (!this.#removesFields || context.dataFormat < features.fieldExpiry.format || this.#fieldDriver !== undefined)
+      return
     const pass = this.#createRemovalPass()
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass)
   }
@@ -102,12 +104,12 @@ export class OrphanGc {
 
   /** Removes the fields that have expired, beside the pass in the background. REQUIRES: the database is no member. */
   async removeExpiredFields(): Promise<void> {
-    if (this.#context.dataFormat >= 4) await this.#createRemovalPass().runWhole()
+    if (this.#context.dataFormat >= features.fieldExpiry.format) await this.#createRemovalPass().runWhole()
   }
 
   /** Removes all orphans, beside the pass in the background. REQUIRES: the database is no member. */
   async removeOrphans(): Promise<void> {
-    if (this.#isEnded || this.#context.dataFormat < 3) return
+    if (this.#isEnded || this.#context.dataFormat < features.collections.format) return
     const pass = this.#createOrphanPass()
     while (!(await pass.runWhole()) && !this.#context.isClosed) await sleep(keepAliveTimers, 1)
   }

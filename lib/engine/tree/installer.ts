@@ -4,11 +4,12 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError } from '../../base/errors.ts'
+import { type Format, features } from '../../base/features.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { attempt, type Disk, isFull, isShortage } from '../../disk/fs.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
-import { type Format, formatOf, type Manifest } from './manifest.ts'
+import { formatOf, type Manifest } from './manifest.ts'
 import { applyEdit, type TableFile, type VersionEdit } from './version.ts'
 
 export interface InstallerContext {
@@ -115,7 +116,8 @@ export class Installer {
 
   /** Must precede a job that may write a file of format 2, so that an older version never sees such a file. */
   async requireFormat2(): Promise<void> {
-    if (this.#context.manifest.format < 2) await this.resumeAfterFullDisk(2)
+    const { format } = features.valueFilesAndCompression
+    if (this.#context.manifest.format < format) await this.resumeAfterFullDisk(format)
   }
 
   /** Must precede the first entry of this format in the log, so that an older version never sees one. */

@@ -14,8 +14,9 @@
 // open. The file is open only during an append, so that it takes no descriptor.
 
 import native from '#native'
-import { type DataFormat, dataFormatOf, newestFormat } from '../../base/data-format.ts'
+import { type DataFormat, dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { missingKey, VarveError } from '../../base/errors.ts'
+import { type Format, features, firstFormat, newestFormat } from '../../base/features.ts'
 import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
 import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
@@ -32,24 +33,19 @@ import {
   type VersionEdit
 } from './version.ts'
 
-export type Format = DataFormat | 2
-
 /**
  * The format of a database with these tables. Format 2 adds compressed blocks and value files. Versions that
  * cannot read them refuse the directory by the number.
  */
 export function formatOf(tables: readonly TableFile[], dataFormat: DataFormat = 1): Format {
-  if (dataFormat > 1) return dataFormat
-  if (tables.some(hasHeads)) return 3
+  if (dataFormat > firstFormat) return dataFormat
+  if (tables.some(hasHeads)) return features.collections.format
   return tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table))
-    ? 2
+    ? features.valueFilesAndCompression.format
     : 1
 }
 
 export const formatOfVersion = ({ levels, dataFormat }: Version): Format => formatOf(levels.flat(), dataFormat)
-
-export const isKnownFormat = (format: unknown): boolean =>
-  typeof format === 'number' && Number.isInteger(format) && format >= 1 && format <= newestFormat
 
 /** A table as it is written in the JSON. */
 export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {

@@ -7,6 +7,7 @@
 import type native from '#native'
 import { assert } from '../../base/assert.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
+import { features, firstFormat } from '../../base/features.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
 import { limits } from '../../options/options.ts'
 import { changedOptions, type StoredOptions } from '../../options/stored-options.ts'
@@ -201,8 +202,8 @@ export function applyEdit(version: Version, edit: VersionEdit): Version {
 
 function dataFormatAfter(version: Version, edit: VersionEdit): DataFormat | undefined {
   const stated = laterFormat(version.dataFormat, edit.dataFormat)
-  if (stated > 1) return stated
-  return edit.add.some(({ table }) => hasHeads(table)) ? 3 : undefined
+  if (stated > firstFormat) return stated
+  return edit.add.some(({ table }) => hasHeads(table)) ? features.collections.format : undefined
 }
 
 const withGarbage = (file: TableFile, bytes: number | undefined): TableFile =>

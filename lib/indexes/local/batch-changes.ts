@@ -1,6 +1,7 @@
 // Derives the index writes of a batch of the library. REQUIRES, for all functions: earlier writes are applied.
 
 import { noop } from '../../base/empty.ts'
+import { features } from '../../base/features.ts'
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
 import { SliceCounter, unsliced } from '../../base/slices.ts'
@@ -92,9 +93,10 @@ export function noteMiss(error: unknown, fetches: Fetches | undefined): void {
 // then, and after a crash or a failure until the next `open`, the fingerprint of the record makes earlier versions build
 // the index again.
 function raiseFormat(context: IndexContext, mayWait: boolean): void {
-  if (context.dataFormat >= 5) return
-  if (mayWait) throw new CacheMiss(() => context.prepareFormat(5))
-  context.prepareFormat(5).catch(noop)
+  const { format } = features.neighbours
+  if (context.dataFormat >= format) return
+  if (mayWait) throw new CacheMiss(() => context.prepareFormat(format))
+  context.prepareFormat(format).catch(noop)
 }
 
 /** With `fetches`, it pauses within long documents, and between those of a long batch. REQUIRES: there is an index. */

@@ -4,6 +4,7 @@
 
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import { nearest } from '../../base/nearest.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
@@ -70,7 +71,8 @@ export class IndexedSpace implements Derived {
     for (const indexed of IndexedSpace.#all(context)) {
       for (const name of indexed.names()) {
         // The process may have ended between the first neighbour and the manifest (batch-changes.ts).
-        if (indexed.#records.get(name)?.neighbours === true) await context.prepareFormat(5).catch(noop)
+        if (indexed.#records.get(name)?.neighbours === true)
+          await context.prepareFormat(features.neighbours.format).catch(noop)
         indexed.#maintain(name)
         await context.turn.spend(sampleWeight)
       }
@@ -260,7 +262,8 @@ export class IndexedSpace implements Derived {
   #resumeBuild(id: number, definition: Definition): LiveIndex | undefined {
     if (!this.store.isWriter || definition.declaration === undefined) return undefined
     // An earlier release may have opened the directory, and its writes leave the state of the build as it is.
-    if (this.store.context.dataFormat < 4 && !this.#live.has(definition.name)) return undefined
+    if (this.store.context.dataFormat < features.hashAndVectorIndexes.format && !this.#live.has(definition.name))
+      return undefined
     const state = buildStateIn(this.#latest().source, systemSpace, id)
     // A step whose write has failed may have changed the record in memory.
     const record = recordsNow(this.store).find((one) => one.id === id)

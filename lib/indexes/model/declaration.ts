@@ -3,6 +3,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import { invalid } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import { checkOptions } from '../../base/known-options.ts'
 import { describeType, type Encoding } from '../../bytes/codec.ts'
 import { shown } from '../../bytes/explained.ts'
@@ -28,7 +29,9 @@ const fieldOptions = ['hashes', 'numeric', 'vector'] as const
 /** Returns the data format that a directory needs for the record. An index by function has no declaration. */
 export function formatOfDeclaration(declaration: Declaration | undefined): DataFormat {
   if (declaration === undefined) return 1
-  return 'schema' in declaration || declaration.hashes !== undefined || declaration.vector !== undefined ? 4 : 1
+  return 'schema' in declaration || declaration.hashes !== undefined || declaration.vector !== undefined
+    ? features.hashAndVectorIndexes.format
+    : 1
 }
 
 export const coversHashes = (declaration: Declaration | undefined): boolean =>

@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { DataFormat } from '../../base/data-format.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { firstFormat } from '../../base/features.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
@@ -107,7 +108,7 @@ export class Definition implements Coverage {
       this.declaration = source
       this.fields = source.fields
       this.attributes = [this.#attributeOfFields(source)]
-      if (this.format === 1) described = [version, unique, source.fields]
+      if (this.format === firstFormat) described = [version, unique, source.fields]
     }
     this.coversHashes = coversHashes(this.declaration)
     this.fingerprint = createHash('sha256').update(JSON.stringify(described)).digest('base64url')

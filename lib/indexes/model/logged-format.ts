@@ -1,6 +1,7 @@
 // Tells which data format the records of indexes in a log record need, for a follower, which stores them unread.
 
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
+import { features } from '../../base/features.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -12,7 +13,7 @@ import { type IndexRecord, recordPrefix } from './records.ts'
 const telltale = bytesOf('definition":{"')
 
 export const formatOfRecord = ({ definition, neighbours }: IndexRecord): DataFormat =>
-  neighbours === true ? 5 : formatOfDeclaration(definition)
+  neighbours === true ? features.neighbours.format : formatOfDeclaration(definition)
 
 export function formatOfRecords(payload: Uint8Array): DataFormat {
   if (!Buffer.from(payload.buffer, payload.byteOffset, payload.length).includes(telltale)) return 1

@@ -17,6 +17,7 @@ import { type Cancellation, type CopyOptions, Progress } from '../../backup/copi
 import { withDatabase } from '../../backup/copies/environment.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import { lockDirectory, noDatabase } from '../../disk/directory.ts'
 import { clusterFileName, identityName, join, keyName, keyNames, parseName, walName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
@@ -291,7 +292,10 @@ class RepairRun {
     const newest = saved?.table === undefined ? [] : [saved.table]
     // A log that stays proves that nothing is lost, so its sequences remain valid.
     const hasEnded = saved !== undefined || version?.lineage?.ended !== undefined
-    const dataFormat = laterFormat(this.#state.dataFormat, [...files, ...newest].some(showsCollections) ? 3 : 1)
+    const dataFormat = laterFormat(
+      this.#state.dataFormat,
+      [...files, ...newest].some(showsCollections) ? features.collections.format : 1
+    )
     return {
       options,
       dataFormat,

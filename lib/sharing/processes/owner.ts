@@ -4,6 +4,7 @@ import type { Cancel } from '../../base/clock.ts'
 import { dataFormatOf } from '../../base/data-format.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
@@ -278,7 +279,7 @@ export class Owner {
       case 'backupToArchive':
         return Buffer.from(JSON.stringify(await components.admin.backupToArchive(task.incremental)))
       case 'prepareCollections':
-        return components.prepareFormat(dataFormatOf(task.format ?? 3))
+        return components.prepareFormat(dataFormatOf(task.format ?? features.collections.format))
       case 'takeTurn':
         return this.#commitLeases.take(peer)
       case 'endTurn':

@@ -6,6 +6,7 @@ import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Ownership } from '../../base/events.ts'
+import { features } from '../../base/features.ts'
 import { warnIfForbidden } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
@@ -295,7 +296,7 @@ class SharingProcess implements AccessRules, MirrorUser {
 
   async prepareFormat(format: DataFormat): Promise<void> {
     if (this.dataFormat < format) await this.ask({ type: 'prepareCollections', format })
-    if (format > 3 && this.dataFormat < format)
+    if (format > features.collections.format && this.dataFormat < format)
       throw new VarveError(
         'VARVE_UNSUPPORTED',
         'The process that owns the database has no expiry of hash fields. Upgrade varve there.'

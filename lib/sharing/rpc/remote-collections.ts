@@ -4,6 +4,7 @@ import { checkSignal, onAbort, unlessAborted } from '../../base/abort.ts'
 import { afterAnyTime, type Cancel } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'
+import { features } from '../../base/features.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
@@ -131,7 +132,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
     if (call.kind === 'write') {
       if (call.request.flags.codec?.isMsgpack === false) return false
       // An owner of 0.3.0 would ignore the expiry, but it cannot raise the format.
-      if (call.request.flags.expiry !== undefined && this.context.dataFormat < 4) return false
+      if (call.request.flags.expiry !== undefined && this.context.dataFormat < features.fieldExpiry.format) return false
       if (Array.isArray(items)) this.#send(call, items)
       return Array.isArray(items)
     }
@@ -149,7 +150,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
   protected override async startLong(call: Call): Promise<void> {
     if (call.request.flags.codec !== undefined)
       return call.resolve(await untilCommitted(() => this.#writeHere(call), this.#optimistic.withCommitLease))
-    if (call.request.flags.expiry !== undefined) await this.context.prepareFormat(4)
+    if (call.request.flags.expiry !== undefined) await this.context.prepareFormat(features.fieldExpiry.format)
     const { items } = call.request
     const batch = new Batch()
     batch.beginBatch()

@@ -24,8 +24,9 @@
 
 import native from '#native'
 import { assert } from '../../../base/assert.ts'
-import type { DataFormat } from '../../../base/data-format.ts'
+import { type DataFormat, dataFormatOf } from '../../../base/data-format.ts'
 import { VarveError } from '../../../base/errors.ts'
+import { features, firstFormat, newestFormat } from '../../../base/features.ts'
 import { isCount } from '../../../base/fields.ts'
 import { checkedLine, contentOf } from '../../../disk/checked-line.ts'
 import type { Lineage } from '../../../engine/tree/version.ts'
@@ -154,6 +155,15 @@ export const headerBytesMax: number = 12 << 10
 /** A wrapped key adds less than this to a header. */
 const keyBytesMax = 128
 const encryptedFormats = 100
+/** Data formats 1 and 3 share the first format of log objects. Each later one has the next. */
+const firstObjectFormat = 1
+const objectFormatOf = (dataFormat: DataFormat): number =>
+  firstObjectFormat + Math.max(0, dataFormat - features.collections.format)
+
+function dataFormatIn(objectFormat: number, allowsCollections: boolean): DataFormat {
+  if (objectFormat === firstObjectFormat && !allowsCollections) return firstFormat
+  return dataFormatOf(features.collections.format + objectFormat - firstObjectFormat)
+}
 
 /** The header that follows `link` and changes nothing else. */
 export function following(link: Link, kind: LogObjectHeader['kind'], createdMs: number): LogObjectHeader {
@@ -198,8 +208,10 @@ export interface EncodedObject {
 
 /** `key` is the wrapped key of an encrypted writer. */
 export function jsonOf({ dataFormat, ...rest }: LogObjectHeader, key?: string): Buffer {
-  const format = Math.max(1, dataFormat - 2) + (key === undefined ? 0 : encryptedFormats)
-  return Buffer.from(JSON.stringify({ format, key, ...rest, allowsCollections: dataFormat > 1 }))
+  const format = objectFormatOf(dataFormat) + (key === undefined ? 0 : encryptedFormats)
+  return Buffer.from(
+    JSON.stringify({ format, key, ...rest, allowsCollections: dataFormat >= features.collections.format })
+  )
 }
 
 /** `packed` has `headerBytesMax` free bytes before the body, so that the body is not copied. */
@@ -223,15 +235,15 @@ export function decodeLogObject(url: string, number: number, bytes: Buffer): Log
   const { format: stated, allowsCollections, key, isSealed: _, ...rest } = parsed(json)
   const isSealed = typeof key === 'string'
   const format = isCount(stated) && isSealed ? (stated as number) - encryptedFormats : stated
-  if (isCount(format) && (format < 1 || format > 3)) {
-    const text = `The archive has format ${stated}; this varve reads 1 to 3 (${url}).`
+  const formatMax = objectFormatOf(newestFormat)
+  if (isCount(format) && (format < firstObjectFormat || format > formatMax)) {
+    const text = `The archive has format ${stated}; this varve reads 1 to ${formatMax} (${url}).`
     throw new VarveError('VARVE_UNSUPPORTED', text, { file: url })
   }
   const body = bytes.subarray(end + 1)
-  const dataFormat = format === 3 ? 5 : format === 2 ? 4 : allowsCollections ? 3 : 1
-  const header: Partial<LogObjectHeader> = { ...rest, dataFormat }
-  const statesFormat = isCount(format) && typeof allowsCollections === 'boolean'
-  if (!statesFormat || !isHeader(header) || (isSealed || header.kind === 'records') !== body.length > 0) {
+  if (!isCount(format) || typeof allowsCollections !== 'boolean') throw damagedLogObject(url, 'is malformed')
+  const header: Partial<LogObjectHeader> = { ...rest, dataFormat: dataFormatIn(format, allowsCollections) }
+  if (!isHeader(header) || (isSealed || header.kind === 'records') !== body.length > 0) {
     throw damagedLogObject(url, 'is malformed')
   }
   if (header.number !== number) throw damagedLogObject(url, `is a copy of log object ${header.number}`)

@@ -1,0 +1,59 @@
+// The table of the features that earlier releases lack, with the format version and the cluster version that each needs.
+// All other code takes these numbers from here. They are stored and sent, so a released row never changes.
+// docs/internals/files.md says how to add a format or a cluster version.
+
+export interface Feature {
+  /** The format version that a directory needs for it; 1 if every release can open a directory that has used it. */
+  readonly format: number
+  /** The cluster version that turns it on. */
+  readonly clusterVersion: number
+}
+
+export const features = {
+  /** Members join, leave and change their addresses. */
+  memberChanges: { format: 1, clusterVersion: 2 },
+  /** Members report what they have acknowledged, so that one that has lost data is recognised and can return. */
+  memberReturn: { format: 1, clusterVersion: 2 },
+  /** Members exchange clocks, ports, digests, drains and offers of snapshots. Two members that have it use it at once. */
+  peerServices: { format: 1, clusterVersion: 2 },
+  swapDatabases: { format: 1, clusterVersion: 2 },
+  loggedExpiries: { format: 1, clusterVersion: 2 },
+  valueFilesAndCompression: { format: 2, clusterVersion: 2 },
+
+  collections: { format: 3, clusterVersion: 3 },
+  pagedBitmaps: { format: 3, clusterVersion: 3 },
+  blockingPops: { format: 1, clusterVersion: 3 },
+  detailedAclRules: { format: 1, clusterVersion: 3 },
+
+  shards: { format: 1, clusterVersion: 4 },
+
+  indexes: { format: 1, clusterVersion: 5 },
+  /** Also the indexes with a schema, which FT.CREATE declares. */
+  hashAndVectorIndexes: { format: 4, clusterVersion: 5 },
+  fieldExpiry: { format: 4, clusterVersion: 5 },
+  jsonAndSearch: { format: 1, clusterVersion: 5 },
+  eviction: { format: 1, clusterVersion: 5 },
+  followingImport: { format: 1, clusterVersion: 5 },
+
+  /** Two integers in a unique index that round to the same float. */
+  neighbours: { format: 5, clusterVersion: 6 },
+  sha256Passwords: { format: 1, clusterVersion: 6 },
+  encryptedMembers: { format: 1, clusterVersion: 6 },
+  /** The optional fields in the record of an open import. */
+  importSourceFacts: { format: 1, clusterVersion: 6 }
+} as const
+
+/** The format version of a manifest or catalogue. */
+export type Format = (typeof features)[keyof typeof features]['format']
+
+export const firstFormat = 1
+export const newestFormat = 5
+export const firstClusterVersion = 1
+export const newestClusterVersion = 6
+
+/**
+ * Whether a cluster or a member with this cluster version has the feature. It is true without a version: a single server
+ * has all features, and a member counts as new until its first handshake.
+ */
+export const supports = (clusterVersion: number | undefined, feature: Feature): boolean =>
+  clusterVersion === undefined || clusterVersion >= feature.clusterVersion
