@@ -94,7 +94,10 @@ const rules = [
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
 
-  ['common', /^server\/(core\/store\/(store|space-numbers|decisions|import-record|open-import)|start\/(errors|mode))$/],
+  [
+    'common',
+    /^server\/(core\/store\/(store|cluster-version|space-numbers|decisions|import-record|open-import)|start\/(errors|mode))$/
+  ],
   [
     'common',
     /^server\/base\/(config\/(redis-parameters|version)|net\/(addresses|keep-alive|loopback|pem|tls-causes))$/

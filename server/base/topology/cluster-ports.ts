@@ -2,7 +2,7 @@
 // with each start, so it is not stored: every server announces its own in a peer message, { port, asks }. The receiver of
 // `asks` answers with its port. For a member that has announced none, its ordinary port is used.
 
-import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
+import { type Fields, features, fieldsOf, supports } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from './view.ts'
 
@@ -41,7 +41,7 @@ export class ClusterPorts {
 
   /** A member that went back to cluster version 1 cannot withdraw its announcement. */
   of({ id, port, version }: ClusterMember): number {
-    return version === 1 ? port : (this.#ports.get(id) ?? port)
+    return supports(version, features.peerServices) ? (this.#ports.get(id) ?? port) : port
   }
 
   /** Has to be called about once a second, because messages can be lost. */

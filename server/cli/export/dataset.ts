@@ -1,6 +1,7 @@
 // What an RDB file holds: all databases of a server or data directory at one moment, and its function libraries.
 import { isDeepStrictEqual } from 'node:util'
 import type { Database } from '../../../lib/index.ts'
+import { features } from '../../../lib/internal/base.ts'
 import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import { filledDatabases } from '../../cli/connection/databases.ts'
 import { type KeyRange, pagesOf, printable } from '../../cli/connection/range.ts'
@@ -103,7 +104,7 @@ export async function checkSpaces(
 export async function datasetOfDirectory(db: Database<Buffer, Buffer>, choice: Choice): Promise<Dataset> {
   await checkSpaces(db, choice)
   const open = async (database: number) => pagesOfSpace(db, await spaceOf(db, choice.space, database))
-  const mayExpireFields = db.dataFormat >= 4
+  const mayExpireFields = db.dataFormat >= features.fieldExpiry.format
   if (choice.space !== undefined)
     return { databases: [0], libraries: [], estimatedKeys: undefined, mayExpireFields, open }
   const [{ storedLibraries }, { Databases }] = await Promise.all([

@@ -1,7 +1,7 @@
 // What an export reads: a server, or a closed or shared data directory. All pages show one moment.
 
 import type { Database } from '../../../lib/index.ts'
-import type { Page, PageRange, Source } from '../../../lib/internal/base.ts'
+import { features, type Page, type PageRange, type Source } from '../../../lib/internal/base.ts'
 import {
   type Collection,
   collectionOf,
@@ -37,7 +37,8 @@ export async function pagesOfServer(wire: Wire, range: KeyRange, isShard = false
 /** The options of PAGE for the snapshot that `pin` has taken. They have FIELDTIMES only if fields may expire in it. */
 export async function pinnedOptions(wire: Wire, { from, to }: KeyRange): Promise<string[]> {
   try {
-    if (Number(await wire.call('PAGE', from, to, 'FORMAT')) >= 4) return ['PINNED', 'FIELDTIMES']
+    if (Number(await wire.call('PAGE', from, to, 'FORMAT')) >= features.fieldExpiry.format)
+      return ['PINNED', 'FIELDTIMES']
   } catch (error) {
     if (!isUnknownOption(error)) throw error
   }

@@ -6,7 +6,7 @@
 //   reads         ─▶ MemberReads ─▶ ReadIndex (the leader's commit index) ─▶ applied ─▶ database
 
 import type { Stats } from '../../../lib/index.ts'
-import { fieldsOf, type Spans } from '../../../lib/internal/base.ts'
+import { features, fieldsOf, type Spans, supports } from '../../../lib/internal/base.ts'
 import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/internal/member.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
@@ -334,8 +334,7 @@ export class ClusterMember implements Store {
     this.#disks.tick()
     this.#writes.tick()
     this.participation?.tick()
-    // The operation that logs an expiry is new in cluster version 2.
-    if (this.cluster?.version !== 1) this.#expiries?.tick()
+    if (supports(this.cluster?.version, features.loggedExpiries)) this.#expiries?.tick()
     this.#orphanGc.tick()
   }
 

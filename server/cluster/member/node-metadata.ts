@@ -5,10 +5,11 @@
 // The format version is the lowest cluster version that a varve must support to start with this directory.
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { features, firstClusterVersion, newestClusterVersion } from '../../../lib/internal/base.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { type NodeId, none } from '../raft/types.ts'
 import type { BootstrapRecord } from './bootstrap/bootstrap.ts'
-import { isMemberList, type MemberList, ownVersion } from './membership/member-list.ts'
+import { isMemberList, type MemberList } from './membership/member-list.ts'
 
 const fileName = 'cluster.json'
 
@@ -121,7 +122,10 @@ export class NodeMetadata {
 
   #replace(): Promise<void> {
     const { retired, recoveringTo } = this.#state
-    const formatVersion = Math.max(this.clusterVersion, (retired ?? recoveringTo) === undefined ? 1 : 2)
+    const formatVersion = Math.max(
+      this.clusterVersion,
+      (retired ?? recoveringTo) === undefined ? firstClusterVersion : features.memberChanges.clusterVersion
+    )
     return replaceDataFile(this.#directory, fileName, `${JSON.stringify({ formatVersion, ...this.#state })}\n`)
   }
 }
@@ -134,8 +138,14 @@ function stateOf(text: string, path: string): MetadataState {
     throw new Error(`${path} is damaged: it is no JSON.`)
   }
   const { formatVersion, memberId, lastLeader = none, known, ...others } = value ?? {}
-  if (!Number.isInteger(formatVersion) || Number(formatVersion) < 1 || Number(formatVersion) > ownVersion) {
-    throw new Error(`${path} is of version ${String(formatVersion)}, and this varve reads 1 to ${ownVersion}.`)
+  if (
+    !Number.isInteger(formatVersion) ||
+    Number(formatVersion) < firstClusterVersion ||
+    Number(formatVersion) > newestClusterVersion
+  ) {
+    throw new Error(
+      `${path} is of version ${String(formatVersion)}, and this varve reads 1 to ${newestClusterVersion}.`
+    )
   }
   if (!Number.isSafeInteger(memberId) || (memberId as number) < 1)
     throw new Error(`${path} is damaged: it has no memberId.`)

@@ -7,7 +7,7 @@
 // peer is considered silent.
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
 import { statfsSync } from 'node:fs'
-import type { Clock } from '../../../lib/internal/base.ts'
+import { type Clock, features, supports } from '../../../lib/internal/base.ts'
 import { type Member, openMember } from '../../../lib/internal/member.ts'
 import type { Address } from '../../base/net/connection.ts'
 import { turn } from '../../base/net/turn.ts'
@@ -193,7 +193,7 @@ class NodeParts {
     const { directory, clock, clientTls, reads = 'safe' } = this.#options
     const { core, firstTicks } = timeoutsOf(this.#options.electionTimeoutMs)
     const transport = this.#transport as Transport
-    const allowsFormat2 = (): boolean => this.#metadata.clusterVersion > 1
+    const allowsFormat2 = (): boolean => supports(this.#metadata.clusterVersion, features.valueFilesAndCompression)
     const member = await openMember(directory, { ...this.#options.engine, allowsFormat2 })
     const { clusterId } = member.identity
     // Keeps the whole log until the positions of the other members are known.

@@ -1,6 +1,6 @@
 // PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
 // digests and drains.
-import { fieldsOf } from '../../../lib/internal/base.ts'
+import { features, fieldsOf, supports } from '../../../lib/internal/base.ts'
 import type { Member } from '../../../lib/internal/member.ts'
 import { PeerCalls } from '../../base/peers/calls.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
@@ -27,7 +27,7 @@ export interface PeerServicesContext extends Pick<VerifierContext, 'members' | '
 
 export const peerLinkOf = (transport: Transport) => ({
   sendPeerMessage: (to: NodeId, message: Buffer): boolean => transport.sendPeerMessage(to, message),
-  isOutdated: (id: NodeId): boolean => transport.versionOf(id) === 1
+  isOutdated: (id: NodeId): boolean => !supports(transport.versionOf(id), features.peerServices)
 })
 
 export class PeerServices {

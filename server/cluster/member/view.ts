@@ -1,6 +1,6 @@
 // MemberView: the state of the cluster as this member sees it, for its server and clients (topology/view.ts).
 
-import type { Clock } from '../../../lib/internal/base.ts'
+import { type Clock, newestClusterVersion } from '../../../lib/internal/base.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
 import { refusalTo } from '../../base/peers/messages.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from '../../base/topology/membership.ts'
@@ -17,7 +17,7 @@ import type {
 import { StoreError } from '../../core/store/store.ts'
 import { isVoter } from '../raft/membership.ts'
 import { type NodeId, none, type Status } from '../raft/types.ts'
-import { type ListedMember, type MemberList, ownVersion } from './membership/member-list.ts'
+import type { ListedMember, MemberList } from './membership/member-list.ts'
 
 export interface MemberViewContext {
   readonly clusterId: string
@@ -74,7 +74,7 @@ export class MemberView implements ClusterView {
         peer: addresses.peer,
         role,
         standing: role !== 'learner' && standing === 'joining' ? undefined : standing,
-        version: id === this.#context.ownId ? ownVersion : this.#context.versionOf?.(id)
+        version: id === this.#context.ownId ? newestClusterVersion : this.#context.versionOf?.(id)
       }
     })
   }

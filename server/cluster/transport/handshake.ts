@@ -11,6 +11,8 @@
 // `clusterId` is empty before a cluster exists. `recipient` is the id of the node that is dialled, 0 for any node. A
 // node is refused if the membership knows its name with another id: it has lost its disk, and with it its votes and
 // acknowledgements, so it must join as a new member. member/membership/introductions.ts defines the introduction.
+
+import { newestClusterVersion } from '../../../lib/internal/base.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { ByteReader } from './bytes.ts'
 import { type Channel, channels, isForMembers } from './channels.ts'
@@ -28,8 +30,8 @@ export interface Versions {
   readonly features: number
 }
 
-/** The features of nodes that support cluster versions 2 to 6. */
-const versionFeatures = [0b1, 0b11, 0b111, 0b1111, 0b11111]
+/** The features of nodes that support cluster version 2, 3 and so on. Each version adds a bit: 0b1, 0b11, 0b111. */
+const versionFeatures = Array.from({ length: newestClusterVersion - 1 }, (_, index) => 2 ** (index + 1) - 1)
 
 /**
  * The node answers forwarded requests above 64 MiB, and reads packed ones (server/cluster/forwarding/messages.ts). The

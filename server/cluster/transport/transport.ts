@@ -16,7 +16,7 @@
 //   connection is not lost.
 import { setMaxListeners } from 'node:events'
 import type { LookupFunction } from 'node:net'
-import type { Clock } from '../../../lib/internal/base.ts'
+import { type Clock, features, supports } from '../../../lib/internal/base.ts'
 import type { Address } from '../../base/net/connection.ts'
 import { invariant } from '../raft/invariant.ts'
 import type { InstallSnapshot, NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
@@ -352,7 +352,7 @@ export class Transport {
       this.#inbound.take(accepted, channel)
       this.#handshakes.accepted(accepted)
       // Nodes of version 1 state the IP address on which they listen, not the configured host.
-      if (accepted.version > 1) this.#events.onAddresses?.(peer)
+      if (supports(accepted.version, features.memberChanges)) this.#events.onAddresses?.(peer)
       // A peer that dials this node can be dialled too.
       const links = this.#links.get(peer.id)
       if (links !== undefined) for (const steady of steadyChannels) links[steady].wake()

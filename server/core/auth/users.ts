@@ -10,8 +10,11 @@
 //    client with an old password therefore does not lock out the other clients at its address.
 // 6. A login replaces the imported hash of its password (password.ts) without waiting for that write. If the write fails,
 //    as on a follower or a full disk, the imported hash stays valid.
+
+import { features, supports } from '../../../lib/internal/base.ts'
 import type { CommandTable } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
+import { needsClusterVersion } from '../store/cluster-version.ts'
 import type { SystemRecords } from '../store/store.ts'
 import { type Access, fullAccess, noAccess } from './access.ts'
 import { canRun, standIn } from './command-rules.ts'
@@ -79,14 +82,19 @@ const hashingWaitingMax = 64
 const reloadMs = 500
 
 /** The reason why a member of an earlier release could not read one of the users, if so. */
-function versionFault(users: readonly User[], clusterVersion = Number.POSITIVE_INFINITY): string | undefined {
-  const advice = 'upgrade all members, then run `varve cluster upgrade finalize`'
-  if (clusterVersion < 3 && users.some(needsVersion2))
-    return `single commands, categories other than roles, %R~ and %W~ need cluster version 3: ${advice}`
-  if (clusterVersion < 5 && users.some(({ rules }) => rules.some((rule) => /^[+-]@(json|search)$/.test(rule))))
-    return `the categories @json and @search need cluster version 5: ${advice}`
-  if (clusterVersion < 6 && users.some(({ hashes }) => hashes.some(isImported)))
-    return `the SHA-256 of a password needs cluster version 6: ${advice}`
+function versionFault(users: readonly User[], clusterVersion: number | undefined): string | undefined {
+  if (!supports(clusterVersion, features.detailedAclRules) && users.some(needsVersion2))
+    return needsClusterVersion(
+      'single commands, categories other than roles, %R~ and %W~ need',
+      features.detailedAclRules
+    )
+  if (
+    !supports(clusterVersion, features.jsonAndSearch) &&
+    users.some(({ rules }) => rules.some((rule) => /^[+-]@(json|search)$/.test(rule)))
+  )
+    return needsClusterVersion('the categories @json and @search need', features.jsonAndSearch)
+  if (!supports(clusterVersion, features.sha256Passwords) && users.some(({ hashes }) => hashes.some(isImported)))
+    return needsClusterVersion('the SHA-256 of a password needs', features.sha256Passwords)
   return undefined
 }
 

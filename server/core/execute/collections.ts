@@ -1,12 +1,20 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
-import { CacheMiss, type DataFormat, type Entry, type Steps } from '../../../lib/internal/base.ts'
+import {
+  allowedFormat,
+  CacheMiss,
+  type DataFormat,
+  type Entry,
+  features,
+  type Steps
+} from '../../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../../lib/internal/collections.ts'
 import { isSameKey, type Workspace } from '../../../lib/internal/workspace.ts'
-import type { Reply } from '../../base/protocol/reply.ts'
-import { needsClusterVersion, noIndexes, noJsonCommands } from '../commands/base/cluster-version.ts'
+import { errorReply, type Reply } from '../../base/protocol/reply.ts'
+import { noIndexes, noJsonCommands } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
-import { allowedFormat, type Key, systemDatabase } from '../store/store.ts'
+import { needsClusterVersion } from '../store/cluster-version.ts'
+import { type Key, systemDatabase } from '../store/store.ts'
 import type { Execution } from './execution.ts'
 
 /** @see DatabaseView */
@@ -17,8 +25,10 @@ interface View extends Omit<Keyspace, 'collections'> {
   countWrite(isGranted: boolean, bytes: number): void
 }
 
-export const notFinalized = needsClusterVersion('hashes, lists, sets, sorted sets and streams need', 3)
-const noFieldExpiry = needsClusterVersion('the expiry of hash fields needs', 5)
+export const notFinalized = errorReply(
+  needsClusterVersion('hashes, lists, sets, sorted sets and streams need', features.collections)
+)
+const noFieldExpiry = errorReply(needsClusterVersion('the expiry of hash fields needs', features.fieldExpiry))
 
 /** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 JSON, indexes and the expiry of fields. Its refusal gets the advice of this version. */
 export function withUpgradeAdvice(reply: Reply): Reply {
@@ -87,7 +97,8 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
   requireFormat(format: DataFormat): void {
     const { databases, cluster } = this.#db.caller.server.store
     if (databases.dataFormat >= format) return
-    if (allowedFormat(cluster?.version) < format) throw new CommandRefusal(format === 3 ? notFinalized : noFieldExpiry)
+    if (allowedFormat(cluster?.version) < format)
+      throw new CommandRefusal(format === features.collections.format ? notFinalized : noFieldExpiry)
     throw new CacheMiss(() => databases.prepareFormat(format))
   }
 

@@ -1,6 +1,14 @@
 // FieldExpiry: a stand-alone server, or the leader of a cluster, removes the expired fields of hashes
 // (lib/collections/calls/field-removal.ts). Its steps are decisions, so watches and tracking see them like any write.
-import { type Cancel, type Clock, PassDriver, rest, type Wake, WakeSignal } from '../../../lib/internal/base.ts'
+import {
+  type Cancel,
+  type Clock,
+  features,
+  PassDriver,
+  rest,
+  type Wake,
+  WakeSignal
+} from '../../../lib/internal/base.ts'
 import {
   RemovalPass,
   type RemovalStep,
@@ -48,7 +56,7 @@ export class FieldExpiry {
   start(): void {
     const store = this.#store
     if (this.#pass?.idleUntilMs === undefined) this.#writes.wake()
-    if (this.#driver !== undefined || this.#isClosed || store.databases.dataFormat < 4) return
+    if (this.#driver !== undefined || this.#isClosed || store.databases.dataFormat < features.fieldExpiry.format) return
     const time = store.cluster?.time
     const pass = new RemovalPass({
       decide: (from) => this.#decide(from),

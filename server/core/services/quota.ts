@@ -1,17 +1,17 @@
 // Quota: a limit for the size of the data, which clients know as `maxmemory`. With the policy `noeviction`, the size is
 // measured once a second, so that requests only read a flag. The other policies make room instead (eviction/).
 
-import { type EvictionPolicy, evictionPolicies } from '../../../lib/internal/base.ts'
+import { type EvictionPolicy, evictionPolicies, features, supports } from '../../../lib/internal/base.ts'
 import type { Arguments, CommandDescription } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
+import { needsClusterVersion } from '../store/cluster-version.ts'
 import { dataBytesOf, type Store } from '../store/store.ts'
 import { Eviction, type EvictionContext } from './eviction/eviction.ts'
 
 export type QuotaPolicy = EvictionPolicy | 'noeviction'
 export const quotaPolicies: readonly QuotaPolicy[] = [...evictionPolicies, 'noeviction']
 
-const clusterVersionMin = 5
-export const upgradeAdvice: string = `eviction needs cluster version ${clusterVersionMin}: upgrade all members, then run \`varve cluster upgrade finalize\``
+export const upgradeAdvice: string = needsClusterVersion('eviction needs', features.eviction)
 
 const overQuota = errorReply("command not allowed when used memory > 'maxmemory'.", 'OOM')
 
@@ -52,7 +52,7 @@ export class Quota {
 
   /** Meanwhile every policy acts as `noeviction`. */
   get awaitsUpgrade(): boolean {
-    return (this.#store.cluster?.version ?? clusterVersionMin) < clusterVersionMin
+    return !supports(this.#store.cluster?.version, features.eviction)
   }
 
   /** 0 means no limit. */

@@ -8,7 +8,7 @@
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 
 import { type Database, type Space, VarveError } from '../../../lib/index.ts'
-import type { DataFormat, Spans } from '../../../lib/internal/base.ts'
+import { type DataFormat, features, type Spans } from '../../../lib/internal/base.ts'
 import { type Evictor, type EvictorOptions, evictorOf } from '../../../lib/internal/eviction.ts'
 import {
   type Attempts,
@@ -312,7 +312,7 @@ export class Databases {
   }
 
   async expiringHashes(): Promise<readonly number[]> {
-    if (this.dataFormat < 4) return []
+    if (this.dataFormat < features.fieldExpiry.format) return []
     const names = databaseIndexes.map((database) => this.nameOf(database))
     const source = this.source(true)
     const estimate = ({ gte, lt }: Range): number =>

@@ -1,6 +1,6 @@
 // The declarations of indexes as shards exchange them. The owner of one slot decides them, and the others adopt its list.
 import { createHash } from 'node:crypto'
-import { fieldsOf, isObject, type Source } from '../../../lib/internal/base.ts'
+import { features, fieldsOf, isObject, type Source } from '../../../lib/internal/base.ts'
 import { type Declaration, Definition, type StoredIndex } from '../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { UniqueIndex } from '../../base/topology/shards/cross-slots.ts'
@@ -11,8 +11,7 @@ export const declaringSlot = 0
 /** The call that lets the leader of a shard copy the declarations at once. */
 export const copyCallName = 'indexes.copy'
 
-export const needsIndexVersion =
-  'Indexes need cluster version 5 in all shards. Upgrade all members, and run "varve cluster upgrade finalize" in each shard.'
+export const needsIndexVersion: string = `Indexes need cluster version ${features.indexes.clusterVersion} in all shards. Upgrade all members, and run "varve cluster upgrade finalize" in each shard.`
 
 /**
  * The system record of a shard that has begun from a copy, and has not compared its declarations with another shard yet.

@@ -419,7 +419,3 @@ const nothingWritten = new Set([
  */
 export const writtenNothing = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && nothingWritten.has(String(error.code))
-
-/** The latest data format that all members of a cluster of this version read. A single server has no version. */
-export const allowedFormat = (clusterVersion = 6): DataFormat =>
-  clusterVersion >= 6 ? 5 : clusterVersion >= 5 ? 4 : clusterVersion >= 3 ? 3 : 1

@@ -1,6 +1,6 @@
 // Tests `varve cluster` with three servers in this process.
 import { expect, test } from 'vitest'
-import { ownVersion } from '../../../server/cluster/member/membership/member-list.ts'
+import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { scratch } from '../../support/directory.ts'
 import { ids, type ServedMembers } from '../cluster/support/served-members.ts'
 import { startCluster } from '../cluster/support/steered-cluster.ts'
@@ -44,7 +44,7 @@ test('status --json works on a follower', async () => {
       lastIndex: expect.any(Number),
       commitIndex: expect.any(Number),
       appliedIndex: expect.any(Number),
-      version: ownVersion,
+      version: newestClusterVersion,
       recoveries: [],
       tokens: [],
       members: ids.map((id) => ({
@@ -56,7 +56,7 @@ test('status --json works on a follower', async () => {
         role: id === 1 ? 'leader' : 'follower',
         online: true,
         lag: null,
-        version: id === 3 ? ownVersion : undefined
+        version: id === 3 ? newestClusterVersion : undefined
       }))
     }
   ])

@@ -1,8 +1,10 @@
 // ProductionCluster: the nodes of a simulation of production code with their hosts and network, and the events from
 // outside.
+
+import { newestClusterVersion } from '../../../../lib/internal/base.ts'
 import type { FlushedState } from '../../../../lib/internal/member.ts'
 import { entryPayloads } from '../../../cluster/member/log/payloads.ts'
-import { type MemberList, memberListOf, ownVersion, storedOf } from '../../../cluster/member/membership/member-list.ts'
+import { type MemberList, memberListOf, storedOf } from '../../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../../cluster/member/membership/peers.ts'
 import { emptyMembership } from '../../../cluster/raft/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } from '../../../cluster/raft/types.ts'
@@ -86,7 +88,7 @@ export class ProductionCluster {
     })
     const voters = Array.from({ length: settings.voters }, (_, at) => firstId + at)
     const members = voters.map((id) => memberInfoOf(id))
-    this.memberList = memberListOf(storedOf({ ...emptyMembership, voters }, { members, version: ownVersion }))
+    this.memberList = memberListOf(storedOf({ ...emptyMembership, voters }, { members, version: newestClusterVersion }))
     const context = { ...this.#nodeContext(settings, time), startShard }
     this.addNode = (id) => {
       const host = new Host({ scheduler, time, random: random.stream(`host ${id}`), settings: settings.disk })

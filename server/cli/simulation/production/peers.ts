@@ -1,7 +1,8 @@
 // SimulatedPeers: the surroundings of a member (cluster/member/membership/peers.ts) on the virtual network. Every node
 // knows the newest member list at once, and saved acknowledgements survive every crash.
 
-import { type MemberList, ownVersion } from '../../../cluster/member/membership/member-list.ts'
+import { newestClusterVersion } from '../../../../lib/internal/base.ts'
+import type { MemberList } from '../../../cluster/member/membership/member-list.ts'
 import type { Acknowledgement, Peers, Report } from '../../../cluster/member/membership/peers.ts'
 import type { TermHistory } from '../../../cluster/member/membership/term-history.ts'
 import type { NodeId } from '../../../cluster/raft/types.ts'
@@ -46,7 +47,7 @@ export class SimulatedPeers implements Peers {
   }
 
   versionOf(): number {
-    return ownVersion
+    return newestClusterVersion
   }
 
   send(to: NodeId, report: Report): void {

@@ -7,6 +7,7 @@
 // 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put
 //    back.
 
+import { features, supports } from '../../../../lib/internal/base.ts'
 import { peerMessageBytesMax } from '../../../base/peers/messages.ts'
 import { type CommandRequest, keysOf } from '../../../base/protocol/description.ts'
 import { isNil, type Reply, unanswered, unknownOutcome } from '../../../base/protocol/reply.ts'
@@ -122,11 +123,11 @@ export class MemberWaits {
     try {
       if (!mayFollow) await store.decide({ keys: [], decide: () => undefined })
       // A leader of varve 0.2.0 would drop the messages.
-      if ((view.version ?? 3) < 3) await store.reads.barrier()
+      if (!supports(view.version, features.blockingPops)) await store.reads.barrier()
     } catch (error) {
       return errorReplyTo(request, error, caller)
     }
-    if ((view.version ?? 3) < 3) return notFinalized
+    if (!supports(view.version, features.blockingPops)) return notFinalized
     if (request.args.reduce((bytes, { length }) => bytes + length, 0) > peerMessageBytesMax)
       return tooLarge(peerMessageBytesMax)
     if (this.#isClosed || caller.link.isDraining) return unanswered

@@ -15,6 +15,8 @@
 //   can therefore be formed by enough nodes to elect a leader.
 // - A node whose name is in a plan with another id has lost its directory. It is refused.
 // - The node that creates a plan knows every earlier plan that a reachable node has accepted, and uses a higher round.
+
+import { firstClusterVersion } from '../../../../lib/internal/base.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 
@@ -281,7 +283,8 @@ function fits(plan: Plan, all: readonly Candidate[], { firstCampaigner, dataHold
   )
 }
 
-export const versionField = (version: number): { readonly version?: number } => (version > 1 ? { version } : {})
+export const versionField = (version: number): { readonly version?: number } =>
+  version > firstClusterVersion ? { version } : {}
 const lowestVersion = (all: readonly Candidate[]): number => Math.min(...all.map(({ version = 1 }) => version))
 const hasMember = ({ members }: Plan, { name, id }: MemberInfo): boolean =>
   members.some((member) => member.name === name && member.id === id)

@@ -9,7 +9,7 @@
 //    hands out later entries again once it knows that they are committed.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type DataFormat, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
+import { type DataFormat, features, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
 import {
   type FlushedState,
   formatOfEntry,
@@ -156,11 +156,11 @@ export class MemberLog implements LogStorage {
     const { dataFormat } = this.#member.database
     if (dataFormat === newestFormat) return undefined
     let needed: DataFormat = dataFormat
+    // Only the record of an index needs a later format than heads do.
+    const coversHeads = dataFormat >= features.fieldExpiry.format
     for (const entry of entries) {
       const mayHaveRecords = isOfSystem(entry)
-      // Only the record of an index needs a format above 4.
-      if (mayHaveRecords || dataFormat < 4)
-        needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), mayHaveRecords))
+      if (mayHaveRecords || !coversHeads) needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), mayHaveRecords))
     }
     return needed > dataFormat ? needed : undefined
   }

@@ -6,6 +6,8 @@
 //    never takes one from a member that has not reported.
 // 3. Only committed entries are reported. They never leave a log, so an intact member is never taken for a copy.
 // 4. A report whose history has diverged (term-history.ts) is about another copy of the cluster, and does not count.
+
+import { features, supports } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import type { Entry, LogIndex, NodeId, PeerMessage as RaftMessage } from '../../raft/types.ts'
 import type { Driver } from '../driver.ts'
@@ -114,7 +116,7 @@ export class Acknowledgements {
     for (const { id } of members) {
       if (this.#reported.has(id)) continue
       // Members of version 1 keep no acknowledgements.
-      if (peers.versionOf(id) === 1) this.#reported.add(id)
+      if (!supports(peers.versionOf(id), features.memberReturn)) this.#reported.add(id)
       else if (peers.isConnected(id)) peers.send(id, this.#report(true))
     }
     this.#countReports()
@@ -122,7 +124,8 @@ export class Acknowledgements {
     const { id: own, role } = driver.status
     const report = this.#report(false)
     if (role === 'leader' && (this.#hasChanged || this.#ticks % (heartbeatTicks * repeatHeartbeats) === 0)) {
-      for (const { id } of members) if (id !== own && peers.versionOf(id) !== 1) peers.send(id, report)
+      for (const { id } of members)
+        if (id !== own && supports(peers.versionOf(id), features.memberReturn)) peers.send(id, report)
     }
     if (this.#hasChanged) peers.save(report.acknowledgements, this.#history)
     this.#hasChanged = false

@@ -1,6 +1,7 @@
 // MembershipChanges: the leader proposes the steps of rules.ts, one at a time. All that remains to be done follows from
 // the member list, so the next leader continues where this one stops.
 
+import { features, supports } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
@@ -128,7 +129,9 @@ export class MembershipChanges implements MembershipControl {
       leader,
       voters: membership.voters,
       // A cluster of version 1 cannot record moves.
-      memberList: recorded.version < 2 ? withAddresses(recorded, peers.members()) : recorded,
+      memberList: supports(recorded.version, features.memberChanges)
+        ? recorded
+        : withAddresses(recorded, peers.members()),
       nowMs: this.#context.time.nowMs(),
       isOnline: (id) => id === leader || peers.isConnected(id),
       versionOf: (id) => peers.versionOf(id)
@@ -139,10 +142,9 @@ export class MembershipChanges implements MembershipControl {
   #recordMoves(): boolean {
     const { member, leadership, peers } = this.#context
     const memberList = memberListOf(member.applied.membership)
-    const moved =
-      memberList.version < 2
-        ? []
-        : this.addressChanges.confirmed(leadership.leader, memberList.members, peers.members())
+    const moved = supports(memberList.version, features.memberChanges)
+      ? this.addressChanges.confirmed(leadership.leader, memberList.members, peers.members())
+      : []
     if (moved.length > 0) this.#attempt({ memberList: withAddresses(memberList, moved), changes: [] })
     return moved.length > 0
   }

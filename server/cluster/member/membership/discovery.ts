@@ -2,7 +2,7 @@
 // a statement (transport/exchange.ts), so the two nodes need not know each other.
 //
 //   request, response := byte 0, with which no statement of a bootstrap begins · JSON
-import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
+import { type Fields, features, fieldsOf } from '../../../../lib/internal/base.ts'
 import type { NodeId } from '../../raft/types.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'
@@ -64,7 +64,12 @@ export async function discover(
   const address = parseAddress(at)
   if (address === undefined) return new TransportFault('UNREACHABLE', `${at} is not an address.`)
   try {
-    const { peer, introduction, statement } = await transport.exchange(address, undefined, encodeDiscovery(request), 2)
+    const { peer, introduction, statement } = await transport.exchange(
+      address,
+      undefined,
+      encodeDiscovery(request),
+      features.memberChanges.clusterVersion
+    )
     return { ...decodeDiscoveryResponse(statement), peer, introduction }
   } catch (error) {
     if (error instanceof TransportFault) return error

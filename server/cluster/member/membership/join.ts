@@ -2,7 +2,7 @@
 // unless it has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks
 // to join.
 import { randomUUID } from 'node:crypto'
-import { type Clock, sleep } from '../../../../lib/internal/base.ts'
+import { type Clock, newestClusterVersion, sleep } from '../../../../lib/internal/base.ts'
 import { becomeMember, type MemberOptions } from '../../../../lib/internal/member.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'
@@ -14,7 +14,7 @@ import type { Plan } from '../bootstrap/bootstrap.ts'
 import { Bootstrapping } from '../bootstrap/bootstrapping.ts'
 import { type Arrival, setAside } from './arrival.ts'
 import { type Answered, discover } from './discovery.ts'
-import { encryptionObstacle, type MemberList, ownVersion, storedOf } from './member-list.ts'
+import { encryptionObstacle, type MemberList, storedOf } from './member-list.ts'
 
 export interface JoinOptions {
   readonly directory: string
@@ -65,7 +65,7 @@ export class Join {
     // A founder continues to answer: another node may have stopped before it learned that the cluster was formed.
     if (loss !== undefined || (record === undefined && !mayFound)) return
     this.#bootstrapping = new Bootstrapping({
-      self: { ...self, holdsData, wantsToLead, version: ownVersion },
+      self: { ...self, holdsData, wantsToLead, version: newestClusterVersion },
       peers,
       record,
       persist: (next) => {

@@ -5,10 +5,11 @@
 // A voter becomes a learner before it is removed. Once its removal is committed, a majority therefore knows that its
 // vote is not needed, and it can stop.
 import { createHash } from 'node:crypto'
+import { features, newestClusterVersion, supports } from '../../../../lib/internal/base.ts'
 import { ChangeRefused, type InvitationRequest } from '../../../base/topology/membership.ts'
 import type { NodeId, PeerChange } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
-import { type ListedMember, type MemberList, ownVersion } from './member-list.ts'
+import type { ListedMember, MemberList } from './member-list.ts'
 
 export interface Situation {
   readonly leader: NodeId
@@ -42,7 +43,7 @@ const without = <Item extends { readonly name: string }>(items: readonly Item[],
   items.filter((item) => item.name !== name)
 
 function existing(memberList: MemberList, name: string): ListedMember {
-  if (memberList.version < 2) throw new ChangeRefused(notFinalized)
+  if (!supports(memberList.version, features.memberChanges)) throw new ChangeRefused(notFinalized)
   const member = named(memberList.members, name)
   if (member !== undefined) return member
   throw new ChangeRefused(
@@ -56,7 +57,7 @@ const withStanding = (memberList: MemberList, id: NodeId, standing: ListedMember
 })
 
 export function invite({ memberList, nowMs }: Situation, { name, as, token, validMs }: InvitationRequest): Step {
-  if (memberList.version < 2) throw new ChangeRefused(notFinalized)
+  if (!supports(memberList.version, features.memberChanges)) throw new ChangeRefused(notFinalized)
   if (as !== 'successor' && named(memberList.members, name) !== undefined) {
     throw new ChangeRefused(
       `${name} is a member already. Choose another node.id, or use "varve cluster replace ${name}".`
@@ -89,7 +90,7 @@ export function admit({ memberList, nowMs, isOnline }: Situation, node: MemberIn
     const command = `varve cluster ${former === undefined ? 'add' : 'replace'} ${name}`
     return { kind: 'refused', sentence: `${cause} Get a token with "${command}", and set cluster.join_token.` }
   }
-  if (memberList.version < 2) return { kind: 'waiting', sentence: notFinalized }
+  if (!supports(memberList.version, features.memberChanges)) return { kind: 'waiting', sentence: notFinalized }
   if (former !== undefined && isOnline(former.id)) {
     return { kind: 'waiting', sentence: `Waiting for the former member "${name}" to stop.` }
   }
@@ -138,9 +139,9 @@ export function promote({ memberList }: Situation, name: string): Step {
 }
 
 export function finalize({ memberList, leader, isOnline, versionOf }: Situation, isForced: boolean): Step {
-  const others = memberList.version >= ownVersion ? [] : memberList.members.filter(({ id }) => id !== leader)
+  const others = memberList.version >= newestClusterVersion ? [] : memberList.members.filter(({ id }) => id !== leader)
   for (const { id, name } of others) {
-    if (isOnline(id) && (versionOf(id) ?? 1) < ownVersion) {
+    if (isOnline(id) && (versionOf(id) ?? 1) < newestClusterVersion) {
       throw new ChangeRefused(`Member ${name} runs an older varve. Upgrade it first.`)
     }
     if (!isOnline(id) && !isForced) {
@@ -149,5 +150,5 @@ export function finalize({ memberList, leader, isOnline, versionOf }: Situation,
       )
     }
   }
-  return { memberList: { ...memberList, version: Math.max(memberList.version, ownVersion) }, changes: [] }
+  return { memberList: { ...memberList, version: Math.max(memberList.version, newestClusterVersion) }, changes: [] }
 }

@@ -1,4 +1,6 @@
 // SurvivingLog: what the log of a surviving member holds, and the member list of a cluster that continues from it.
+
+import { features } from '../../../../lib/internal/base.ts'
 import type { Survivor } from '../../../../lib/internal/member.ts'
 import type { Recovery } from '../../../base/topology/membership.ts'
 import { emptyMembership, isVoter } from '../../raft/membership.ts'
@@ -20,7 +22,7 @@ export interface SurvivingLog {
 }
 
 /** Only `upgrade finalize` leads beyond this version, because it also has the indexes built again. */
-const recoveredVersionMin = 4
+const recoveredVersionMin = features.indexes.clusterVersion - 1
 
 export function survivingLogOf(survivor: Survivor): SurvivingLog {
   const { identity, applied, log } = survivor.member

@@ -3,11 +3,10 @@
 // collections and indexes it equals that of version 0.2.0.
 import { createHash, type Hash } from 'node:crypto'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
-import type { Pair } from '../../../../lib/internal/base.ts'
+import { features, type Pair, supports } from '../../../../lib/internal/base.ts'
 import { allTimers } from '../../../../lib/internal/collections.ts'
 import { recordPrefix } from '../../../../lib/internal/indexes.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
-import { indexesClusterVersion } from '../../../core/store/indexes/store-indexes.ts'
 import { memberListOf } from '../membership/member-list.ts'
 
 export interface DigestProgress {
@@ -45,7 +44,7 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   const spaces: Space<Buffer, Buffer>[] = [database]
   const indexes: Space<Buffer, Buffer>[] = []
   // The members of earlier clusters may be of a release whose digest leaves out index entries.
-  const hasIndexes = memberListOf(member.applied.membership).version >= indexesClusterVersion
+  const hasIndexes = supports(memberListOf(member.applied.membership).version, features.indexes)
   const subEntriesEnd = Buffer.from(allTimers.lt)
   let internalEntries = 0
   for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subEntriesEnd, fillCache: false })) {

@@ -5,7 +5,7 @@
 // older declarations never replace newer ones, and they need no versions.
 //
 // A restored owner of slot 0 first copies from another shard. Otherwise it would take all shards back to its backup.
-import { type Clock, type Fields, messageOf, noop } from '../../../../lib/internal/base.ts'
+import { type Clock, type Fields, features, messageOf, noop } from '../../../../lib/internal/base.ts'
 import { unknownCall } from '../../../base/topology/shards/calls.ts'
 import { rangeOf } from '../../../base/topology/shards/map.ts'
 import type { ShardLinks } from '../../../base/topology/shards/view.ts'
@@ -105,7 +105,9 @@ export class DeclarationCopier {
     if (owner === undefined) throw new Error(`Slot ${declaringSlot} has no owner.`)
     const { fields } = await links.calls.call(owner.shardId, readCallName, { fields: {} })
     if (fields['isOwner'] === true) return parseDeclarations(fields['indexes'])
-    throw new Error(`Slot ${declaringSlot} is moving, or its shard is being restored or lacks cluster version 5.`)
+    throw new Error(
+      `Slot ${declaringSlot} is moving, or its shard is being restored or lacks cluster version ${features.indexes.clusterVersion}.`
+    )
   }
 
   /** Undefined if all shards with slots have been restored, or cannot have indexes. */

@@ -1,6 +1,6 @@
 // The changes of the record by which a group becomes a shard, and stops being one.
 import { randomBytes } from 'node:crypto'
-import type { Source } from '../../../../lib/internal/base.ts'
+import { features, firstClusterVersion, type Source, supports } from '../../../../lib/internal/base.ts'
 import { uniqueIndexText } from '../../../base/topology/shards/cross-slots.ts'
 import { mergeMaps, type Shard, type ShardMap, shardOf, slotsIn } from '../../../base/topology/shards/map.ts'
 import { parseShard } from '../../../base/topology/shards/map-parser.ts'
@@ -11,8 +11,6 @@ import { slotCount } from '../../../base/topology/slots.ts'
 import { uniqueIndexesIn } from '../../../core/store/shard-indexes.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../../core/store/store.ts'
 import type { LinksContext } from './context.ts'
-
-const clusterVersionMin = 4
 
 const newId = (): string => randomBytes(8).toString('hex')
 
@@ -26,9 +24,9 @@ const shardNameOf = ({ map, shardId }: ShardRecord): string => shardOf(map, shar
 function newShard({ view, members, state }: LinksContext, name: string): Shard {
   if (state.record?.outdated !== undefined)
     throw refusal('The group has hidden keys of outdated slots. Start it with empty directories.')
-  if ((view.version ?? 1) < clusterVersionMin) {
+  if (!supports(view.version ?? firstClusterVersion, features.shards)) {
     throw refusal(
-      `Shards need cluster version ${clusterVersionMin}. Upgrade all members of the group, then run "varve cluster upgrade finalize".`
+      `Shards need cluster version ${features.shards.clusterVersion}. Upgrade all members of the group, then run "varve cluster upgrade finalize".`
     )
   }
   const withoutPort = members().find(({ port }) => port === 0)

@@ -14,7 +14,7 @@
 // - The timer of a hash whose fields expire is left out. The target makes it from the head.
 // - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
 //   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
-import { type DataFormat, type Entry, laterFormat, putFlags, textOf } from '../../../../lib/internal/base.ts'
+import { type DataFormat, type Entry, features, laterFormat, putFlags, textOf } from '../../../../lib/internal/base.ts'
 import {
   deleteOrphans,
   formatOfHead,
@@ -81,7 +81,7 @@ export class BatchContent {
   }
 
   putOwner(id: Uint8Array, database: number, key: Key): void {
-    this.format = laterFormat(this.format, 3)
+    this.format = laterFormat(this.format, features.collections.format)
     this.batch.put(systemDatabase, ownerKey(id), Buffer.concat([Buffer.of(database), key]))
   }
 

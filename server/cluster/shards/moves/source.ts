@@ -8,7 +8,7 @@
 // Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
 // timeout does: otherwise both shards could serve the same slots.
 
-import { type Fields, noop } from '../../../../lib/internal/base.ts'
+import { type Fields, features, noop } from '../../../../lib/internal/base.ts'
 import { allSubEntries } from '../../../../lib/internal/collections.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../../base/topology/shards/move-steps.ts'
@@ -48,8 +48,7 @@ const changesEveryMs = 50
  * batch, but at most this many times.
  */
 const delaysMax = 8
-const notFinalized =
-  'The slots have hash fields with an expiry, which need cluster version 5 in the target. Upgrade its members, run "varve cluster upgrade finalize" there, and repeat the move.'
+const notFinalized = `The slots have hash fields with an expiry, which need cluster version ${features.fieldExpiry.clusterVersion} in the target. Upgrade its members, run "varve cluster upgrade finalize" there, and repeat the move.`
 
 /**
  * Before the fence, this aborts the move and tells the target. After the fence, it only asks the target to abort, and
@@ -123,12 +122,17 @@ export class MoveSource {
    * Sends one batch. Before the fence, it then throttles the clients if logged changes are still unsent, pauses for the
    * rate if the scan is incomplete, and otherwise commits the fence.
    */
-  async #copy({ pieces: batchCount, position: from, formatMax = 3 }: Receiving): Promise<void> {
+  async #copy({
+    pieces: batchCount,
+    position: from,
+    formatMax = features.collections.format
+  }: Receiving): Promise<void> {
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
     const read = await this.#stream.read(from)
     if (read.content.format > formatMax) throw new BrokenStream(notFinalized)
-    if (formatMax < 4 && (await this.#declarations()).length > 0) throw new BrokenStream(needsIndexVersion)
+    if (formatMax < features.hashAndVectorIndexes.format && (await this.#declarations()).length > 0)
+      throw new BrokenStream(needsIndexVersion)
     await this.#send(read, batchCount)
     const position = this.#target?.position
     if (position === undefined) return
@@ -181,7 +185,7 @@ export class MoveSource {
       position,
       leadMs: content.leadMs,
       format: content.format,
-      hasCollections: content.format >= 3,
+      hasCollections: content.format >= features.collections.format,
       fragment
     }
     await this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset))

@@ -6,8 +6,10 @@
 
 import { VarveError } from '../../../../lib/index.ts'
 import {
+  allowedFormat,
   dataFormatOf,
   type Fields,
+  features,
   fieldsOf,
   noBytes,
   type Steps,
@@ -27,7 +29,7 @@ import { cleaningOutdated } from '../../../base/topology/shards/suspension.ts'
 import { orIfLong, writeInSlices } from '../../../core/store/long-decisions.ts'
 import { changesTo, parseDeclarations } from '../../../core/store/shard-indexes.ts'
 import { putMarker } from '../../../core/store/shard-state.ts'
-import { allowedFormat, type DecisionView, systemDatabase } from '../../../core/store/store.ts'
+import { type DecisionView, systemDatabase } from '../../../core/store/store.ts'
 import { writeBatch } from './batch.ts'
 import { type Decided, decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
 import {
@@ -145,7 +147,8 @@ export class MoveTarget {
         return this.#takeOver({ ...record, move }, view, received, fence)
       })
     try {
-      if (header?.hasCollections === true) await store.databases.prepareFormat(dataFormatOf(header.format ?? 3))
+      if (header?.hasCollections === true)
+        await store.databases.prepareFormat(dataFormatOf(header.format ?? features.collections.format))
       return await orIfLong(decide(), () => writeInSlices(store, writePiece).then(decide))
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_DISK_FULL') return this.abort(name, diskFull)

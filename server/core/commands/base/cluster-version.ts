@@ -1,9 +1,8 @@
 // The errors for what a cluster offers only after its upgrade is finalized.
+
+import { features } from '../../../../lib/internal/base.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
+import { needsClusterVersion } from '../../store/cluster-version.ts'
 
-/** `subject` ends with its verb, as in "eviction needs". */
-export const needsClusterVersion = (subject: string, version: number): Reply =>
-  errorReply(`${subject} cluster version ${version}: upgrade all members, then run \`varve cluster upgrade finalize\``)
-
-export const noJsonCommands: Reply = needsClusterVersion('the JSON commands need', 5)
-export const noIndexes: Reply = needsClusterVersion('indexes need', 5)
+export const noJsonCommands: Reply = errorReply(needsClusterVersion('the JSON commands need', features.jsonAndSearch))
+export const noIndexes: Reply = errorReply(needsClusterVersion('indexes need', features.indexes))

@@ -1,5 +1,7 @@
 // What the commands share that use a part of a string, which may be paged
 // (lib/collections/structures/bitmaps/pages.ts). A command that needs all of it calls `read` or `get` of the keyspace.
+
+import { features, supports } from '../../../../lib/internal/base.ts'
 import {
   Bitmap,
   bitmapBytesMax,
@@ -54,7 +56,7 @@ export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny
 /** Members of an earlier release cannot store a head, and an index needs the whole value of each write. */
 function allowsPages({ caller, database, workspace }: Keyspace, key: Uint8Array): boolean {
   const { cluster, indexes } = caller.server.store
-  return (cluster?.version ?? 3) >= 3 && !indexes.mayCoverValue(workspace, database, key)
+  return supports(cluster?.version, features.pagedBitmaps) && !indexes.mayCoverValue(workspace, database, key)
 }
 
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */

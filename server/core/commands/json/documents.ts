@@ -1,4 +1,6 @@
 // What the JSON commands share: their definition, their paths, and the documents at their keys.
+
+import { features, supports } from '../../../../lib/internal/base.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import {
   compilePath,
@@ -42,7 +44,7 @@ export const jsonCommand = (command: JsonCommand): Command => ({
 
 function* run(command: JsonCommand, db: Keyspace, args: Arguments): Steps<Reply> {
   // Otherwise the commands would come and go with the leader during an upgrade.
-  if ((db.caller.server.store.cluster?.version ?? 5) < 5) return noJsonCommands
+  if (!supports(db.caller.server.store.cluster?.version, features.jsonAndSearch)) return noJsonCommands
   try {
     return yield* command.run(callOn(db, argument(args, 0)), args)
   } catch (error) {

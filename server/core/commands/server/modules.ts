@@ -1,4 +1,6 @@
 // The modules of Redis whose commands varve has built in. Libraries look for them in MODULE LIST, HELLO and INFO.
+
+import { features, supports } from '../../../../lib/internal/base.ts'
 import type { CommandGroup } from '../../../base/protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, mapReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import type { ServerView } from '../base/caller.ts'
@@ -18,8 +20,8 @@ export const modules: readonly Module[] = [
   { name: 'ReJSON', version: 2_06_00, group: 'json' }
 ]
 
-/** A cluster refuses their commands before version 5. */
-const offeredBy = ({ store }: ServerView): readonly Module[] => ((store.cluster?.version ?? 5) < 5 ? [] : modules)
+const offeredBy = ({ store }: ServerView): readonly Module[] =>
+  supports(store.cluster?.version, features.jsonAndSearch) ? modules : []
 
 export const modulesReply = (server: ServerView): Reply =>
   arrayReply(

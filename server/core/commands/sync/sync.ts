@@ -4,7 +4,7 @@
 //   reply to SYNC = "$EOF:" mark CRLF · RDB · mark, after REPLCONF capa eof  |  "$" length CRLF · RDB
 
 import { setImmediate } from 'node:timers/promises'
-import { type DataFormat, keyAfter, noBytes, type Pair, type Steps } from '../../../../lib/internal/base.ts'
+import { type DataFormat, features, keyAfter, noBytes, type Pair, type Steps } from '../../../../lib/internal/base.ts'
 import { collectionOf, earliestExpiryOf, fetched } from '../../../../lib/internal/collections.ts'
 import { argument, wordOf } from '../../../base/protocol/description.ts'
 import { refusalText } from '../../../base/protocol/refusals.ts'
@@ -73,7 +73,7 @@ async function* pagesOf({
 
 /** The version precedes the entries, so it takes a pass over the keys to find a field that expires. */
 async function versionOf(content: FileContent): Promise<number> {
-  if (content.dataFormat < 4) return writtenVersions.redis70
+  if (content.dataFormat < features.fieldExpiry.format) return writtenVersions.redis70
   for await (const { database, page } of pagesOf(content))
     if (await content.pinned.run((store) => hasFieldExpiry(store, page), database)) return writtenVersions.redis74
   return writtenVersions.redis70

@@ -7,9 +7,11 @@
 import {
   assert,
   CacheMiss,
+  features,
   SliceCounter,
   type Source,
   type Steps,
+  supports,
   textOf,
   unsliced,
   type WorkCounter
@@ -37,9 +39,10 @@ import {
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
+import { needsClusterVersion } from '../cluster-version.ts'
 import type { Databases } from '../databases.ts'
 import { tooLong } from '../signals.ts'
-import { allowedFormat, type Key, StoreError, systemDatabase } from '../store.ts'
+import { type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
 import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
@@ -56,7 +59,6 @@ export interface IndexesContext {
   }
 }
 
-export const indexesClusterVersion = 5
 /** In all databases together. Each change of the catalog reads all of them. */
 const indexesMax = 500
 /** As JSON. Shards send each other all declarations in one call. */
@@ -86,7 +88,7 @@ export class StoreIndexes implements Indexes {
   }
 
   get isOffered(): boolean {
-    return (this.#context.member?.cluster?.version ?? indexesClusterVersion) >= indexesClusterVersion
+    return supports(this.#context.member?.cluster?.version, features.indexes)
   }
 
   get mayExist(): boolean {
@@ -273,11 +275,12 @@ export class StoreIndexes implements Indexes {
 
   readonly #beforeNeighbours = ({ name }: IndexRecord): void => {
     const { databases, member } = this.#context
-    if (allowedFormat(member?.cluster?.version) < 5) {
-      const text = `Two integers beyond 2^53 that round to the same 64-bit float in the unique index '${name}' need cluster version 6: upgrade all members, then run \`varve cluster upgrade finalize\``
-      throw new StoreError('TOO_LARGE', text)
+    if (!supports(member?.cluster?.version, features.neighbours)) {
+      const subject = `Two integers beyond 2^53 that round to the same 64-bit float in the unique index '${name}' need`
+      throw new StoreError('TOO_LARGE', needsClusterVersion(subject, features.neighbours))
     }
-    if (databases.dataFormat < 5) throw new CacheMiss(() => databases.prepareFormat(5))
+    const { format } = features.neighbours
+    if (databases.dataFormat < format) throw new CacheMiss(() => databases.prepareFormat(format))
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */

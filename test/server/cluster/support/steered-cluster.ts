@@ -1,8 +1,8 @@
 // Served members (served-members.ts) whose time stands still until the test moves it. So no request times out and no
 // leader changes unless the test causes it.
 import { expect } from 'vitest'
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
-import { ownVersion } from '../../../../server/cluster/member/membership/member-list.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { atEnd } from '../../../support/cleanup.ts'
@@ -14,7 +14,7 @@ import { type OptionsOf, ServedMembers } from './served-members.ts'
 export async function startCluster(optionsOf: OptionsOf = () => ({})) {
   const clock = new FakeClock()
   const time = { hasManualTicks: true, nowMs: clock.monotonicMs, wallMs: clock.dateMs }
-  const options = { ...time, version: ownVersion, ports: await steadyPorts(3) }
+  const options = { ...time, version: newestClusterVersion, ports: await steadyPorts(3) }
   const group = await ServedMembers.start(seedOf('steered cluster'), options, async (id, store) => ({
     clock,
     nodeId: id,

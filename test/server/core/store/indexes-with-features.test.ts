@@ -1,7 +1,7 @@
 // Indexes together with the other features of a server and a cluster.
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { ownVersion } from '../../../../server/cluster/member/membership/member-list.ts'
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
 import { heldTime } from '../../../../server/core/store/import-record.ts'
 import { needsRequests } from '../../../../server/core/store/signals.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
@@ -162,7 +162,12 @@ test.each([
 })
 
 test('a member that got an index with a snapshot maintains it, and gives out other ids', async () => {
-  const options = { version: ownVersion, hasManualTicks: true, nowMs: () => 0, engine: { memtableBytes: 16 << 10 } }
+  const options = {
+    version: newestClusterVersion,
+    hasManualTicks: true,
+    nowMs: () => 0,
+    engine: { memtableBytes: 16 << 10 }
+  }
   const group = await ServedMembers.start(1, options, withProbes)
   const { members } = group
   expect(members.store(2).indexes.mayExist).toBe(false)
@@ -188,7 +193,7 @@ test('index entries expire with their keys and fields under a shifted log time a
   let aheadMs = 3_600_000
   const engine = { historyBytes: 2 ** 20, logExpiries: true }
   const wallMs = (_: number, trueMs: number): number => trueMs + aheadMs
-  const group = await ServedMembers.start(1, { version: ownVersion, engine, wallMs }, withProbes)
+  const group = await ServedMembers.start(1, { version: newestClusterVersion, engine, wallMs }, withProbes)
   const call = await callOf(group.port(1))
   await call(...byMail)
   await call('SET', 's', '', 'EX', 10_000)

@@ -1,5 +1,7 @@
 // The target of a following import: a connection and a writer for each shard. A server or a cluster without shards
 // counts as one shard.
+
+import { features, supports } from '../../../../../lib/internal/base.ts'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import { type CommandRequest, keysOf, wordOf } from '../../../../base/protocol/description.ts'
 import { lacksCommand } from '../../../../base/protocol/not-executed.ts'
@@ -127,7 +129,7 @@ export class TargetConnection {
     // A server without a cluster answers with ERR.
     const orNull = (error: unknown) => (isReplyError(error) && error.word === 'ERR' ? null : Promise.reject(error))
     const status = await this.use((wire) => wire.call('VARVE.CLUSTER', 'STATUS').catch(orNull))
-    return status === null || Number(mapIn(status).get('version')) >= 6
+    return status === null || supports(Number(mapIn(status).get('version')), features.importSourceFacts)
   }
 
   isMovingSlots(): Promise<boolean> {

@@ -1,9 +1,10 @@
 // Tests WATCH on servers of members with real storage: on every member, across changes of the leader and snapshots.
 import { expect, test } from 'vitest'
+import { newestClusterVersion } from '../../../../../lib/base/features.ts'
 import { systemClock } from '../../../../../server/base/net/clock.ts'
 import { peerMessageKindOf } from '../../../../../server/base/peers/messages.ts'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
-import { memberListOf, ownVersion, storedOf } from '../../../../../server/cluster/member/membership/member-list.ts'
+import { memberListOf, storedOf } from '../../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../../server/cluster/member/view.ts'
 import { emptyMembership } from '../../../../../server/cluster/raft/membership.ts'
 import { seedOf } from '../../../../support/campaign.ts'
@@ -30,7 +31,7 @@ async function start() {
       clusterId: 'lakes',
       ownId: id,
       members: () => memberList,
-      memberList: () => memberListOf(storedOf(emptyMembership, { members: memberList, version: ownVersion })),
+      memberList: () => memberListOf(storedOf(emptyMembership, { members: memberList, version: newestClusterVersion })),
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected: () => true,
