@@ -27,6 +27,7 @@ import { layerFaults } from './tidy/imports.ts'
 import { machineFaults } from './tidy/machine.ts'
 import { buildFaults, packageFaults } from './tidy/packaging.ts'
 import { longNativeFunctions, longTypescriptFunctions } from './tidy/sizes.ts'
+import { bareVersions } from './tidy/versions.ts'
 import {
   entriesOf,
   features,
@@ -198,6 +199,41 @@ describe('bans', () => {
   test('finds any', () => {
     expect(anyFaults(file('a.ts', 'const a = b as any\nlet c: any[]'))).toHaveLength(2)
     expect(anyFaults(file('a.ts', 'const any = 1 // any'))).toEqual([])
+  })
+})
+
+describe('formats and cluster versions', () => {
+  test('only the table of features has their numbers', () => {
+    expect(filesMatching(/^(lib|server)\/.*\.ts$/).flatMap(bareVersions)).toEqual([])
+  })
+
+  test.each([
+    'context.dataFormat < 3',
+    '4 <= this.#format',
+    'formatOf([table]) === 1',
+    'format === 3',
+    '(store.cluster?.version ?? 5) < 5',
+    'version >= 6',
+    'view.version === 2',
+    'peers.versionOf(id) !== 1',
+    `Number(await wire.call('PAGE', 'FORMAT')) >= 4`,
+    'switch (dataFormat) { case 3: }',
+    'db.prepareFormat(5)',
+    'const clusterVersionMin = 4',
+    `fail('SWAPDB needs cluster version 2')`
+  ])('finds the bare number in %s', (text) => {
+    expect(bareVersions(file('server/a.ts', text))).toHaveLength(1)
+  })
+
+  test.each([
+    'context.dataFormat < features.collections.format',
+    '(version.dataFormat ?? 1) < format',
+    'caller.version === 2',
+    'formatVersion !== 1',
+    'version.levels.length > 0',
+    '// format < 3 in cluster version 2'
+  ])('finds nothing in %s', (text) => {
+    expect(bareVersions(file('server/a.ts', text))).toEqual([])
   })
 })
 
