@@ -4,12 +4,11 @@
 import { fileURLToPath } from 'node:url'
 import { runInChild } from './support/child.mjs'
 import { comparison, medianOf, own } from './support/comparison.mjs'
-import { install } from './support/installed.mjs'
+import { provide } from './support/installed.mjs'
 import { printRows } from './support/report.mjs'
-import { isTrial } from './support/trial.mjs'
 
 const beside = (file) => fileURLToPath(new URL(file, import.meta.url))
-const lmdb = `${beside('support/lmdb.mjs')}:lmdb`
+const lmdb = `${beside('support/engines.mjs')}:lmdb`
 const sqlite = 'better-sqlite3'
 /** The benchmarks that can be compared, with the other stores that run if `--engine` names none. */
 const suites = {
@@ -37,10 +36,8 @@ export function run({ names: [, suite], flags, directory, UsageError }) {
   if (!Object.hasOwn(suites, suite) || file === undefined || !/^[1-9]\d*$/.test(rounds)) {
     throw new UsageError(`Use: compare ${Object.keys(suites).join('|')} [--engine=FILE:NAME,NAME…] [--rounds=N]`)
   }
-  const needsSqlite = engine === suites[suite] && list.includes(sqlite) && !process.env.PEERS_DIR
-  if (needsSqlite && !isTrial()) install(sqlite)
-  // A trial installs nothing.
-  const others = list.split(',').filter((store) => !(needsSqlite && isTrial() && store === sqlite))
+  // The stores are installed here, so that this does not count as their time. A trial leaves out a missing default store.
+  const others = list.split(',').filter((store) => provide(store) || engine !== suites[suite])
   const given = Object.entries(passed).filter(([, value]) => value !== false)
   const common = [suite, ...given.map(([name, value]) => (value === true ? `--${name}` : `--${name}=${value}`))]
   const [runs, failed, start] = [[], [], Date.now()]

@@ -59,7 +59,7 @@ function plan({ only = Object.keys(sections), engine, UsageError }) {
     throw new UsageError(`--engine takes a file, and there is no ${engine}.`)
   const [ready, skips] = [[], []]
   for (const name of only.filter((name) => name !== 'pages')) {
-    const needs = sections[name].needs({ engine })
+    const needs = sections[name].needs()
     const missing = needs.filter(({ remedy }) => remedy)
     if (missing.length === 0) ready.push({ name, needs })
     skips.push(

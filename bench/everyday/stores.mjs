@@ -59,8 +59,8 @@ async function lmdb(path) {
 }
 
 export function openSqlite(path) {
-  // Without PEERS_DIR, `compare` has installed the package into .cache/.
-  const folder = resolve(process.env.PEERS_DIR || `${import.meta.dirname}/../../.cache/sqlite`)
+  // `compare` has installed the package. Importing support/installed.mjs for its folder would slow down the start.
+  const folder = resolve(import.meta.dirname, `../../.setup/tools/sqlite-${process.versions.modules}`)
   const Database = createRequire(`${folder}/`)('better-sqlite3')
   const db = new Database(`${path}.sqlite`)
   db.pragma('journal_mode = WAL')

@@ -1,46 +1,53 @@
-// Finds the other stores and the tools that the figures of the manual need. Each function returns {name, version}, or
-// {name, remedy} if the thing is missing.
+// Finds the other stores and the tools that the figures of the manual need, and installs the missing ones, except in a
+// trial. Each function returns {name, version}, or {name, remedy} if the thing stays missing.
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { inRoot } from '../../scripts/support/project.mjs'
+import { readFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { CondaEnvironment } from '../../scripts/support/conda.mjs'
+import { directoryOf, provide } from '../support/installed.mjs'
+import { isTrial } from '../support/trial.mjs'
 
-/** The packages in the folder PEERS_DIR, with the major versions to install. */
-const peerMajors = {
-  'better-sqlite3': 12,
-  'classic-level': 3,
-  lmdb: 3,
-  'rocksdb-native': 3,
-  '@harperfast/rocksdb-js': 2
-}
-export const peerNames = Object.keys(peerMajors)
-
-const debianPackages = {
-  'redis-server': 'redis-server',
-  'redis-benchmark': 'redis-tools',
-  etcd: 'etcd-server',
-  h2load: 'nghttp2-client'
+/**
+ * The package of each program in Debian, and on conda-forge if that has one.
+ *
+ * @type {Record<string, { debian: string, conda?: string }>}
+ */
+const programs = {
+  'redis-server': { debian: 'redis-server', conda: 'redis-server=7' },
+  'redis-benchmark': { debian: 'redis-tools', conda: 'redis-server=7' },
+  etcd: { debian: 'etcd-server', conda: 'etcd=3.4' },
+  h2load: { debian: 'nghttp2-client' }
 }
 
-function packageIn(folder, name, remedy) {
-  const file = folder && join(folder, 'node_modules', name, 'package.json')
-  return file && existsSync(file) ? { name, version: JSON.parse(readFileSync(file, 'utf8')).version } : { name, remedy }
+/** @param {string} name */
+export function npmPackage(name) {
+  try {
+    if (!provide(name)) return { name, remedy: 'run the benchmark once without --trial' }
+  } catch (error) {
+    return { name, remedy: `try again when its install works (${error.message})` }
+  }
+  return { name, version: JSON.parse(readFileSync(join(directoryOf(name), 'package.json'), 'utf8')).version }
 }
 
-export const dependency = (name) => packageIn(inRoot(), name, 'run `npm ci`')
-
-export const peer = (name) =>
-  packageIn(
-    process.env.PEERS_DIR,
-    name,
-    `run \`npm install ${name}@${peerMajors[name]}\` in a folder, and name it in PEERS_DIR`
-  )
-
-export function program(name) {
+/** @param {string} name */
+function versionOf(name) {
   const command = (name === 'etcd' && process.env.ETCD_PROGRAM) || name
-  const [version] = /\d+\.\d+\.\d+/.exec(spawnSync(command, ['--version'], { encoding: 'utf8' }).stdout ?? '') ?? []
-  return version
-    ? { name, version }
-    : { name, remedy: `install it, on Debian with \`apt install ${debianPackages[name]}\`` }
+  return /\d+\.\d+\.\d+/.exec(spawnSync(command, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[0]
+}
+
+/**
+ * A program from conda-forge is added to the PATH of this process and its children.
+ *
+ * @param {string} name
+ */
+export function program(name) {
+  const { debian, conda } = programs[name]
+  if (versionOf(name) === undefined && conda !== undefined && !isTrial()) {
+    const environment = new CondaEnvironment(`bench-${conda.replace('=', '-')}`, [conda])
+    if (environment.install()) process.env.PATH += delimiter + join(environment.directory, 'bin')
+  }
+  const version = versionOf(name)
+  const remedy = `install it, on Debian with \`apt install ${debian}\`${conda ? ', or install micromamba' : ''}`
+  return version ? { name, version } : { name, remedy }
 }

@@ -7,10 +7,13 @@
 // The sizes are as large as ten minutes on two cores allow for all sections together.
 
 import { fileURLToPath } from 'node:url'
+import { engines } from '../support/engines.mjs'
 import { median } from '../support/report.mjs'
 import { sized } from '../support/trial.mjs'
-import { dependency, peer, peerNames, program } from './rivals.mjs'
+import { npmPackage, program } from './rivals.mjs'
 
+const peerNames = Object.keys(engines)
+const enginesFile = fileURLToPath(new URL('../support/engines.mjs', import.meta.url))
 const rounds = sized(3, 1)
 const dataSets = [
   { valueBytes: 100, entries: sized(500_000, 1000) },
@@ -30,12 +33,9 @@ const compareSizes = (bench, { valueBytes, entries }, { seconds, ...options }) =
   )
 
 const writes = {
-  needs: ({ engine }) => [
-    { name: 'a module that opens the other stores', remedy: engine ? undefined : 'name it with --engine=FILE' },
-    ...peerNames.map(peer)
-  ],
-  measure(bench, { engine }) {
-    // The adapter of rocksdb-native has no synced put.
+  needs: () => peerNames.map(npmPackage),
+  measure(bench, { engine = enginesFile }) {
+    // rocksdb-native has no synced put.
     const syncing = peerNames.filter((name) => name !== 'rocksdb-native')
     const rows = dataSets.flatMap((data) => [
       ...compareSizes(bench, data, { engine: `${engine}:${peerNames}`, only: 'fillrandom.c64', seconds: 2 }),
@@ -46,7 +46,7 @@ const writes = {
 }
 
 const reads = {
-  needs: () => [dependency('lmdb')],
+  needs: () => [npmPackage('lmdb')],
   measure: (bench) => ({
     dataSets,
     rows: dataSets.flatMap((data) => compareSizes(bench, data, { only: 'get.c1,scanall', seconds: 1 }))
@@ -54,7 +54,7 @@ const reads = {
 }
 
 const start = {
-  needs: () => [dependency('lmdb'), peer('better-sqlite3')],
+  needs: () => [npmPackage('lmdb'), npmPackage('better-sqlite3')],
   measure(bench) {
     const engine = `${fileURLToPath(new URL('../everyday/stores.mjs', import.meta.url))}:lmdb,better-sqlite3`
     const entries = sized(20_000, 1000)
@@ -74,7 +74,7 @@ const server = {
 }
 
 const queue = {
-  needs: () => [program('redis-server'), dependency('bullmq')],
+  needs: () => [program('redis-server'), npmPackage('bullmq')],
   measure(bench) {
     const entries = 10_000
     const { results } = bench(['queues'], { only: 'connection', entries })
@@ -94,7 +94,7 @@ const cluster = {
 
 const failover = {
   needs: () => [],
-  measure: (bench) => ({ failures: bench(['elections'], { rounds }).results })
+  measure: (bench) => ({ failures: bench(['elections'], { only: 'idle', rounds }).results })
 }
 
 const space = {

@@ -1,25 +1,88 @@
 // The packages that are too large, or take too long to build, for `npm ci`. The first benchmark that needs one installs
-// it into .cache/.
+// it below .setup/tools/. No install script of a package runs.
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { inRoot, run } from '../../scripts/support/project.mjs'
+import { localNodeDirectory, runTool, scratch } from '../../scripts/support/project.mjs'
+import { fetchTools } from '../../scripts/support/tools.mjs'
+import { isTrial } from './trial.mjs'
 
-const packages = {
-  'all-the-package-repos': { version: '2.0.3148', folder: 'registry', cost: '250 MB' },
-  'better-sqlite3': { version: '12.11.1', folder: 'sqlite', cost: 'its build may take two minutes', isBuilt: true }
+/** The platform as the names of prebuilt packages have it, such as `linux-x64-glibc`. */
+function platform() {
+  const { platform, arch, report } = process
+  if (platform !== 'linux') return `${platform}-${arch}`
+  return `linux-${arch}-${report.getReport().header.glibcVersionRuntime ? 'glibc' : 'musl'}`
 }
 
-/** Installs the package unless it is there, and returns the folder that has its node_modules/. */
+/**
+ * `addon` is the file that compiling the package makes. With `hasPlatformPackage` the addon is in an optional
+ * dependency, which npm leaves out on Node.js 20 unless it is named.
+ *
+ * @type {Record<string, { version: string, folder: string, addon?: string, hasPlatformPackage?: boolean }>}
+ */
+const packages = {
+  'all-the-package-repos': { version: '2.0.3148', folder: 'registry' },
+  // Its addon fits only one major version of Node.js.
+  'better-sqlite3': {
+    version: '12.11.1',
+    folder: `sqlite-${process.versions.modules}`,
+    addon: 'build/Release/better_sqlite3.node'
+  },
+  'rocksdb-native': { version: '3.18.1', folder: 'rocksdb-native' },
+  '@harperfast/rocksdb-js': { version: '2.15.0', folder: 'rocksdb-js', hasPlatformPackage: true }
+}
+
+/**
+ * The directory of a package, which may be missing. Any name that is not listed above is a development package.
+ *
+ * @param {string} name
+ */
+export const directoryOf = (name) =>
+  join(scratch, ...(name in packages ? ['tools', packages[name].folder] : ['..']), 'node_modules', name)
+
+/** @param {string} name */
+const isInstalled = (name) => existsSync(join(directoryOf(name), packages[name]?.addon ?? 'package.json'))
+
+/** @param {string} name */
+function compile(name) {
+  console.log(`Compiling ${name}, which may take some minutes …`)
+  const headers = localNodeDirectory()
+  const args = ['rebuild', '--release', '--silent', `--jobs=${availableParallelism()}`]
+  if (headers) args.push(`--nodedir=${headers}`)
+  if (runTool('node-gyp', args, { cwd: directoryOf(name), stdio: ['ignore', 'ignore', 'inherit'] }) !== 0)
+    throw new Error(`node-gyp could not compile ${name}.`)
+}
+
+/**
+ * Installs the package unless it is there, and returns the folder that has its node_modules/.
+ *
+ * @param {string} name
+ */
 export function install(name) {
-  const { version, folder, cost, isBuilt } = packages[name]
-  const directory = inRoot('.cache', folder)
-  if (existsSync(join(directory, 'node_modules', name))) return directory
-  console.log(`Installing ${name} into .cache/${folder} (${cost}) …`)
-  mkdirSync(directory, { recursive: true })
-  writeFileSync(join(directory, 'package.json'), JSON.stringify({ private: true, dependencies: { [name]: version } }))
-  const args = ['install', ...(isBuilt ? [] : ['--ignore-scripts']), '--no-audit', '--no-fund', '--loglevel=error']
-  if (run('npm', args, { cwd: directory }) === 0) return directory
-  rmSync(directory, { recursive: true, force: true })
-  throw new Error(`npm could not install ${name}.`)
+  const { version, folder, hasPlatformPackage } = packages[name]
+  const names = hasPlatformPackage ? [name, `${name}-${platform()}`] : [name]
+  const directory = fetchTools(
+    folder,
+    names.map((one) => `${one}@${version}`)
+  )
+  if (!isInstalled(name)) compile(name)
+  return directory
+}
+
+/**
+ * Installs the package if necessary, except in a trial. Returns whether it is there.
+ *
+ * @param {string} name
+ */
+export function provide(name) {
+  if (name in packages && !isTrial()) install(name)
+  return isInstalled(name)
+}
+
+/** @param {string} name */
+export function load(name) {
+  if (!provide(name)) throw new Error(`${name} is not installed. Run the benchmark once without --trial.`)
+  return createRequire(join(directoryOf(name), 'package.json'))(name)
 }

@@ -9,7 +9,7 @@ const value = Buffer.alloc(100, 'v')
 const random = makeRandom(process.pid)
 const db =
   store === 'lmdb'
-    ? await (await import('./lmdb.mjs')).engines.lmdb(path)
+    ? await (await import('./engines.mjs')).engines.lmdb(path)
     : await (await import('../../dist/lib/index.js')).open(path, { shared: true, valueEncoding: 'buffer' })
 
 const calls = {

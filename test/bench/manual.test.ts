@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
 import { machinesOf, pageFiles, resultFile, withFigures } from '../../bench/manual/pages.mjs'
 import { sections } from '../../bench/manual/sections.mjs'
+import { sharing } from '../../bench/support/engines.mjs'
 
 const textOf = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 const stored = JSON.parse(textOf(resultFile)).sections
@@ -47,11 +48,24 @@ test('figures of a trial are marked as placeholders', () => {
 })
 
 test('a missing rival is named with the way to install it', () => {
-  vi.stubEnv('PEERS_DIR', '')
+  vi.stubEnv('VARVE_BENCH_TRIAL', '1')
   vi.stubEnv('PATH', '')
-  expect(sections.start.needs()).toMatchObject([
-    { name: 'lmdb', version: expect.stringMatching(/^\d/) },
-    { name: 'better-sqlite3', remedy: expect.stringContaining('npm install better-sqlite3@') }
-  ])
+  expect(sections.reads.needs()).toEqual([{ name: 'lmdb', version: expect.stringMatching(/^\d/) }])
   expect(sections.cluster.needs()).toContainEqual({ name: 'h2load', remedy: expect.stringContaining('nghttp2-client') })
+})
+
+test('a synced put of a rival waits for a sync that begins after it, and waiting puts share one', async () => {
+  const syncs: (() => void)[] = []
+  const synced = sharing(() => new Promise<void>((resolve) => syncs.push(resolve)))
+  const first = synced()
+  await expect.poll(() => syncs.length).toBe(1)
+  const ended = vi.fn()
+  const later = [synced().then(ended), synced().then(ended)]
+  syncs[0]?.()
+  await first
+  await expect.poll(() => syncs.length).toBe(2)
+  expect(ended).not.toHaveBeenCalled()
+  syncs[1]?.()
+  await Promise.all(later)
+  expect(syncs).toHaveLength(2)
 })

@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { pageFiles, resultFile, withFigures } from '../../../bench/manual/pages.mjs'
 import { sections } from '../../../bench/manual/sections.mjs'
+import { engines as rivals } from '../../../bench/support/engines.mjs'
 import { suites } from '../../../bench/support/request.mjs'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -111,13 +112,23 @@ test('compare structures, beside a busy process', async () => {
   expect(results).toMatchObject({ busyProcesses: 1, failed: [], results: [{ name: 'hash.get' }] })
 })
 
+// These runs are no trials, so the long form installs the rivals that are no development packages.
+test.each(isWhole ? Object.keys(rivals) : ['classic-level', 'lmdb'])('sizes on %s', async (name) => {
+  const args = ['bench/run.mjs', 'sizes', `--engine=bench/support/engines.mjs:${name}`, '--entries=1000']
+  for (const bytes of [100, 16_000]) {
+    const { code, stdout, stderr } = await runNode([...args, '--seconds=0.01', `--value-bytes=${bytes}`])
+    expect(code, stderr).toBe(0)
+    expect(stdout).not.toContain('has failed')
+    expect(stdout).toMatch(/^ycsbA\.c16 +[1-9]/m)
+  }
+})
+
 test('manual measures or skips each section, and a trial leaves the stored figures alone', async () => {
   const stored = textOf(resultFile)
   const chosen = isWhole ? Object.keys(sections) : ['writes', 'reads']
   const output = await trial('manual', `--only=${chosen}`)
   const { sections: measured = {} } = output as { sections?: object }
-  expect(output.stdout).toMatch(/The section writes is skipped.*--engine=FILE/)
-  expect(measured).toHaveProperty('reads')
+  for (const name of isWhole ? ['writes', 'reads', 'start'] : ['reads']) expect(measured).toHaveProperty(name)
   for (const name of chosen) expect(name in measured, name).toBe(!output.stdout.includes(`section ${name} is skipped`))
   for (const page of pageFiles) {
     expect(withFigures(textOf(page), { ...JSON.parse(stored).sections, ...measured })).not.toMatch(/NaN|undefined/)
