@@ -2,18 +2,20 @@
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { open, restore } from '../dist/lib/index.js'
 import { idle } from './archive/idle.mjs'
-import { startProxy, startSeaweed, startSink } from './archive/servers.mjs'
+import { configOf, startProxy, startSeaweed, startSink } from './archive/servers.mjs'
 import { makeRandom } from './support/data.mjs'
+import { waitFor, withNodes } from './support/nodes.mjs'
 import { floor, hundredths, limit, median, printRows } from './support/report.mjs'
 import { isTrial, sized } from './support/trial.mjs'
 
 const MiB = 2 ** 20
+const encryptionKey = 'ab'.repeat(32)
 const remove = (path) => rmSync(path, { recursive: true, force: true })
 const archiveIn = ({ url, options }, name) => ({ url: `${url}/${name}`, ...options })
 
@@ -97,6 +99,43 @@ async function measureOutage({ directory, seconds = sized(300, 0.1) }, store, na
   }
 }
 
+/** Writes the time to a cluster, kills its leader, and later all members. Returns the last time that was acknowledged. */
+async function writeUntilKilled(nodes, random) {
+  let isWriting = true
+  let acknowledgedMs
+  const write = async (redis) => {
+    const timeMs = Date.now()
+    await redis.set('time', timeMs)
+    acknowledgedMs = timeMs
+    await sleep(5)
+  }
+  const isUploaded = async () =>
+    /archive_state:ok\s+archive_lag_ms:\d+\s+archive_sequence:[1-9]/.test(
+      await nodes.use(await nodes.leader(), (redis) => redis.info())
+    )
+  await nodes.use(await nodes.leader(), write)
+  await waitFor('the first upload', isUploaded)
+  const writing = nodes.repeat(() => isWriting, write)
+  try {
+    const leader = await nodes.leader()
+    await nodes.kill(leader)
+    nodes.start(leader)
+    await nodes.whole()
+    await waitFor('an upload of the new leader', isUploaded)
+    await sleep(sized(2000 + random(5000), 10))
+  } finally {
+    isWriting = false
+    await writing
+  }
+  await nodes.killAll('SIGKILL')
+  return acknowledgedMs
+}
+
+const lossOutcome = (name, title, losses) => ({
+  rows: [{ name, 'median ms': median(losses), 'worst ms': Math.max(...losses) }],
+  limits: [limit(title, Math.max(...losses), 2000, 'ms')]
+})
+
 const parts = {
   async rate(request) {
     const rows = await measureRates(request, { S3: request.sink })
@@ -104,7 +143,7 @@ const parts = {
   },
   async stores(request) {
     const { sink, directory, realStore } = request
-    const encrypted = { ...sink, options: { ...sink.options, encryptionKey: 'ab'.repeat(32) } }
+    const encrypted = { ...sink, options: { ...sink.options, encryptionKey } }
     const stores = { encrypted, directory: { url: pathToFileURL(directory).href }, SeaweedFS: await realStore() }
     return { rows: await measureRates(request, stores), limits: [] }
   },
@@ -116,8 +155,20 @@ const parts = {
       const reports = await withWriter(task, () => sleep(sized(2000 + random(1000), 10)))
       losses.push(reports.at(-1).timeMs - (await restoredTimeMs(archive, path)))
     }
-    const rows = [{ name: 'lost writes', 'median ms': median(losses), 'worst ms': Math.max(...losses) }]
-    return { rows, limits: [limit('writes lost with the directory', Math.max(...losses), 2000, 'ms')] }
+    return lossOutcome('lost writes', 'writes lost with the directory', losses)
+  },
+  async cluster({ directory, count = sized(10, 1), realStore }) {
+    const [path, random, { url, options }] = [join(directory, 'cluster'), makeRandom(), await realStore()]
+    const losses = []
+    for (let kill = 0; kill < count; kill++) {
+      const store = { url: `${url}/cluster-${kill}`, options }
+      const config = configOf(store, { encryption_key: encryptionKey, base_every: '5s' })
+      mkdirSync(path)
+      const lastMs = await withNodes(path, (nodes) => writeUntilKilled(nodes, random), { config, mayElect: true })
+      remove(path)
+      losses.push(lastMs - (await restoredTimeMs({ url: store.url, ...options, encryptionKey }, path)))
+    }
+    return lossOutcome('lost writes of a cluster', 'writes lost with all members', losses)
   },
   async outage(request) {
     const store = await request.realStore()
@@ -130,7 +181,7 @@ const parts = {
   idle
 }
 
-export async function run({ only = ['rate', 'stores', 'loss'], flags, UsageError, ...request }) {
+export async function run({ only = ['rate', 'stores', 'loss', 'cluster'], flags, UsageError, ...request }) {
   const unknown = only.find((name) => !Object.hasOwn(parts, name))
   if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(parts).join(', ')}, not ${unknown}.`)
   const sink = await startSink()

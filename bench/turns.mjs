@@ -17,7 +17,7 @@ const functionsShown = 6
 /** Returns a sample for each of the watched processes, which are given by the names of their rows. */
 async function watch(processes, work, isProfiled) {
   const all = Object.entries(processes)
-  for (const [, watched] of all) await watched.ask('watch', isProfiled)
+  for (const [, watched] of all) await watched.ask('watch', { isProfiled })
   const startMs = performance.now()
   await work()
   const totalMs = performance.now() - startMs

@@ -5,14 +5,13 @@
 //   node scripts/installs.mjs Node tarball     only the checks with one of these words in their title
 //
 // The package managers come from the npm registry, and the versions of Node.js from conda-forge. Exits with 77 if they
-// cannot be installed.
+// cannot be installed. The benchmark `setup` judges the times that this script prints.
 import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { availableParallelism, loadavg, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runChecks } from './support/checks.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import {
-  CheckError,
   documentedLines,
   installedSize,
   makeProject,
@@ -50,8 +49,8 @@ const berryFiles = { '.yarnrc.yml': 'nodeLinker: node-modules\nenableTelemetry: 
 /** The checks of each command in docs/start/install.md, by the command's name in the table "Commands". */
 const trials = {
   npm: [
-    ['npm 10, tarball', { by: 'npm10', options: ['--ignore-scripts'], secondsMax: 10 }],
-    ['npm 12, tarball', { by: 'npm12', options: ['--ignore-scripts'], secondsMax: 10 }]
+    ['npm 10, tarball', { by: 'npm10', options: ['--ignore-scripts'] }],
+    ['npm 12, tarball', { by: 'npm12', options: ['--ignore-scripts'] }]
   ],
   pnpm: [['pnpm, tarball', { by: 'pnpm' }]],
   'Yarn 1': [['Yarn 1, tarball', { by: 'yarn' }]],
@@ -64,7 +63,7 @@ const trials = {
  * Runs an install command in an empty project, then the quick start. PATH has a compiler, Python and git only if the
  * package comes from a git URL, because npm then builds it.
  */
-function install(title, command, { by, options = [], files = {}, fromGit = false, secondsMax = Infinity }) {
+function install(title, command, { by, options = [], files = {}, fromGit = false }) {
   const { file, node } = managers[by]()
   if (fromGit && !existsSync(clone)) runIn(work, 'git', ['clone', '--quiet', '--bare', root, clone])
   const project = makeProject(join(work, title.replace(', ', '-')))
@@ -76,9 +75,6 @@ function install(title, command, { by, options = [], files = {}, fromGit = false
   const startedMs = performance.now()
   runIn(project, node, [file, ...args], path)
   const took = (performance.now() - startedMs) / 1000
-  // The limit applies only if the machine is idle.
-  const isIdle = loadavg()[0] <= availableParallelism()
-  if (isIdle && took > secondsMax) throw new CheckError(`${line} took ${took.toFixed(1)} s, more than ${secondsMax} s`)
   playQuickStarts(project, node)
   const { packages, bytes } = installedSize(project)
   return `${line}: ${took.toFixed(1)} s, ${packages} packages, ${megabytes(bytes)}`

@@ -6,7 +6,7 @@ import { open } from '../../dist/lib/index.js'
 import { waitFor, withNodes } from '../support/nodes.mjs'
 import { limit } from '../support/report.mjs'
 import { sized } from '../support/trial.mjs'
-import { startProxy } from './servers.mjs'
+import { configOf, startProxy } from './servers.mjs'
 
 const monthSeconds = 30 * 86_400
 /** The checks that follow the last upload are not those of an idle archive. */
@@ -19,11 +19,6 @@ async function startCounter(store, name) {
     ({ method, url }) => void kinds.push(url.includes('list-type=') ? 'LIST' : method)
   )
   return { ...proxy, url: `${store.url}/idle-${name}`, name, kinds }
-}
-
-function configOf({ url, options: { endpoint, region, credentials } }) {
-  const { accessKeyId, secretAccessKey } = credentials
-  return { archive: { url, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } }
 }
 
 function rowOf({ name, kinds }, seconds) {

@@ -8,6 +8,12 @@ import { createBucket, launch, program } from '../../scripts/support/seaweed.mjs
 const credentials = { accessKeyId: 'BENCHMARK', secretAccessKey: 'benchmark-secret' }
 const optionsOf = (endpoint) => ({ endpoint, region: 'us-east-1', credentials })
 
+/** The section `archive` of a server's configuration for a store, with further keys. */
+export function configOf({ url, options: { endpoint, region, credentials } }, more = {}) {
+  const { accessKeyId, secretAccessKey } = credentials
+  return { archive: { url, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey, ...more } }
+}
+
 async function serve(url, answer) {
   const server = createServer((request, response) => answer(request, response).catch(() => response.destroy()))
   await once(server.listen(0, '127.0.0.1'), 'listening')

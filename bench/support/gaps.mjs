@@ -1,5 +1,5 @@
-// Measures for how long the event loop is blocked: the gaps between two ticks of a timer of 1 ms, and the causes of the
-// longest ones.
+// Measures for how long the event loop is blocked: the gaps between two ticks of a timer, by default of 1 ms, and the
+// causes of the longest ones.
 //
 // On Linux each tick also reads how long the main thread has run, and how long it has waited for a processor
 // (/proc/self/schedstat). So the time of a gap can be divided into
@@ -44,13 +44,15 @@ export class Longest {
   /** @type {{ startMs: number, endMs: number }[]} */
   kept = []
   #count
+  #lengthOf
 
-  constructor(count) {
+  constructor(count, lengthOf = (gap) => gap.endMs - gap.startMs) {
     this.#count = count
+    this.#lengthOf = lengthOf
   }
 
   add(gap) {
-    const length = (one) => one.endMs - one.startMs
+    const length = this.#lengthOf
     if (this.kept.length === this.#count && length(gap) <= length(this.kept[this.#count - 1])) return
     const at = this.kept.findIndex((other) => length(other) < length(gap))
     this.kept.splice(at < 0 ? this.kept.length : at, 0, gap)
@@ -89,26 +91,30 @@ function openSchedule() {
 }
 
 const rounded = (ms) => Math.round(ms * 100) / 100
+const record = (histogram, ms) => histogram.record(Math.max(1, Math.round(ms * 1000)))
+const percentileMs = (histogram, percent) => rounded(histogram.percentile(percent) / 1000)
 
 export class GapWatch {
   #schedule = openSchedule()
   #histogram = createHistogram()
   #buckets = new Array(bucketsMs.length).fill(0)
   #longest
-  /** The gap in which the thread has run longest. Other processes hardly change it. */
+  /** The gaps in which the thread has run longest. Other processes hardly change them. */
   #busiest
+  #processor = { ran: createHistogram(), unwaited: createHistogram(), cpuMs: 0, waitingMs: 0 }
   #collections = []
   #observer = new PerformanceObserver((list) => this.#note(list.getEntries()))
   #timer
   #startMs
   #last
 
-  constructor(keep = 5) {
+  constructor(keep = 5, tickMs = 1) {
     this.#longest = new Longest(keep)
+    this.#busiest = new Longest(keep, (gap) => gap.cpuMs ?? gap.endMs - gap.startMs)
     this.#observer.observe({ entryTypes: ['gc'] })
     this.#last = this.#now()
     this.#startMs = this.#last.ms
-    this.#timer = setInterval(() => this.#tick(), 1)
+    this.#timer = setInterval(() => this.#tick(), tickMs)
   }
 
   #now() {
@@ -127,16 +133,32 @@ export class GapWatch {
     const now = this.#now()
     this.#last = now
     const ms = now.ms - last.ms
-    this.#histogram.record(Math.max(1, Math.round(ms * 1000)))
+    record(this.#histogram, ms)
     this.#buckets[bucketsMs.findIndex((most) => ms <= most)]++
     const gap = { startMs: last.ms, endMs: now.ms }
     if (now.schedule !== undefined) {
       gap.cpuMs = now.schedule[0] - last.schedule[0]
       gap.waitingMs = now.schedule[1] - last.schedule[1]
       gap.stolenMs = now.schedule[2] - last.schedule[2]
+      this.#count(gap)
     }
     this.#longest.add(gap)
-    if (gap.cpuMs > (this.#busiest?.cpuMs ?? 0)) this.#busiest = gap
+    this.#busiest.add(gap)
+  }
+
+  #count({ startMs, endMs, cpuMs, waitingMs }) {
+    const processor = this.#processor
+    record(processor.ran, cpuMs)
+    record(processor.unwaited, endMs - startMs - waitingMs)
+    processor.cpuMs += cpuMs
+    processor.waitingMs += waitingMs
+  }
+
+  /** The totals of all gaps, and the 99.9th percentiles of a gap's processor time and of its length without `waiting`. */
+  #processorTimes() {
+    const { ran, unwaited, cpuMs, waitingMs } = this.#processor
+    const percentiles = { cpuP999Ms: percentileMs(ran, 99.9), withoutWaitingP999Ms: percentileMs(unwaited, 99.9) }
+    return { cpuMs: rounded(cpuMs), waitingMs: rounded(waitingMs), ...percentiles }
   }
 
   /**
@@ -153,15 +175,19 @@ export class GapWatch {
     this.#observer.disconnect()
     this.#schedule?.close()
     const longest = this.#longest.kept.map((gap) => this.#analyse(gap))
+    const busy = this.#busiest.kept.map((gap) => this.#analyse(gap))
     return {
       maxMs: longest[0]?.ms ?? 0,
-      p50Ms: rounded(this.#histogram.percentile(50) / 1000),
-      p99Ms: rounded(this.#histogram.percentile(99) / 1000),
+      p50Ms: percentileMs(this.#histogram, 50),
+      p99Ms: percentileMs(this.#histogram, 99),
+      elapsedMs: rounded(this.#last.ms - this.#startMs),
       ticks: this.#histogram.count,
       histogram: bucketsMs.map((most, i) => ({ toMs: Number.isFinite(most) ? most : null, gaps: this.#buckets[i] })),
       gc: this.#collected(),
       longest,
-      busiest: this.#analyse(this.#busiest ?? this.#longest.kept[0])
+      busy,
+      busiest: busy[0],
+      processor: this.#schedule && this.#processorTimes()
     }
   }
 

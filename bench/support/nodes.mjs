@@ -9,8 +9,10 @@ import { Redis } from 'ioredis'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { memberConfig, spawnVarve } from '../../scripts/support/servers.mjs'
 import { sized } from './trial.mjs'
+import { greetingOf } from './watched.mjs'
 
 const cli = new URL('../../dist/server/cli.js', import.meta.url).pathname
+const watcher = new URL('./watched-member.mjs', import.meta.url).href
 
 /** Runs `varve`, and rejects if it fails. */
 export const varve = (...args) => promisify(execFile)(process.execPath, [cli, ...args])
@@ -29,7 +31,7 @@ const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 =
 /**
  * Runs the work with a new cluster of three nodes, and ends all nodes afterwards. `directoryOf` returns the data directory of a
  * node. `mayElect`: the work does not depend on which node leads. `size`: fewer nodes. `config`: further sections of
- * their configuration.
+ * their configuration, or a function that returns them for a node. `isWatched`: `ask` works.
  */
 export async function withNodes(directory, work, options = {}) {
   const nodes = new Nodes(directory, await steadyPorts(8), options)
@@ -50,6 +52,7 @@ class Nodes {
   #ports
   #options
   #running = new Map()
+  #greetings = new Map()
 
   constructor(root, ports, options) {
     this.#root = root
@@ -100,8 +103,9 @@ class Nodes {
       .filter((other) => other !== id || this.founders.length === 1)
       .map((other) => this.#ports[other + 3])
     const member = { id, port: this.port(id), peerPort: this.#ports[id + 3], peers, directory: this.directory(id) }
+    const { config, isWatched = false } = this.#options
     const sections = {
-      ...this.#options.config,
+      ...(typeof config === 'function' ? config(id) : config),
       node: { role: id === 1 ? 'leader' : 'follower' },
       // A trial shares its machine with other tests, which must not cause an election.
       cluster: {
@@ -112,8 +116,16 @@ class Nodes {
     writeFileSync(this.#fileOf(id, '.yaml'), memberConfig(member, sections))
     // VARVE_BENCH_NODE has options of Node.js for the nodes, for example to profile them.
     const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
-    const node = [process.execPath, ...options]
-    this.#running.set(id, spawnVarve(['-f', this.#fileOf(id, '.yaml')], { node, logFile: this.#fileOf(id, '.log') }))
+    const node = [process.execPath, ...options, ...(isWatched ? ['--import', watcher] : [])]
+    const logFile = this.#fileOf(id, '.log')
+    const server = spawnVarve(['-f', this.#fileOf(id, '.yaml')], { node, logFile, ipc: isWatched })
+    this.#running.set(id, server)
+    if (isWatched) this.#greetings.set(id, greetingOf(server.child))
+  }
+
+  /** Asks a question of watched.mjs. */
+  async ask(id, question, argument) {
+    return (await this.#greetings.get(id)).ask(question, argument)
   }
 
   startAll() {

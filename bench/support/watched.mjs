@@ -5,19 +5,24 @@ import { once } from 'node:events'
 import { GapWatch } from './gaps.mjs'
 import { Profile } from './profile.mjs'
 
-/** Starts a program that calls `answerParent`, runs the work with its greeting and `ask`, and ends it afterwards. */
-export async function withWatched(program, options, work) {
-  const execArgv = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter(Boolean)
-  const child = fork(program, [JSON.stringify(options)], { execArgv })
-  const ended = once(child, 'exit')
-  const failed = ended.then(() => Promise.reject(new Error(`The process of ${program} has ended.`)))
+/** Returns the greeting of a new child that calls `answerParent`, with `ask`. */
+export async function greetingOf(child) {
+  const failed = once(child, 'exit').then(() => Promise.reject(new Error(`${child.spawnargs.join(' ')} has ended.`)))
   const next = async () => (await Promise.race([once(child, 'message'), failed]))[0]
   const ask = (question, argument) => {
     child.send({ question, argument })
     return next()
   }
+  return { ...(await next()), ask }
+}
+
+/** Starts a program that calls `answerParent`, runs the work with its greeting and `ask`, and ends it afterwards. */
+export async function withWatched(program, options, work) {
+  const execArgv = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter(Boolean)
+  const child = fork(program, [JSON.stringify(options)], { execArgv })
+  const ended = once(child, 'exit')
   try {
-    return await work({ ...(await next()), ask })
+    return await work(await greetingOf(child))
   } finally {
     if (child.connected) child.disconnect()
     await ended
@@ -29,13 +34,15 @@ export function answerParent(answers, greeting = {}) {
   let [watch, profile] = []
   const all = {
     ...answers,
-    watch(isProfiled) {
+    watch({ isProfiled, keep, tickMs } = {}) {
       profile = isProfiled ? new Profile() : undefined
-      watch = new GapWatch()
+      watch = new GapWatch(keep, tickMs)
+      return { pid: process.pid, timeOrigin: performance.timeOrigin }
     },
     async gaps() {
       const gaps = await watch.stop()
-      gaps.busiest.functions = profile?.stop()(gaps.busiest.startMs, gaps.busiest.endMs)
+      const functionsIn = profile?.stop()
+      for (const gap of gaps.busy) gap.functions = functionsIn?.(gap.startMs, gap.endMs)
       return gaps
     }
   }

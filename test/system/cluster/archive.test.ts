@@ -109,9 +109,9 @@ test.runIf(seaweed.isThere())(
       await cluster.restart(leader)
     }
     const lastMs = Date.now()
+    const uploadedCount = batches.length
     await uploadedSoFar()
     await write()
-    const killedMs = Date.now()
     await lose(cluster, cluster.nodes)
     await writer[Symbol.asyncDispose]()
 
@@ -131,9 +131,9 @@ test.runIf(seaweed.isThere())(
     expect(await archiveSpans(urlOf(s3), accessTo(s3))).toHaveLength(1)
     expect((await verifyBackup(urlOf(s3), accessTo(s3))).ok).toBe(true)
     const last = await batchAt()
-    const lostMs = Math.max(0, killedMs - (batches[last + 1]?.answeredMs ?? killedMs))
-    report(name, { kills, moments, batches: batches.length, lostMs })
-    if (isLong) expect(lostMs).toBeLessThanOrEqual(2_000)
+    // `npm run bench -- archive --only=cluster` checks how much of the later writes is lost.
+    expect(last).toBeGreaterThan(uploadedCount)
+    report(name, { kills, moments, batches: batches.length })
 
     // The first node was killed in an earlier attempt to restore.
     const { directory } = cluster.nodes[0] as Node

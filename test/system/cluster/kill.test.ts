@@ -1,25 +1,24 @@
 // Kills the leader with SIGKILL, repeatedly, while clients write that never retry. No acknowledged write may be lost,
 // the histories of the clients must be linearizable, all members must end with the same contents, and writes must
-// resume soon. The seed determines the requests of the clients, but not the timing.
+// resume. The benchmark `elections` checks how soon. The seed determines the requests, but not their timing.
 import { expect, test } from 'vitest'
 import { randomOf } from '../../server/support/random.ts'
 import { RawClient } from '../../server/support/raw-client.ts'
-import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { CollectionLoad } from './support/collection-load.ts'
 import { lostOf } from './support/history.ts'
-import { checkRound, gapsOf, judge, needsRound, readAt } from './support/judging.ts'
+import { checkRound, judge, needsRound, readAt } from './support/judging.ts'
 import { Load } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
 
 const kills = campaign('cluster kill -9', { short: 1, long: 50 })
 const seed = seedOf('cluster kill -9')
 
-test('after the leader is killed, no acknowledged write is lost, and writes resume soon', async () => {
+test('after the leader is killed, no acknowledged write is lost, and writes resume', async () => {
   const random = randomOf(seed)
   await using cluster = await ClusterProcesses.start()
   const load = new Load(cluster.nodes, random.below(2 ** 32))
   const collections = new CollectionLoad(load, seed)
-  const gapsMs: number[] = []
   const startMs = performance.now()
   for (let i = 0; needsRound(i, kills, load); i++) {
     load.begin()
@@ -28,7 +27,6 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
     await load.more(200 + random.below(1_000))
     const leader = cluster.nodes.find((node) => node.id === load.leader?.id)
     if (leader === undefined) throw new Error('nobody leads')
-    load.watch()
     const gone = cluster.kill(leader)
     await load.more(300, ({ id }) => id !== leader.id)
     await gone
@@ -38,7 +36,6 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
     expect(await readAt(back, 'GET', 'none')).toBe('$-1\r\n')
     back?.close()
     await load.more(200)
-    gapsMs.push(load.gapMs)
     await Promise.all([load.end(), collections.end()])
     await checkRound(cluster, load)
     if (hasCollections) await collections.check()
@@ -46,15 +43,10 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const { digest, keys } = await judge(cluster, load)
   const { counts, acknowledged } = load.history
-  const gaps = gapsOf(gapsMs)
-  const figures = { kills, ...counts, keysWrittenOnce: acknowledged.length, keys, lost: 0, ...gaps, digest, seconds }
-  console.log(`cluster kill -9: ${JSON.stringify(figures)} ${gapsMs.map(Math.round).join(' ')}`)
-  report('cluster kill -9', { ...figures, gapsMs: gapsMs.map(Math.round) })
+  const figures = { kills, ...counts, keysWrittenOnce: acknowledged.length, keys, lost: 0, digest, seconds }
+  console.log(`cluster kill -9: ${JSON.stringify(figures)}`)
+  report('cluster kill -9', figures)
   expect(counts.unknown).toBeGreaterThan(0)
-  // In the short form other tests run at the same time, so durations mean nothing.
-  if (!isLong) return
-  expect(gaps.medianMs).toBeLessThanOrEqual(400)
-  expect(gaps.worstMs).toBeLessThanOrEqual(1_200)
 })
 
 test('lostOf returns the missing keys', () => {

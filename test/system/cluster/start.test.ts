@@ -1,12 +1,11 @@
 // Tests scripts/cluster.mjs, the script behind `npm run cluster`: three nodes with the configurations
-// server/node{1,2,3}.yaml must be ready within five seconds.
+// server/node{1,2,3}.yaml must become ready. The benchmark `setup` checks how soon.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run as varve } from '../../server/cli/support/in-process.ts'
-import { isLong, report } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { root, runNode, tracked } from '../../support/varve.ts'
 import { calmElectionMs } from './support/nodes.ts'
@@ -14,11 +13,9 @@ import { calmElectionMs } from './support/nodes.ts'
 const script = join(root, 'scripts', 'cluster.mjs')
 const directory = temporaryDirectory()
 
-/** In the short form other tests run at the same time. */
-const secondsMax = isLong ? 5 : 30
-const env = isLong ? process.env : { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
+const env = { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
 
-test('three nodes are ready soon without a warning, and stop after SIGTERM', async () => {
+test('three nodes become ready without a warning, and stop after SIGTERM', async () => {
   const ports = await steadyPorts(6)
   const args = [script, `--dir=${join(directory.path, 'nodes')}`, `--ports=${ports}`]
   const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env }))
@@ -31,9 +28,7 @@ test('three nodes are ready soon without a warning, and stop after SIGTERM', asy
       if (said.includes(' another one leads at once')) resolve()
     })
   })
-  const seconds = Number(/Three nodes serve, after ([\d.]+) s/.exec(said)?.[1])
-  expect(seconds, said).toBeLessThanOrEqual(secondsMax)
-  report('npm run cluster', { seconds })
+  expect(said).toMatch(/Three nodes serve, after [\d.]+ s/)
 
   // A node may serve before it has heard of the first leader.
   const status = () => varve(['cluster', 'status', '--json', '--port', String(ports[1])])

@@ -1,17 +1,18 @@
 // Pauses the leader with SIGSTOP, repeatedly. Its connections stay open while another member takes over; after SIGCONT
-// it still believes that it leads. Writes must resume soon, and no client may read stale data from it.
+// it still believes that it leads. Writes must resume, and no client may read stale data from it. The benchmark
+// `elections` checks how soon they resume.
 import { expect, test } from 'vitest'
 import { randomOf } from '../../server/support/random.ts'
 import { RawClient, requestOf } from '../../server/support/raw-client.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
-import { checkRound, gapsOf, judge } from './support/judging.ts'
+import { checkRound, judge } from './support/judging.ts'
 import { Load, type Member, numberOf } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
 
 const stops = campaign('cluster SIGSTOP', { short: 1, long: 50, instrumented: 1 })
 const seed = seedOf('cluster SIGSTOP')
 
-/** The long form measures how soon writes resume. On a busy machine, no request would succeed within its limit. */
+/** With this limit, the pause ends just after the election. Beside other tests, no request would meet it. */
 const timeoutMs = isLong ? 200 : undefined
 
 /** Opens connections to a member before it is paused, one for each register. */
@@ -43,7 +44,6 @@ test('while the leader is paused writes resume, and after it continues it return
   const random = randomOf(seed)
   await using cluster = await ClusterProcesses.start()
   const load = new Load(cluster.nodes, random.below(2 ** 32), timeoutMs)
-  const gapsMs: number[] = []
   let answeredLate = 0
   const startMs = performance.now()
   for (let i = 0; i < stops; i++) {
@@ -52,7 +52,6 @@ test('while the leader is paused writes resume, and after it continues it return
     const leader = cluster.nodes.find((node) => node.id === load.leader?.id)
     if (leader === undefined) throw new Error('nobody leads')
     const readers = await readersOf(leader, load.registerCount)
-    load.watch()
     cluster.stop(leader)
     // Acknowledgements from before the pause may still be in the sockets. After this many writes every register has a
     // much newer value.
@@ -61,20 +60,15 @@ test('while the leader is paused writes resume, and after it continues it return
     cluster.resume(leader)
     answeredLate += await late
     await load.more(200)
-    gapsMs.push(load.gapMs)
     await load.end()
     await checkRound(cluster, load)
   }
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const { digest, keys } = await judge(cluster, load)
   const { counts, acknowledged } = load.history
-  const gaps = gapsOf(gapsMs)
   const keysWrittenOnce = acknowledged.length
-  const figures = { stops, ...counts, answeredLate, keysWrittenOnce, keys, lost: 0, ...gaps, digest, seconds }
-  console.log(`cluster SIGSTOP: ${JSON.stringify(figures)} ${gapsMs.map(Math.round).join(' ')}`)
-  report('cluster SIGSTOP', { ...figures, gapsMs: gapsMs.map(Math.round) })
-  // In the short form other tests run at the same time, so durations mean nothing.
-  if (!isLong) return
-  expect(answeredLate).toBeGreaterThan(0)
-  expect(gaps.worstMs).toBeLessThanOrEqual(2_500)
+  const figures = { stops, ...counts, answeredLate, keysWrittenOnce, keys, lost: 0, digest, seconds }
+  console.log(`cluster SIGSTOP: ${JSON.stringify(figures)}`)
+  report('cluster SIGSTOP', figures)
+  if (isLong) expect(answeredLate).toBeGreaterThan(0)
 })

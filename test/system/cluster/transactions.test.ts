@@ -2,12 +2,12 @@
 // killed and replaced. The history must be linearizable. The seed determines the faults, but not the timing.
 import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
+import { canPart } from '../../../scripts/support/network/network.mjs'
 import { pickOf, Random } from '../../../server/cli/simulation/random.ts'
 import { type ClientConnection, Transactions } from '../../../server/cli/simulation/transactions.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { ChangingCluster, type Member } from './support/changing.ts'
-import { canPart } from './support/network.ts'
 
 const name = 'cluster transactions'
 /** Each fault lasts for `stretch` answered operations, and as many follow it. */

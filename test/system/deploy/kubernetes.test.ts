@@ -7,12 +7,12 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { canPart } from '../../../scripts/support/network/network.mjs'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
 import { pageAt } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { program, tracked } from '../../support/varve.ts'
-import { canPart } from '../cluster/support/network.ts'
 import { outcomeOf, StatefulSet } from './support/stateful-set.ts'
 
 const page = pageAt('docs/deploy/kubernetes.md')

@@ -7,6 +7,7 @@ import { pageFiles, resultFile, withFigures } from '../../../bench/manual/pages.
 import { sections } from '../../../bench/manual/sections.mjs'
 import { engines as rivals } from '../../../bench/support/engines.mjs'
 import { suites } from '../../../bench/support/request.mjs'
+import { canPart } from '../../../scripts/support/network/network.mjs'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf } from '../../support/pages.ts'
@@ -44,6 +45,8 @@ const withOwnTest = [
   'commands',
   'counts',
   'failover',
+  'noise',
+  'partitions',
   'shard_move'
 ]
 const isLinux = process.platform === 'linux'
@@ -61,6 +64,23 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('outag
   const refused = await runNode(['bench/run.mjs', 'outage', '--seconds=0'])
   expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
   if (isWhole) expect(await trial('outage')).toMatchObject({ bench: 'outage' })
+})
+
+test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('noise', async () => {
+  const refused = await runNode(['bench/run.mjs', 'noise', '--seconds=0'])
+  expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
+  const { results = [], causes = [] } = (await trial('noise')) as {
+    results?: Record<string, number>[]
+    causes?: Record<'meanMs' | 'cpuMs' | 'waitingMs' | 'blockedMs', number>[]
+  }
+  expect([results.length, causes.length]).toEqual([3, 3])
+  for (const row of results) expect(row['processorMs']).toBeGreaterThan(0)
+  for (const { meanMs, cpuMs, waitingMs, blockedMs } of causes)
+    expect(cpuMs + waitingMs + blockedMs).toBeCloseTo(meanMs, 0)
+})
+
+test.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and iptables'))('partitions', async () => {
+  expect((await trial('partitions')).stdout).toMatch(/an isolated leader steps down +[1-9]\d* ms/)
 })
 
 describe.runIf(skipUnless(...needsEtcd))('with shards', () => {

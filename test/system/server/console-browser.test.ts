@@ -6,7 +6,7 @@ import type { RequestArgument } from '../../../server/base/protocol/resp-request
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import { serveConsole } from '../../server/http/console/support/console.ts'
-import { isLong, report } from '../../support/campaign.ts'
+import { isLong } from '../../support/campaign.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'
 
@@ -255,14 +255,9 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
         await expectToFit('cluster')
       })
 
-      test('shows the members within a second, in a tab with an empty cache', async () => {
+      test('shows the members in a tab with an empty cache', async () => {
         await open(await leaderUrl())
         await shows('#members', 'leader')
-        const [firstViewMs = 0, bytes] = await page.evaluate<number[]>(
-          '[performance.now(), performance.getEntries().reduce((sum, e) => sum + (e.transferSize ?? 0), 0)]'
-        )
-        report('console', { firstViewMs, bytes })
-        expect(firstViewMs).toBeLessThanOrEqual(1_000)
       })
 
       test('transfers the leadership', async () => {

@@ -5,11 +5,12 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { Network } from '../../../../scripts/support/network/network.mjs'
 import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
 import type { ReplyValue } from '../../../../server/base/protocol/resp-replies.ts'
 import { DecodingClient } from '../../../server/support/decoding-client.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
-import { Network } from './network.ts'
+import { tracked } from '../../../support/varve.ts'
 
 export interface Member {
   readonly id: number
@@ -24,7 +25,7 @@ const relay = fileURLToPath(new URL('relay.mjs', import.meta.url))
 const hungMs = 120_000
 
 export class ChangingCluster {
-  readonly network = new Network(machines.length)
+  readonly network = new Network(machines.length, tracked)
   readonly #directory = temporaryDirectory()
   readonly #relay = this.network.spawn(0, [
     process.execPath,

@@ -55,9 +55,3 @@ export async function judge(
   expect(lostOf(acknowledged, (key) => values.has(key))).toEqual([])
   return { digest, keys: values.size }
 }
-
-/** The median and the maximum, in whole milliseconds. */
-export function gapsOf(gapsMs: readonly number[]): { readonly medianMs: number; readonly worstMs: number } {
-  const sorted = [...gapsMs].sort((a, b) => a - b)
-  return { medianMs: Math.round(sorted[sorted.length >> 1] ?? 0), worstMs: Math.round(sorted.at(-1) ?? 0) }
-}

@@ -20,7 +20,7 @@ const registers = 32
 const timeoutMsDefault = 2_500
 /** `more` rejects if the requested writes are not acknowledged within this time. */
 const hungMs = 120_000
-/** The pauses of the short form. The long form has none, because it measures the gaps between writes. */
+/** The pauses of the short form. The long form has none, so that its faults meet the full load. */
 const idleMs = 100
 const redirectMs = 25
 
@@ -38,8 +38,6 @@ export class Load {
   /** Number of acknowledged writes, and the member that acknowledged the last one. */
   #count = 0
   #lastBy: Member | undefined
-  #lastMs = 0
-  #longestMs = 0
   #wake: () => void = () => {}
   #isAwaited = false
   readonly #idle = new Set<() => void>()
@@ -68,15 +66,6 @@ export class Load {
     return this.#lastBy
   }
 
-  /** The longest time between two acknowledged writes since the last call of `watch`. */
-  get gapMs(): number {
-    return this.#longestMs
-  }
-
-  watch(): void {
-    this.#longestMs = 0
-  }
-
   register(i: number): string {
     return `${spaceOf(this.#round)}${i}`
   }
@@ -90,7 +79,6 @@ export class Load {
     this.#round++
     this.#isEnding = false
     this.#ignoresReplies = false
-    this.#lastMs = performance.now()
     const random = randomOf(this.#seed + this.#round)
     const clients = Array.from({ length: clientCount }, (_, i) => new Client(this, i, randomOf(random.below(2 ** 32))))
     this.#running = Promise.all(clients.map((client) => client.run()))
@@ -142,11 +130,9 @@ export class Load {
     })
   }
 
-  acknowledge(member: Member, nowMs: number): void {
+  acknowledge(member: Member): void {
     this.#count++
     this.#lastBy = member
-    this.#longestMs = Math.max(this.#longestMs, nowMs - this.#lastMs)
-    this.#lastMs = nowMs
     this.#wake()
   }
 }
@@ -220,7 +206,7 @@ class Client {
       history.counts.writes++
       if (isRegister) history.wrote(key, value, calledAt, at)
       else history.acknowledged.push(key)
-      this.#load.acknowledge(member, at)
+      this.#load.acknowledge(member)
     } else if (reply === undefined) {
       history.counts.unknown++
       if (isRegister) history.wrote(key, value, calledAt, undefined)

@@ -10,8 +10,8 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { parse } from 'yaml'
-import { program, root } from '../../../support/varve.ts'
-import { Network } from '../../cluster/support/network.ts'
+import { Network } from '../../../../scripts/support/network/network.mjs'
+import { program, root, tracked } from '../../../support/varve.ts'
 
 export interface Outcome {
   readonly code: number
@@ -49,7 +49,7 @@ export async function outcomeOf(child: ChildProcess, input = ''): Promise<Outcom
 export class StatefulSet {
   readonly pods = new Map<number, Pod>()
   readonly #directory: string
-  readonly #network = new Network(podsMax)
+  readonly #network = new Network(podsMax, tracked)
   readonly #secrets = new Map<string, Secret>()
   /** The claims that are deleted as soon as their pods are. */
   readonly #terminating = new Set<number>()

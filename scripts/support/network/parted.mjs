@@ -2,57 +2,67 @@
 
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
-import { clusterScratch } from '../../../server/support/stalls.ts'
-import { Network } from './network.ts'
+import { Network } from './network.mjs'
 
-export interface Said {
-  readonly role: string
-  readonly term: number
-  readonly applied: number
-  readonly leader: string
-}
+/** @typedef {{ role: string, term: number, applied: number, leader: string }} Said */
 
-const members = [1, 2, 3] as const
+const members = [1, 2, 3]
 const askMs = 1_000
 const lookEveryMs = 25
 
 export class PartedCluster {
-  readonly network = new Network(members.length)
-  readonly #directory = clusterScratch()
-  readonly #servers = members.map((id) => this.#start(id))
+  network
+  #directory
+  #servers
   #writes = 0
 
-  async close(): Promise<void> {
+  /**
+   * @param {string} directory
+   * @param {ConstructorParameters<typeof Network>[1]} [track]
+   */
+  constructor(directory, track) {
+    this.network = new Network(members.length, track)
+    this.#directory = directory
+    this.#servers = members.map((id) => this.#start(id))
+  }
+
+  async close() {
     await Promise.all(this.#servers.map((server) => server.end()))
     this.network.close()
   }
 
   /** The status of each member; undefined if it does not answer. */
-  async look(): Promise<(Said | undefined)[]> {
+  async look() {
     const answers = await Promise.all(members.map((member) => this.network.ask(member, 'STATUS', askMs)))
     return answers.map((text) => {
-      const of = (name: string) => new RegExp(`^${name}: (.*)$`, 'm').exec(text)?.[1]
+      const of = (name) => new RegExp(`^${name}: (.*)$`, 'm').exec(text)?.[1]
       const [role, term] = [of('Role'), of('Term')]
       if (role === undefined || term === undefined) return undefined
       return { role, term: Number(term), applied: Number(of('Applied Index')), leader: of('Leader') ?? '' }
     })
   }
 
-  async termMax(): Promise<number> {
+  async termMax() {
     return Math.max(...(await this.look()).map((said) => said?.term ?? 0))
   }
 
-  /** Sends a write and returns whether it was acknowledged. */
-  async write(member: number, waitMs: number): Promise<boolean> {
+  /**
+   * Sends a write and returns whether it was acknowledged.
+   *
+   * @param {number} member
+   * @param {number} waitMs
+   */
+  async write(member, waitMs) {
     return (await this.network.ask(member, `PUT written ${++this.#writes}`, waitMs)).startsWith('+OK')
   }
 
   /**
    * Waits until exactly one member reports that it leads and accepts a write. Returns this member and the elapsed
    * milliseconds.
+   *
+   * @param {number} withinMs
    */
-  async oneLeader(withinMs: number): Promise<{ readonly leader: number; readonly ms: number }> {
+  async oneLeader(withinMs) {
     return this.#until(withinMs, 'one leader that takes writes', async (said) => {
       const leaders = members.filter((member) => said[member - 1]?.role === 'LEADER')
       const [leader] = leaders
@@ -60,8 +70,12 @@ export class PartedCluster {
     }).then(({ found, ms }) => ({ leader: found, ms }))
   }
 
-  /** Waits until all members follow one leader in the same term and have applied the same entries. Returns the term. */
-  async allAsOne(withinMs: number): Promise<number> {
+  /**
+   * Waits until all members follow one leader in the same term and have applied the same entries. Returns the term.
+   *
+   * @param {number} withinMs
+   */
+  async allAsOne(withinMs) {
     const { found } = await this.#until(withinMs, 'members that agree', async (said) => {
       const [first] = said
       const isOne = said.every(
@@ -72,11 +86,12 @@ export class PartedCluster {
     return found
   }
 
-  async #until<Found>(
-    withinMs: number,
-    what: string,
-    look: (said: (Said | undefined)[]) => Promise<Found | undefined>
-  ): Promise<{ readonly found: Found; readonly ms: number }> {
+  /**
+   * @param {number} withinMs
+   * @param {string} what
+   * @param {(said: (Said | undefined)[]) => Promise<number | undefined>} look
+   */
+  async #until(withinMs, what, look) {
     const startMs = performance.now()
     for (;;) {
       const said = await this.look()
@@ -88,7 +103,7 @@ export class PartedCluster {
     }
   }
 
-  #start(id: number): ServerProcess {
+  #start(id) {
     const sections = { node: { role: id === 1 ? 'leader' : 'follower' }, logging: { level: 'error' } }
     const server = this.network.serve(id, {
       id,

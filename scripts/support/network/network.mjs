@@ -2,26 +2,30 @@
 // directions between members. The clients run at the bridge; their traffic is never cut.
 //
 //   10.77.0.1, .2, .3 (e0 of varve-<pid>-1, …)  ─veth─  bridge of varve-<pid>-0, 10.77.0.254
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { memberConfig, type ServerProcess } from '../../../../scripts/support/servers.mjs'
-import { hasCommand, isRoot } from '../../../support/skip.ts'
-import { spawnServer, tracked } from '../../../support/varve.ts'
+import { memberConfig, spawnVarve } from '../servers.mjs'
 
-/** Member `at` does not receive packets from member `from`. */
-export interface Cut {
-  readonly at: number
-  readonly from: number
-}
+/**
+ * @typedef {import('node:child_process').ChildProcess} ChildProcess
+ * @typedef {{ at: number, from: number }} Cut Member `at` does not receive packets from member `from`.
+ *
+ * @typedef {object} NetworkMember
+ * @property {number} id
+ * @property {string} directory
+ * @property {readonly number[]} peers The machines on which it looks for the cluster.
+ * @property {Record<string, object>} sections
+ */
 
 const asker = fileURLToPath(new URL('ask.mjs', import.meta.url))
-const run = (command: string, ...args: readonly string[]) => execFileSync(command, args, { stdio: 'pipe' })
+/** @type {(command: string, ...args: string[]) => Buffer} */
+const run = (command, ...args) => execFileSync(command, args, { stdio: 'pipe' })
 
 /** Whether this process can create namespaces and use iptables. It tries, because containers often lack the rights. */
-export function canPart(): boolean {
-  if (!isRoot || !hasCommand('ip') || !hasCommand('iptables')) return false
+export function canPart() {
+  if (process.getuid?.() !== 0) return false
   const name = `varve-${process.pid}-try`
   try {
     run('ip', 'netns', 'add', name)
@@ -39,22 +43,22 @@ export function canPart(): boolean {
   }
 }
 
-interface NetworkMember {
-  readonly id: number
-  readonly directory: string
-  /** The machines on which it looks for the cluster. */
-  readonly peers: readonly number[]
-  readonly sections: Record<string, object>
-}
-
 export class Network {
-  readonly #names: readonly string[]
-  readonly #asker: ChildProcess
-  readonly #asked = new Map<number, (answer: string) => void>()
+  #names
+  #track
+  #asker
+  /** @type {Map<number, (answer: string) => void>} */
+  #asked = new Map()
   #lastId = 0
 
-  /** Creates the namespaces of members 1 to `count`. */
-  constructor(count: number) {
+  /**
+   * Creates the namespaces of members 1 to `count`.
+   *
+   * @param {number} count
+   * @param {(child: ChildProcess) => unknown} [track] Gets each new process, so that a test can end it after a failure.
+   */
+  constructor(count, track = () => {}) {
+    this.#track = track
     this.#names = Array.from({ length: count + 1 }, (_, i) => `varve-${process.pid}-${i}`)
     for (const name of this.#names) run('ip', 'netns', 'add', name)
     const [hub = ''] = this.#names
@@ -70,34 +74,55 @@ export class Network {
       run('ip', '-n', name, 'link', 'set', 'lo', 'up')
     }
     this.#asker = this.#spawn(hub, [process.execPath, asker])
-    createInterface({ input: this.#asker.stdout as NodeJS.ReadableStream }).on('line', (line) => {
-      const { id, answer } = JSON.parse(line) as { readonly id: number; readonly answer: string }
+    createInterface({ input: this.#asker.stdout }).on('line', (line) => {
+      const { id, answer } = JSON.parse(line)
       this.#asked.get(id)?.(answer)
       this.#asked.delete(id)
     })
   }
 
-  addressOf(member: number): string {
+  /** @param {number} member */
+  addressOf(member) {
     return `10.77.0.${member}`
   }
 
-  /** Starts a process in the namespace of a member, or with 0 in that of the bridge. */
-  spawn(member: number, command: readonly string[]): ChildProcess {
+  /**
+   * Starts a process in the namespace of a member, or with 0 in that of the bridge.
+   *
+   * @param {number} member
+   * @param {readonly string[]} command
+   * @returns {ChildProcess}
+   */
+  spawn(member, command) {
     return this.#spawn(this.#nameOf(member), command)
   }
 
-  /** Writes the configuration of a member whose data is in `directory`, and starts it in the namespace of `machine`. */
-  serve(machine: number, { id, directory, peers, sections }: NetworkMember): ServerProcess {
+  /**
+   * Writes the configuration of a member whose data is in `directory`, and starts it in the namespace of `machine`.
+   *
+   * @param {number} machine
+   * @param {NetworkMember} member
+   */
+  serve(machine, { id, directory, peers, sections }) {
     const others = peers.filter((peer) => peer !== machine).map((peer) => ({ host: this.addressOf(peer), port: 9100 }))
     const member = { id, directory, port: 9000, peerPort: 9100, peers: others }
     const server = { host: this.addressOf(machine), insecure: true }
     writeFileSync(`${directory}.yaml`, memberConfig(member, { ...sections, server }))
     const node = ['ip', 'netns', 'exec', this.#nameOf(machine), process.execPath]
-    return spawnServer(['-f', `${directory}.yaml`], { node })
+    const started = spawnVarve(['-f', `${directory}.yaml`], { node })
+    this.#track(started.child)
+    return started
   }
 
-  /** Sends a request as a client. Returns everything that arrived within the time limit; '' if nothing did. */
-  ask(member: number, text: string, waitMs: number): Promise<string> {
+  /**
+   * Sends a request as a client. Returns everything that arrived within the time limit; '' if nothing did.
+   *
+   * @param {number} member
+   * @param {string} text
+   * @param {number} waitMs
+   * @returns {Promise<string>}
+   */
+  ask(member, text, waitMs) {
     const id = ++this.#lastId
     return new Promise((resolve) => {
       this.#asked.set(id, resolve)
@@ -105,30 +130,36 @@ export class Network {
     })
   }
 
-  /** Cuts these directions, in addition to earlier ones. */
-  cut(cuts: readonly Cut[]): void {
+  /**
+   * Cuts these directions, in addition to earlier ones.
+   *
+   * @param {readonly Cut[]} cuts
+   */
+  cut(cuts) {
     for (const { at, from } of cuts) this.#filter(at, '-A', 'INPUT', '-s', this.addressOf(from), '-j', 'DROP')
   }
 
   /** Removes all cuts. */
-  heal(): void {
+  heal() {
     for (let member = 1; member < this.#names.length; member++) this.#filter(member, '-F')
   }
 
-  close(): void {
+  close() {
     this.#asker.kill('SIGKILL')
     for (const name of this.#names) run('ip', 'netns', 'del', name)
   }
 
-  #filter(member: number, ...args: readonly string[]): void {
+  #filter(member, ...args) {
     run('ip', 'netns', 'exec', this.#nameOf(member), 'iptables', '-w', ...args)
   }
 
-  #nameOf(member: number): string {
+  #nameOf(member) {
     return this.#names[member] ?? ''
   }
 
-  #spawn(name: string, command: readonly string[]): ChildProcess {
-    return tracked(spawn('ip', ['netns', 'exec', name, ...command], { stdio: ['pipe', 'pipe', 'inherit'] }))
+  #spawn(name, command) {
+    const child = spawn('ip', ['netns', 'exec', name, ...command], { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#track(child)
+    return child
   }
 }
