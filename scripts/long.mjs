@@ -33,19 +33,19 @@ function partOf(name) {
   if (Object.hasOwn(longParts, name))
     return { name, programs: [], ...longParts[name], files: longFiles.filter((path) => longPartOf(path) === name) }
   const files = longFiles.filter((path) => path.includes(name))
-  if (files.length > 0) return { name, programs: [], isTimed: true, files }
+  if (files.length > 0) return { name, programs: [], files }
   console.error(
     `"${name}" is no part, and no long test has it in its path. "npm run test:long -- --list" prints the parts.`
   )
   process.exit(2)
 }
 
-function runPart({ name, files, programs, isTimed }) {
+function runPart({ name, files, programs }) {
   const started = new Date()
   console.log(`\n=== ${name}, seed ${seed}`)
   const env = { VARVE_SEED: String(seed) }
   const statuses = Object.fromEntries(programs.map((line) => [line, run(process.execPath, entriesOf(line), { env })]))
-  const tests = ['scripts/test.mjs', ...(isTimed ? ['--no-file-parallelism'] : []), ...files]
+  const tests = ['scripts/test.mjs', ...files]
   if (files.length > 0) statuses.tests = run(process.execPath, tests, { env: { ...env, VARVE_LONG: '1' } })
   const stepsWith = (passes) => Object.keys(statuses).filter((step) => passes(statuses[step]))
   const result = {

@@ -80,10 +80,9 @@ export const longOnly = `long/
 
 /**
  * The parts of `npm run test:long`. Each may take 30 minutes on two cores. A file belongs to the first part that names
- * it. `programs` are scripts with their arguments. With `isTimed`, the files run one at a time, because their long forms
- * check durations.
+ * it. `programs` are scripts with their arguments.
  *
- * @type {Record<string, { tests?: string, programs?: string[], isTimed?: boolean }>}
+ * @type {Record<string, { tests?: string, programs?: string[] }>}
  */
 export const longParts = {
   mutants: { tests: 'long/' },
@@ -106,17 +105,17 @@ export const longParts = {
   processes: { tests: 'system/library/ system/processes/ system/adapters/' },
   'shard-simulation': { tests: 'system/shards/simulation system/cluster/campaigns/' },
   transactions: { tests: 'system/cluster/transactions system/cluster/changes system/cluster/indexes' },
-  'cluster-load': {
-    tests: 'system/cluster/noise system/cluster/drill system/cluster/archive system/server/console-browser',
-    isTimed: true
-  },
-  'cluster-kills': { tests: 'system/cluster/kill system/cluster/stop system/cluster/partition', isTimed: true },
-  // These files check no duration.
+  // The next five files fill both cores, or count on no needless election, so each runs alone.
+  noise: { tests: 'system/cluster/noise' },
+  drill: { tests: 'system/cluster/drill' },
+  partitions: { tests: 'system/cluster/partition' },
+  'cluster-stops': { tests: 'system/cluster/stop' },
+  languages: { tests: 'system/cluster/languages' },
+  'cluster-kills': { tests: 'system/cluster/kill system/cluster/archive' },
   'cluster-restarts': {
     tests: `system/cluster/all-killed system/cluster/power-cut system/cluster/clients system/cluster/exactly-once
       system/cluster/waits`
   },
-  languages: { tests: 'system/cluster/languages', isTimed: true },
   cluster: { tests: 'system/cluster/' },
   shards: { tests: 'system/shards/' },
   differential: { tests: 'system/server/differential' },
