@@ -123,6 +123,8 @@ export const longParts = {
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
   benchmarks: { tests: 'system/project/benchmarks' },
+  // These benchmarks limit only bytes, descriptors and threads, so they need no idle machine.
+  resources: { programs: ['bench/run.mjs amplification', 'bench/run.mjs databases', 'bench/run.mjs descriptors'] },
   project: { tests: 'system/', programs: ['scripts/lint.mjs --only=units'] },
   native: {
     programs: [
