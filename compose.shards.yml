@@ -15,6 +15,7 @@ x-hardened: &hardened
 x-node: &node
   <<: *hardened
   image: varve
+  pull_policy: never
   init: true
   read_only: true
   stop_grace_period: 60s

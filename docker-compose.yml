@@ -15,7 +15,8 @@ x-hardened: &hardened
 x-node: &node
   <<: *hardened
   image: varve
-  build: .
+  # The image is built here. No registry has it.
+  pull_policy: never
   init: true
   read_only: true
   # A node that stops hands leadership over, and answers what it has received.
@@ -43,6 +44,8 @@ x-environment: &environment
 services:
   varve1:
     <<: *node
+    # Only one service builds the image, because Compose runs the builds of all services at the same time.
+    build: .
     ports: ["127.0.0.1:9000:9000", "127.0.0.1:19000:19000"]
     volumes: ["varve1:/var/lib/varve"]
     environment:
