@@ -9,11 +9,13 @@
 //                                       ./data/shards. --ports then takes one for the clients of each node, one for the
 //                                       traffic of each node, and two for etcd
 //
-// If a node ends, a message is printed, and the node is not restarted. So you can try how the others react.
+// Node 1 leads after each start. If a node ends, a message is printed, and the node is not restarted. So you can try
+// how the others react.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { helpIfAsked } from './support/help.mjs'
+import { leadFromFirst } from './support/local-leader.mjs'
 import { joinShards, shardNodes } from './support/local-shards.mjs'
 import { inRoot } from './support/project.mjs'
 import { hasEtcd, spawnVarve, startEtcd } from './support/servers.mjs'
@@ -151,7 +153,11 @@ async function announceShards() {
   console.log(`\nCtrl-C stops everything. The data stays in ${shardsDirectory}.\n`)
 }
 
-function announceNodes() {
+async function announceNodes() {
+  const fault = await leadFromFirst(ports.slice(0, 3), stopping.signal)
+  if (stopping.signal.aborted) return
+  if (fault !== undefined)
+    console.error(`\nNode 1 does not lead, so give the examples the port of the leader. ${fault}`)
   console.log(`\nThree nodes serve, after ${seconds()} s. In another terminal:\n`)
   const at = (id) => (options.ports === undefined && id === 1 ? '' : ` --port ${nodes[id - 1].port}`)
   console.log(`  npx varve cluster status${at(1)}`)

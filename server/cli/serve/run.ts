@@ -45,7 +45,9 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       },
       onServing: (serving) => {
         isServing = true
-        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls: tls.cert !== undefined })
+        const isMember = serving.served.node !== undefined
+        const isTls = tls.cert !== undefined
+        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls, isMember })
         // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
         // This comes last, because Node.js cannot use the cached code of its own modules once a flag has changed.
         setV8Flag('--max-valid-polymorphic-map-count=10')
@@ -106,10 +108,11 @@ interface Banner {
   readonly hasConsole: boolean
   readonly hasRest?: boolean
   readonly isTls: boolean
+  readonly isMember: boolean
 }
 
 /** Prints the addresses on which the server listens, and example commands to try. */
-function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls }: Banner): void {
+function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls, isMember }: Banner): void {
   const onPort = address && `${endpointText(address)}${isTls ? ' with TLS' : ''}`
   print(`varve ${version()} listening on ${onPort ?? socket}`)
   if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
@@ -121,20 +124,22 @@ function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTl
   const commands =
     address === undefined
       ? [`redis-cli -s ${socket} set hello world`, `npx varve set hello world --socket ${socket}`]
-      : exampleCommands(reachableHost(address.host), address.port, isTls)
+      : exampleCommands(reachableHost(address.host), address.port, isTls, isMember)
   for (const [index, command] of commands.entries()) {
     print(`  ${index === 0 ? 'try' : 'or '}    ${command}`)
   }
   print('  stop   Ctrl-C')
 }
 
-function exampleCommands(host: string, port: number, isTls: boolean): string[] {
-  const hasNetcat = process.platform !== 'win32' && !isTls
+/** The examples of a member do not write, because it may be a follower. */
+function exampleCommands(host: string, port: number, isTls: boolean, isMember: boolean): string[] {
+  const hasNetcat = process.platform !== 'win32' && !isTls && !isMember
+  const [ofRedis, ofVarve] = isMember ? ['role', 'cluster status'] : ['set hello world', 'set hello world']
   const at = host === '127.0.0.1' || host === 'localhost' ? '' : ` -h ${host}`
   return [
     ...(hasNetcat ? [`printf 'PUT hello world\\nGET hello\\nQUIT\\n' | nc ${host} ${port}`] : []),
-    `redis-cli${at} -p ${port}${isTls ? ' --tls' : ''} set hello world`,
-    `npx varve set hello world${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
+    `redis-cli${at} -p ${port}${isTls ? ' --tls' : ''} ${ofRedis}`,
+    `npx varve ${ofVarve}${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
   ]
 }
 

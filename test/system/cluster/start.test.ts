@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -15,11 +15,16 @@ const directory = temporaryDirectory()
 
 const env = { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
 
-test('three nodes become ready without a warning, and stop after SIGTERM', async () => {
-  const ports = await steadyPorts(6)
-  const args = [script, `--dir=${join(directory.path, 'nodes')}`, `--ports=${ports}`]
-  const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env }))
+/** Resolves when the script has printed its examples. */
+async function start(name: string, ports: readonly number[], variables = env) {
+  const args = [script, `--dir=${join(directory.path, name)}`, `--ports=${ports}`]
+  const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env: variables }))
   const closed = once(child, 'close')
+  // The nodes would outlive a script that is killed with SIGKILL.
+  onTestFinished(async () => {
+    child.kill('SIGTERM')
+    await closed
+  })
   let said = ''
   await new Promise<void>((resolve) => {
     void closed.then(() => resolve())
@@ -28,15 +33,42 @@ test('three nodes become ready without a warning, and stop after SIGTERM', async
       if (said.includes(' another one leads at once')) resolve()
     })
   })
-  expect(said).toMatch(/Three nodes serve, after [\d.]+ s/)
+  const stop = async (): Promise<void> => {
+    child.kill('SIGTERM')
+    expect(await closed).toEqual([0, null])
+  }
+  return { said: () => said, stop }
+}
+
+test('three nodes become ready without a warning, and stop after SIGTERM', async () => {
+  const ports = await steadyPorts(6)
+  const { said, stop } = await start('nodes', ports)
+  expect(said()).toMatch(/Three nodes serve, after [\d.]+ s/)
 
   // A node may serve before it has heard of the first leader.
   const status = () => varve(['cluster', 'status', '--json', '--port', String(ports[1])])
   await expect.poll(async () => JSON.parse((await status()).stdout).leader, { timeout: 60_000 }).toBe('1')
   // Any command can be slow on a busy machine.
-  expect(said.replace(/^.*"a slow command;.*$/gm, '')).not.toContain('"level":"warn"')
-  child.kill('SIGTERM')
-  expect(await closed).toEqual([0, null])
+  expect(said().replace(/^.*"a slow command;.*$/gm, '')).not.toContain('"level":"warn"')
+  await stop()
+})
+
+/** Node 1 campaigns long after the others do. */
+const patientNode = `if (process.argv.some((word) => word.endsWith('node1.yaml')))
+  process.env.VARVE_CLUSTER_ELECTION_TIMEOUT_MS = '60000'`
+
+test('the printed commands work after a restart at which another node wins the election', async () => {
+  const ports = await steadyPorts(6)
+  const calm = { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
+  await (await start('restarted', ports, calm)).stop()
+  const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(patientNode)}`
+  const { said, stop } = await start('restarted', ports, { ...calm, NODE_OPTIONS })
+  const printed = [...said().matchAll(/varve ((?:set|get|cluster status) [^#\n]*)/g)].map(([, words = '']) =>
+    words.trim()
+  )
+  expect(printed).toContain(`set test1 value1 --port ${ports[0]}`)
+  for (const words of printed) expect(await varve(words.split(' ')), words).toMatchObject({ code: 0 })
+  await stop()
 })
 
 test('invalid ports are refused with an explanation', async () => {
