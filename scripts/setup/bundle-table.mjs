@@ -96,7 +96,7 @@ const rules = [
 
   [
     'common',
-    /^server\/(core\/store\/(store|cluster-version|space-numbers|decisions|import-record|open-import)|start\/(errors|mode))$/
+    /^server\/(core\/store\/(store|cluster-version|space-numbers|decisions|import-record|open-import)|start\/errors)$/
   ],
   [
     'common',

@@ -2,56 +2,61 @@
 // it.
 import { Command } from 'commander'
 import type { Effective } from '../base/config/load.ts'
-import { peersFault } from '../start/mode.ts'
-import { effectiveConfig, readConfigFile } from './local/server-config.ts'
+import { validate } from '../start/validation.ts'
+import { tryStart } from './config-trial.ts'
+import { effectiveConfig, loadServerConfig } from './local/server-config.ts'
 import { exitCodes } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface CheckFlags {
+  readonly files: boolean
   readonly json?: boolean
 }
 
 export const checkSubcommand = (): Command =>
   new Command('check')
-    .description('check a configuration file; print every error and end with exit code 2 if it is not valid')
+    .description(
+      'check a configuration file with the environment, as serve does; print every error and end with exit code 2 if it is not valid'
+    )
     .argument('<file>', 'YAML file')
+    .option('--no-files', 'do not look for its files, directories and addresses, as for another machine or user')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
-      examples('varve config check server/server1.yaml', 'varve config check server/server1.yaml --json')
+      examples(
+        'varve config check server/server1.yaml',
+        'varve config check server/server1.yaml --no-files',
+        'varve config check server/server1.yaml --json'
+      )
     )
-    .action(async (file: string, { json }: CheckFlags) => {
-      const { parseConfig } = await import('../base/config/load.ts')
-      const result = parseConfig(readConfigFile(file), file)
-      const faults = result.ok ? [] : result.faults
-      const notes = result.ok
-        ? [...result.notes, ...peersNotes(result), ...fileNotes(result), ...etcdNotes(result, file)]
-        : []
-      if (json) printJson({ ok: result.ok, file, faults, notes })
+    .action(async (file: string, { files, json }: CheckFlags) => {
+      const { faults, notes } = await check(file, files)
+      const ok = faults.length === 0
+      if (json) printJson({ ok, file, faults, notes })
       else {
         for (const line of [...faults, ...notes]) say(line)
-        if (result.ok) print(`${file} can be used`)
+        if (ok) print(`${file} can be used`)
       }
-      if (!result.ok) process.exitCode = exitCodes.usage
+      if (!ok) process.exitCode = exitCodes.usage
     })
 
-/** Missing peers are not an error of the file, because the environment of the server can name them. */
-function peersNotes(effective: Effective): string[] {
-  const fault = peersFault(effective)
-  return fault === undefined ? [] : [`Without VARVE_PEERS, varve serve refuses this file: ${fault}`]
+async function check(file: string, readsFiles: boolean): Promise<Record<'faults' | 'notes', readonly string[]>> {
+  const loaded = await loadServerConfig(file, { opensSecrets: readsFiles })
+  if (!loaded.ok) return { faults: loaded.faults, notes: [] }
+  const findings = [validate(loaded, { readsFiles }), await tryStart(loaded, readsFiles)]
+  const faults = findings.flatMap((found) => found.faults)
+  if (faults.length > 0) return { faults, notes: [] }
+  const warnings = findings.flatMap((found) => found.warnings)
+  return { faults, notes: [...loaded.notes, ...warnings, ...fileNotes(loaded, readsFiles), ...etcdNotes(loaded, file)] }
 }
 
-/** The files may exist only on the machine of the server, or be readable only for its user. */
-function fileNotes({ settings }: Effective): string[] {
-  const names = [...settings]
-    .filter(
-      ([name, { value }]) => /[._](cert|key|ca|file)$/.test(name) && !/(encryption|access)_key$/.test(name) && value
-    )
-    .map(([name]) => name)
+/** A server starts without the certificates for etcd, and reads them when it connects. */
+function fileNotes({ settings }: Effective, readsFiles: boolean): string[] {
+  const unread = readsFiles ? /^shards\.etcd_(cert|key|ca)$/ : /^(tls\.|shards\.etcd_)(cert|key|ca)$|_file$/
+  const names = [...settings].filter(([name, { value }]) => unread.test(name) && value).map(([name]) => name)
   return names.length === 0 ? [] : [`The files of these settings were not checked: ${names.join(', ')}.`]
 }
 
-/** The environment of the server can add what is missing here, too. */
 function etcdNotes({ config }: Effective, file: string): string[] {
   const { endpoints, user, ca, cert } = config.shards.etcd
   if (endpoints.length === 0)

@@ -1,7 +1,7 @@
 // The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
 
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
-import { invalid, isUrl } from '../../lib/internal/base.ts'
+import { invalid } from '../../lib/internal/base.ts'
 import type { KeyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { foldersIn, hasCopies, isSet } from '../cluster/shards/copies/folders.ts'
@@ -23,15 +23,7 @@ const lastUploadMs = 2_000
 /** Undefined if the server has no archive. */
 export function archiveOptionsOf({ effective, log, signal, onRestoring }: ArchiveContext): ArchiveOptions | undefined {
   const { url, bucket, ...others } = effective.config.archive
-  if (url === undefined) {
-    if (others.restoreIfMissing) throw invalid('archive.restore_if_missing needs archive.url.')
-    const unused = [...effective.settings].filter(
-      ([name, { origin }]) => name.startsWith('archive.') && origin !== 'default'
-    )
-    if (unused.length > 0 && !isUrl(effective.config.backup.dir ?? ''))
-      log.warn(`This server has no archive, despite ${unused.map(([name]) => name).join(', ')}. Set archive.url.`)
-    return undefined
-  }
+  if (url === undefined) return undefined
   let isLogged = false
   const onProgress = (done: number, total: number): void => {
     if (!isLogged) log.info({ event: 'archive-restoring', url }, 'there is no data, so the archive is restored')

@@ -1,6 +1,6 @@
 // Opens the ports of a server: those for clients, and the one for HTTP.
 
-import { invalid, messageOf } from '../../lib/internal/base.ts'
+import { messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
 import { version } from '../base/config/version.ts'
 import type { Address } from '../base/net/connection.ts'
@@ -41,12 +41,6 @@ export async function listen(
   const { Server } = await import('./server.ts')
   const { host, port, hasTcp, socket, insecure } = config.server
   const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
-  const { cert, mode } = config.tls
-  if (cert !== undefined && mode !== 'require') {
-    log.warn(
-      `tls.mode is ${mode}, so connections without TLS are accepted. Remove the key once all members and clients use TLS.`
-    )
-  }
   try {
     const server = await Server.listen({
       ...parts,
@@ -87,11 +81,7 @@ export async function listen(
 }
 
 function tlsOf({ tls: { cert, key, ca, clientAuth, mode } }: ServerConfig, log: Log): TlsOptions | undefined {
-  if (cert === undefined && key === undefined && ca === undefined && !clientAuth) return undefined
-  if (cert === undefined || key === undefined) throw invalid('TLS needs both tls.cert and tls.key.')
-  if (clientAuth && mode !== 'require') {
-    throw invalid(`tls.client_auth needs tls.mode require: with ${mode}, clients connect without a certificate.`)
-  }
+  if (cert === undefined || key === undefined) return undefined
   const onReload = (fault: string | undefined) => {
     if (fault === undefined) log.info('new certificates are in force')
     else log.error(fault)

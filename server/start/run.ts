@@ -3,7 +3,7 @@
 
 import { resolve } from 'node:path'
 import type { Database } from '../../lib/index.ts'
-import { isUrl } from '../../lib/internal/base.ts'
+import { invalid, isUrl } from '../../lib/internal/base.ts'
 import { checkNoOtherStore } from '../../lib/internal/tools.ts'
 import type { Peer, ServerConfig } from '../base/config/config.ts'
 import { endpointText } from '../base/net/addresses.ts'
@@ -25,6 +25,7 @@ import { PlainPaths } from './plain-paths.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
+import { type Circumstances, validate } from './validation.ts'
 import { protectDataDirectory, reportDataDirectory, watchCertificates } from './warnings.ts'
 
 /** A server that answers clients. */
@@ -38,7 +39,10 @@ export interface Serving {
 }
 
 /** The program in which a server runs. */
-export interface Host extends StoreContext, Pick<ServerOptions, 'onShutdown' | 'configFile'> {
+export interface Host
+  extends StoreContext,
+    Pick<Circumstances, 'isEmbedded'>,
+    Pick<ServerOptions, 'onShutdown' | 'configFile'> {
   readonly names: SettingNames
   /** The data directory is new, or open already, and needs no checks. */
   readonly trustsDirectory?: boolean
@@ -68,8 +72,8 @@ interface ServerComponents {
  * failed.
  */
 export async function runServer(host: Host): Promise<void> {
-  const { effective, log, names, signal, onShutdown, configFile } = host
-  const { config } = effective
+  const { log, names, signal, onShutdown, configFile } = host
+  const config = checkedConfig(host)
   const dataDir = resolve(config.storage.dataDir)
   const components: ServerComponents = {}
   const waiting = (): string => waitingReason(config.peers, components.served?.store.cluster, components.restoredShare)
@@ -136,6 +140,13 @@ export async function runServer(host: Host): Promise<void> {
   }
   if (mustRejoin) return runServer(host)
   log.info('stopped')
+}
+
+function checkedConfig({ effective, isEmbedded, log }: Host): ServerConfig {
+  const { faults, warnings } = validate(effective, { isEmbedded })
+  if (faults.length > 0) throw invalid(faults.join('\n'))
+  for (const warning of warnings) log.warn(warning)
+  return effective.config
 }
 
 async function stop(components: ServerComponents): Promise<void> {

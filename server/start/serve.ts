@@ -260,7 +260,15 @@ export class EmbeddedServer {
       this.#isServing = false
     }
     try {
-      await runServer({ ...context, signal, names: keysAsNames, onListening: () => stopped, onServing, onRejoin })
+      await runServer({
+        ...context,
+        signal,
+        isEmbedded: true,
+        names: keysAsNames,
+        onListening: () => stopped,
+        onServing,
+        onRejoin
+      })
     } catch (error) {
       if (signal.aborted && this.#isServing && !this.#hasFailed) throw error
       if (signal.aborted) return

@@ -1,10 +1,11 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
 
 import type { Database } from '../../lib/index.ts'
-import { invalid, messageOf, VarveError } from '../../lib/internal/base.ts'
+import { messageOf, VarveError } from '../../lib/internal/base.ts'
 import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
+import { isWildcard } from '../base/net/addresses.ts'
 import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
 import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
@@ -14,7 +15,7 @@ import type { Log } from '../core/logging/log.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
 import { codeOf, failure, keyAdviceIn, rejectable } from './errors.ts'
-import { modeOf } from './mode.ts'
+import { isMember } from './validation.ts'
 
 export interface ServedStore {
   readonly store: Store & { readonly records: SystemRecords }
@@ -46,9 +47,9 @@ export function openServedStore(dataDir: string, context: StoreContext): Promise
 }
 
 async function openByMode(dataDir: string, context: StoreContext): Promise<ServedStore> {
-  const { effective, log, db } = context
+  const { effective, db } = context
   if (db === undefined) await refuseRestoredSet(dataDir)
-  if (modeOf(effective, log) === 'member') return openMember(dataDir, context)
+  if (isMember(effective)) return openMember(dataDir, context)
   const served = await (db === undefined ? openAlone(dataDir, context) : share(db))
   try {
     await refuseShard(served.database)
@@ -111,13 +112,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
 
 async function openMember(directory: string, context: StoreContext): Promise<ServedStore> {
   const { effective, log, signal } = context
-  const { config, settings } = effective
-  const { durability } = config.storage
-  if (durability !== 'sync' && settings.get('storage.durability')?.origin !== 'default') {
-    throw invalid(
-      `storage.durability "${durability}" is not for a cluster, which confirms a write only when a majority has it on disk. Leave it out, or use "sync".`
-    )
-  }
+  const { config } = effective
   await context.prepareMember?.(config)
   const { startNode } = await import('../cluster/member/node.ts')
   const { promise: failed, reject } = rejectable()
@@ -174,12 +169,7 @@ async function nodeOptions(
   const { cert, key, ca, mode } = tls
   const endpoint = (host: string, port: number) => `${host.includes(':') ? `[${host}]` : host}:${port}`
   const { advertise } = server
-  const isAnywhere = server.host === '0.0.0.0' || server.host === '::'
-  if (isAnywhere && advertise === undefined) {
-    throw invalid(
-      `server.host ${server.host} is not an address that other members can connect to: set server.advertise to the host and port of this node.`
-    )
-  }
+  const isAnywhere = isWildcard(server.host)
   const clients = advertise ?? { host: server.host, port: server.hasTcp ? server.port : 0 }
   return {
     directory,

@@ -98,7 +98,6 @@ function etcdFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
     const origin = given(name)?.origin
     return origin === undefined ? [] : [`${origin}: shards.etcd_${name} needs ${what}.`]
   }
-  // The password may come from a variable that `varve config check` does not see.
   const faults = Object.entries({ password: 'user', cert: 'key', key: 'cert' }).flatMap(([name, other]) =>
     given(other) === undefined ? needs(name, `shards.etcd_${other}`) : []
   )
@@ -119,7 +118,7 @@ function secretFaults(settings: ReadonlyMap<KeyName, Setting>, section: string):
   })
 }
 
-/** Checks a file alone, as `varve config check` does. */
+/** Reads a file alone, without the environment and the files of secrets. */
 export const parseConfig = (text: string, name: string): ConfigResult => loadConfig({ file: { name, text } })
 
 const nothing = { layer: new Map<KeyName, Setting>(), faults: [], notes: [] } as const

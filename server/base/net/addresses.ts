@@ -3,6 +3,9 @@
 /** Removes the brackets of an IPv6 address, which the functions of the system do not take. */
 export const bareHost = (host: string): string => /^\[(.*:.*)\]$/.exec(host)?.[1] ?? host
 
+/** Whether the host stands for all addresses of the machine. */
+export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
+
 export interface Endpoint {
   readonly host: string
   readonly port: number

@@ -63,7 +63,7 @@ export class CertificateFiles {
   constructor(paths: CertificatePaths, events: CertificateEvents) {
     this.#paths = paths
     this.#events = events
-    this.options = readFiles(paths)
+    this.options = readCertificates(paths)
     this.#watch()
     CertificateFiles.#open.add(this)
     this.#noteRead()
@@ -104,7 +104,7 @@ export class CertificateFiles {
   #reload(): void {
     let fault: string | undefined
     try {
-      this.options = readFiles(this.#paths)
+      this.options = readCertificates(this.#paths)
       this.#events.onChange(this.options)
       this.#noteRead()
     } catch (error) {
@@ -115,7 +115,7 @@ export class CertificateFiles {
 }
 
 /** Reads the files and checks that certificate and private key belong together. */
-function readFiles({ cert, key, ca }: CertificatePaths): SecureContextOptions {
+export function readCertificates({ cert, key, ca }: CertificatePaths): SecureContextOptions {
   const options: SecureContextOptions = {
     cert: readPem('tls.cert', cert),
     key: readPem('tls.key', key),

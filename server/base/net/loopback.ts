@@ -14,3 +14,12 @@ export function isLoopback(host: string): boolean {
   if (family === 0) return address === 'localhost'
   return loopback.check(address.replace(/%.*/, ''), family === 4 ? 'ipv4' : 'ipv6')
 }
+
+/** Why members must not connect without TLS at this host; undefined if they may. */
+export function plainMembersFault(host: string): string | undefined {
+  if (isLoopback(host)) return undefined
+  return (
+    `${host} can be reached by other machines, and connections between members would not be encrypted. Give each member ` +
+    'a certificate (tls.cert, tls.key and tls.ca, with tls.mode require), or set insecure (server.insecure) if the network is private.'
+  )
+}

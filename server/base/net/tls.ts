@@ -37,6 +37,9 @@ export interface TlsAcceptorOptions {
 /** The first byte that a TLS client sends. */
 export const handshakeByte = 0x16
 
+export const missingCaFault =
+  'tls.client_auth needs tls.ca: the certificate authority that signs the certificates of clients.'
+
 export class TlsAcceptor {
   readonly #handshakeMs: number
   readonly #onPlain: (socket: Socket) => void
@@ -53,9 +56,7 @@ export class TlsAcceptor {
     const { handshakeMs, onSecure, onPlain, asksForCertificate = false, onFailure } = acceptor
     this.#onPlain = onPlain ?? ((socket) => socket.destroy())
     this.#handshakeMs = handshakeMs
-    if (options.clientAuth === true && options.ca === undefined) {
-      throw new Error('tls.client_auth needs tls.ca: the certificate authority that signs the certificates of clients.')
-    }
+    if (options.clientAuth === true && options.ca === undefined) throw new Error(missingCaFault)
     this.#files = new CertificateFiles(options, {
       onChange: (context) => this.#tls.setSecureContext(context),
       onReload: options.onReload

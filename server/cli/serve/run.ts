@@ -5,7 +5,7 @@ import type { ServerConfig } from '../../base/config/config.ts'
 import type { KeyName } from '../../base/config/keys.ts'
 import type { Effective } from '../../base/config/load.ts'
 import { version } from '../../base/config/version.ts'
-import { endpointText } from '../../base/net/addresses.ts'
+import { endpointText, isWildcard } from '../../base/net/addresses.ts'
 import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { Address } from '../../base/net/connection.ts'
 import type { Users } from '../../core/auth/users.ts'
@@ -73,13 +73,7 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
  * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads,
  * while all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
  */
-async function prepareMember({ server, shards }: ServerConfig): Promise<void> {
-  if (!server.hasTcp) {
-    throw exit(
-      exitCodes.usage,
-      'A member of a cluster needs its TCP port, to which other members send clients. Leave out --no-tcp or server.tcp.'
-    )
-  }
+async function prepareMember({ shards }: ServerConfig): Promise<void> {
   setV8Flag('--no-lazy')
   try {
     await import('../../start/server.ts')
@@ -143,7 +137,7 @@ function exampleCommands(host: string, port: number, isTls: boolean, isMember: b
   ]
 }
 
-const reachableHost = (host: string): string => (host === '0.0.0.0' || host === '::' ? 'localhost' : host)
+const reachableHost = (host: string): string => (isWildcard(host) ? 'localhost' : host)
 const urlOf = ({ host, port }: Address, isTls = false): string =>
   `http${isTls ? 's' : ''}://${endpointText({ host: reachableHost(host), port })}`
 

@@ -19,7 +19,7 @@ import {
   connect as tlsConnect
 } from 'node:tls'
 import { keepAliveOptions, withKeepAlive } from '../../base/net/keep-alive.ts'
-import { isLoopback } from '../../base/net/loopback.ts'
+import { plainMembersFault } from '../../base/net/loopback.ts'
 import { TlsAcceptor, type TlsMode, type TlsOptions } from '../../base/net/tls.ts'
 import { certificateCause, handshakeCause } from '../../base/net/tls-causes.ts'
 import { TransportFault } from './fault.ts'
@@ -52,12 +52,8 @@ export class Security {
 
   /** Throws if other machines could read the connection to this host. */
   check(host: string): void {
-    if (this.#mode === 'require' || this.#isInsecure || isLoopback(host)) return
-    throw new TransportFault(
-      'INSECURE',
-      `${host} can be reached by other machines, and connections between members would not be encrypted. Give each member ` +
-        'a certificate (tls.cert, tls.key and tls.ca, with tls.mode require), or set insecure if the network is private.'
-    )
+    const fault = this.#mode === 'require' || this.#isInsecure ? undefined : plainMembersFault(host)
+    if (fault !== undefined) throw new TransportFault('INSECURE', fault)
   }
 
   /**

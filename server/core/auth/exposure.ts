@@ -18,3 +18,7 @@ export function exposureFault({ host, isOpen, isInsecure }: Exposure): string | 
     'configuration (or VARVE_AUTH_PASSWORD_FILE), listen on 127.0.0.1, or set server.insecure (--insecure) if the network is private.'
   )
 }
+
+/** Redis over HTTP is never open, whatever its address. */
+export const missingTokenFault =
+  'http.rest needs a token. Set http.rest_token (VARVE_HTTP_REST_TOKEN) or auth.password.'

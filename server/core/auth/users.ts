@@ -363,10 +363,8 @@ export class Users {
   seed(name: string, password: Buffer): Promise<string | undefined> {
     this.#isSeeded = true
     return this.#serialize(async () => {
-      if (!isName(name)) return 'a name of a user is 1 to 16384 printable characters without spaces'
-      if (password.length === 0 || password.length > passwordBytesMax) {
-        return `the password of ${name} has 1 to ${passwordBytesMax} bytes`
-      }
+      const fault = seedFault(name, password)
+      if (fault !== undefined) return fault
       const user = this.get(name)
       if (user !== undefined && accessOfUser(user).isUnrestricted && (await this.#match(user, password)) !== undefined)
         return undefined
@@ -437,3 +435,10 @@ const hasBothKinds = ({ hashes }: User): boolean => hashes.some(isImported) && !
 
 const setUser = standIn('ACL SETUSER', 'admin')
 const isAdmin = (user: User): boolean => user.isOn && user.hashes.length > 0 && canRun(user, setUser)
+
+/** Why `Users.seed` refuses this login. */
+export function seedFault(name: string, password: Buffer): string | undefined {
+  if (!isName(name)) return 'a name of a user is 1 to 16384 printable characters without spaces'
+  if (password.length > 0 && password.length <= passwordBytesMax) return undefined
+  return `the password of ${name} has 1 to ${passwordBytesMax} bytes`
+}

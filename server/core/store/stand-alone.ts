@@ -188,7 +188,7 @@ const readsOf = (databases: Databases): Reads => ({
   recover: async () => false
 })
 
-function recordsOf({ system }: Database<Buffer, Buffer>): SystemRecords {
+export function recordsOf({ system }: Database<Buffer, Buffer>): SystemRecords {
   return {
     list: (prefix) => system.iterator({ gte: prefix, lt: `${prefix}\u{10ffff}` }).all(),
     put: (key, value) => system.put(key, value, { sync: true }),

@@ -5,6 +5,7 @@
 // which this server never approves. So such a page can neither guess tokens nor get its address throttled.
 import type { IncomingMessage } from 'node:http'
 import { invalid } from '../../../lib/internal/base.ts'
+import { missingTokenFault } from '../../core/auth/exposure.ts'
 import { passwordsOf } from '../../core/auth/logins.ts'
 import { type Identity, Users } from '../../core/auth/users.ts'
 import { HttpError } from '../answer.ts'
@@ -33,8 +34,7 @@ export class RestTokens {
   static async open(users: Users, token: string | undefined): Promise<RestTokens> {
     const tokens = new RestTokens(users)
     if (!users.isOpen) return tokens
-    if (token === undefined)
-      throw invalid('http.rest needs a token. Set http.rest_token (VARVE_HTTP_REST_TOKEN) or auth.password.')
+    if (token === undefined) throw invalid(missingTokenFault)
     await tokens.#configured.seed(users.guest.name, Buffer.from(token))
     return tokens
   }

@@ -51,12 +51,6 @@ test('an export refuses a missing space, and names those that it leaves out', as
   }
 })
 
-test('config check names the files that it has not read', async () => {
-  const file = join(scratch(), 'server.yaml')
-  writeFileSync(file, 'tls:\n  cert: cert.pem\n  key: key.pem\n')
-  expect(await run(['config', 'check', file])).toMatchObject({ code: 0, stderr: containing('tls.cert, tls.key') })
-})
-
 test('certs names a damaged certificate, and does not call an expired one valid', async () => {
   const path = scratch()
   await run(['certs', path, 'localhost', '--days', '1'])

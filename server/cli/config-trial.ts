@@ -1,0 +1,163 @@
+// Predicts the refusals that a server meets only when it opens its addresses and its data directory. It changes
+// nothing, and does not disturb a server that is running with the same configuration.
+
+import { accessSync, constants, existsSync, lstatSync, statSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { dirname, join, resolve, sep } from 'node:path'
+import { open } from '../../lib/index.ts'
+import { messageOf } from '../../lib/internal/base.ts'
+import { ownerOf } from '../../lib/internal/member.ts'
+import { checkNoOtherStore, clusterFileName } from '../../lib/internal/tools.ts'
+import type { Effective } from '../base/config/load.ts'
+import { isWildcard } from '../base/net/addresses.ts'
+import { refuseRestoredSet, refuseShard } from '../cluster/shards/copies/directory.ts'
+import { foldersIn } from '../cluster/shards/copies/folders.ts'
+import { exposureFault, missingTokenFault } from '../core/auth/exposure.ts'
+import { Users } from '../core/auth/users.ts'
+import { recordsOf } from '../core/store/stand-alone.ts'
+import { codeOf, keyAdviceIn } from '../start/errors.ts'
+import { listenFault } from '../start/listen.ts'
+import { type Findings, faultsOf, isMember, portsOf, type Rule } from '../start/validation.ts'
+
+/** What the data directory has shown. `hasUsers` undefined: that is not known. */
+interface Data {
+  readonly fault?: string
+  readonly warning?: string
+  readonly hasUsers?: boolean
+  readonly isMissing?: boolean
+}
+
+const missing: Data = { hasUsers: false, isMissing: true }
+
+/** Without `isHere`, the server runs on another machine, so nothing is looked up on this one. */
+export async function tryStart(effective: Effective, isHere: boolean): Promise<Findings> {
+  const data = isHere ? await readData(effective) : {}
+  const restore = data.isMissing === true ? await readArchive(effective) : {}
+  const { socket } = effective.config.server
+  const places: Rule[] = isHere
+    ? [
+        ...(await hostRules(effective)),
+        ['server.socket', socket && socketFault(resolve(socket.path), resolve(effective.config.storage.dataDir))],
+        ['storage.data_dir', data.fault],
+        ['archive.url', restore.fault]
+      ]
+    : []
+  const withoutUsers = faultsOf(data.hasUsers === true ? [] : loginRules(effective), effective)
+  // Users can also come from the archive or from other members.
+  const { archive, peers } = effective.config
+  const isCertain = data.hasUsers === false && !archive.restoreIfMissing && peers.length === 0
+  const doubts = withoutUsers.map((fault) => `Unless its data has users, varve serve refuses this: ${fault}`)
+  return {
+    faults: [...faultsOf(places, effective), ...(isCertain ? withoutUsers : [])],
+    warnings: [data.warning ?? [], restore.warning ?? [], isCertain ? [] : doubts].flat()
+  }
+}
+
+/** The rules for a server whose data has no users. */
+function loginRules({ config: { server, http }, settings }: Effective): Rule[] {
+  const has = (name: 'auth.password' | 'http.rest_token'): boolean =>
+    (settings.get(name)?.value ?? settings.get(`${name}_file`)?.value) !== undefined
+  if (has('auth.password')) return []
+  return [
+    ['server.host', server.hasTcp && exposureFault({ host: server.host, isOpen: true, isInsecure: server.insecure })],
+    ['http.rest', http.rest && !has('http.rest_token') && missingTokenFault]
+  ]
+}
+
+/** Listens on a free port of each host. The configured port may belong to the running server. */
+function hostRules(effective: Effective): Promise<Rule[]> {
+  const hosts = new Map(portsOf(effective).map(({ hostName, host }) => [hostName, host]))
+  const tries = [...hosts].filter(([, host]) => !isWildcard(host))
+  return Promise.all(
+    tries.map(
+      ([name, host]) =>
+        new Promise<Rule>((done) => {
+          const address = { host, port: 0 }
+          const probe = createServer((socket) => socket.destroy())
+          probe.once('error', (error) =>
+            done([name, listenFault(codeOf(error), address, { host: name, port: '' }) ?? messageOf(error)])
+          )
+          probe.listen(address, () => probe.close(() => done([name, undefined])))
+        })
+    )
+  )
+}
+
+function socketFault(path: string, dataDir: string): string | undefined {
+  // Named pipes have no directory, and the server creates that of its data.
+  if (process.platform === 'win32') return undefined
+  const directory = dirname(path)
+  if (!existsSync(directory) && `${dataDir}${sep}`.startsWith(`${directory}${sep}`)) return undefined
+  const fault = directoryFault(directory)
+  if (fault !== undefined) return `The socket ${path} cannot be created: ${fault}`
+  if (existsSync(path) && !lstatSync(path).isSocket())
+    return `${path} exists and is not a socket. Remove it, or choose another path.`
+  return undefined
+}
+
+function directoryFault(path: string): string | undefined {
+  try {
+    if (!statSync(path).isDirectory()) return `${path} is no directory.`
+    accessSync(path, constants.W_OK | constants.X_OK)
+    return undefined
+  } catch (error) {
+    return codeOf(error) === 'ENOENT' ? `there is no directory ${path}.` : `${messageOf(error)}.`
+  }
+}
+
+async function readData(effective: Effective): Promise<Data> {
+  const { dataDir, encryptionKey } = effective.config.storage
+  const path = resolve(dataDir)
+  let existing = path
+  while (!existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing)
+  const fault = directoryFault(existing)
+  if (fault !== undefined) return { fault: `The data directory cannot be used: ${fault}` }
+  if (existing !== path) return missing
+  try {
+    await checkNoOtherStore(path)
+    await refuseRestoredSet(path)
+    const isAlone = !isMember(effective)
+    if (isAlone && (await belongsToMember(path, encryptionKey)))
+      return { fault: `${path} belongs to a member of a cluster. A member needs peers in its configuration.` }
+    const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
+    await using database = await open(path, { ...bytes, readOnly: true, encryptionKey })
+    if (isAlone) await refuseShard(database)
+    return { hasUsers: !(await Users.open({ records: recordsOf(database) })).isOpen }
+  } catch (error) {
+    return dataAfter(error)
+  }
+}
+
+async function belongsToMember(path: string, encryptionKey: string | undefined): Promise<boolean> {
+  if (!existsSync(join(path, clusterFileName))) return false
+  return (await ownerOf(path, undefined, { encryptionKey }))?.member !== undefined
+}
+
+function dataAfter(error: unknown): Data {
+  switch (codeOf(error)) {
+    case 'VARVE_NOT_FOUND':
+      return missing
+    case 'VARVE_LOCKED':
+      return { warning: 'The data directory was not checked, because a running process uses it.' }
+    case 'VARVE_INVALID_ARGUMENT':
+    case 'VARVE_OTHER_STORE':
+    case 'VARVE_UNSUPPORTED':
+    case 'VARVE_ENCRYPTION_KEY':
+      return { fault: keyAdviceIn(messageOf(error), 'storage.encryption_key_file') }
+    default:
+      return { warning: `The data directory was not checked: ${messageOf(error)}` }
+  }
+}
+
+/** A server without data does not start unless it can read the archive. The check sends no request to a bucket. */
+async function readArchive({ config: { archive } }: Effective): Promise<Pick<Data, 'fault' | 'warning'>> {
+  if (archive.url === undefined || !archive.restoreIfMissing) return {}
+  if (!archive.url.startsWith('file:'))
+    return { warning: `${archive.url} was not checked. Without data, the server starts only if it can read it.` }
+  try {
+    await foldersIn(archive.url, archive.bucket)
+    return {}
+  } catch (error) {
+    return { fault: messageOf(error) }
+  }
+}
