@@ -12,6 +12,7 @@ import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
 import { groupPlace } from '../cluster/shards/copies/folders.ts'
 import type { Log } from '../core/logging/log.ts'
+import type { DatabaseStoreOptions } from '../core/store/stand-alone.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
 import { codeOf, failure, keyAdviceIn, rejectable } from './errors.ts'
@@ -77,25 +78,24 @@ async function share(db: unknown): Promise<ServedStore> {
   return { store, database: store.database, failed, handOver: async () => {}, close }
 }
 
+/** The options that the database of a single server and that of a member have in common. */
+function storageOptionsOf(effective: Effective): DatabaseStoreOptions {
+  const { storage, server } = effective.config
+  const { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax } = storage
+  const readThreads = server.threads
+  return { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax, readThreads, ...storedOptionsOf(effective) }
+}
+
 async function openAlone(dataDir: string, context: StoreContext): Promise<ServedStore> {
   const { effective } = context
   const archive = archiveOptionsOf(context)
-  const { storage, server } = effective.config
-  const { cacheBytes, durability, diskReserveBytes, encryptionKey, openFilesMax } = storage
+  const { durability, encryptionKey } = effective.config.storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
     if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
     const { DatabaseStore } = await import('../core/store/stand-alone.ts')
-    const options = {
-      cacheBytes,
-      durability,
-      diskReserveBytes,
-      encryptionKey,
-      openFilesMax,
-      readThreads: server.threads,
-      ...(archive && { archive })
-    }
-    const store = await DatabaseStore.open(dataDir, { ...options, ...storedOptionsOf(effective) })
+    const options = { ...storageOptionsOf(effective), durability, ...(archive && { archive }) }
+    const store = await DatabaseStore.open(dataDir, options)
     return {
       store,
       database: store.database,
@@ -164,8 +164,9 @@ async function nodeOptions(
   onFailure: (error: Error) => void
 ): Promise<NodeOptions> {
   const { systemClock } = await import('../base/net/clock.ts')
+  const { openOptionsOf } = await import('../core/store/stand-alone.ts')
   const { config } = effective
-  const { node, server, replication, peers, storage, tls } = config
+  const { node, server, replication, peers, tls } = config
   const { cert, key, ca, mode } = tls
   const endpoint = (host: string, port: number) => `${host.includes(':') ? `[${host}]` : host}:${port}`
   const { advertise } = server
@@ -179,15 +180,7 @@ async function nodeOptions(
     reachedAt: replication.advertise ?? (isAnywhere ? { host: clients.host } : {}),
     clientAddress: endpoint(clients.host, clients.port),
     peers: peers.map(({ host, port }) => ({ addresses: [endpoint(host, port)] })),
-    engine: {
-      ...storedOptionsOf(effective),
-      encryptionKey: storage.encryptionKey,
-      ...(storage.cacheBytes === undefined ? {} : { blockCacheBytes: storage.cacheBytes }),
-      limits: {
-        ...(storage.diskReserveBytes === undefined ? {} : { diskReserveBytes: storage.diskReserveBytes }),
-        ...(storage.openFilesMax === undefined ? {} : { openFilesMax: storage.openFilesMax })
-      }
-    },
+    engine: openOptionsOf(storageOptionsOf(effective)),
     clock: systemClock,
     tls: cert !== undefined && key !== undefined && ca !== undefined ? { cert, key, ca, mode } : undefined,
     clientTls: cert !== undefined && mode !== 'allow',

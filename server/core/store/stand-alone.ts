@@ -3,7 +3,14 @@
 // Writes that arrive within one turn of the event loop are executed as one batch, with one record of the write-ahead
 // log. The batch is executed as soon as the event loop has read all sockets of the turn, so writes hardly wait for it.
 
-import { type ArchiveOptions, type Database, type EncryptionKey, open, type Stats } from '../../../lib/index.ts'
+import {
+  type ArchiveOptions,
+  type Database,
+  type EncryptionKey,
+  type OpenOptions,
+  open,
+  type Stats
+} from '../../../lib/index.ts'
 import type { Spans } from '../../../lib/internal/base.ts'
 import { turn } from '../../base/net/turn.ts'
 import { ChangeLog } from './change-log.ts'
@@ -51,6 +58,18 @@ export interface DatabaseStoreOptions {
 // The engine's default memory budget without its block cache: memtables, pinned indexes and filters.
 const memoryBesideCacheBytes = 192 * 2 ** 20
 
+/** The options of `open`, without the encodings. */
+export function openOptionsOf(options: DatabaseStoreOptions): Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> {
+  const { cacheBytes, diskReserveBytes, openFilesMax, ...others } = options
+  const memory =
+    cacheBytes === undefined ? {} : { blockCacheBytes: cacheBytes, memoryBytes: cacheBytes + memoryBesideCacheBytes }
+  const limits = {
+    ...(diskReserveBytes === undefined ? {} : { diskReserveBytes }),
+    ...(openFilesMax === undefined ? {} : { openFilesMax })
+  }
+  return { ...memory, limits, ...others }
+}
+
 export class DatabaseStore implements Store {
   readonly database: Database<Buffer, Buffer>
   readonly records: SystemRecords
@@ -94,15 +113,8 @@ export class DatabaseStore implements Store {
   }
 
   static async open(path: string, options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {
-    const { cacheBytes, diskReserveBytes, openFilesMax, ...others } = options
-    const memory =
-      cacheBytes === undefined ? {} : { blockCacheBytes: cacheBytes, memoryBytes: cacheBytes + memoryBesideCacheBytes }
-    const limits = {
-      ...(diskReserveBytes === undefined ? {} : { diskReserveBytes }),
-      ...(openFilesMax === undefined ? {} : { openFilesMax })
-    }
     return new DatabaseStore(
-      await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...memory, limits, ...others }),
+      await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...openOptionsOf(options) }),
       options.durability === 'sync'
     )
   }
