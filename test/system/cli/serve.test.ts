@@ -163,9 +163,13 @@ describe('configuration', () => {
 })
 
 describe('not starting', () => {
+  /** A start that takes over a second logs what it waits for. */
+  const quiet = ['--log-level', 'warn']
+
   test('the port is in use', async () => {
     await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('taken')])
-    const { code, stderr } = await varve(['serve', '--port', `${server.port}`, '--data-dir', dataDir('taken-2')])
+    const flags = ['--port', `${server.port}`, '--data-dir', dataDir('taken-2'), ...quiet]
+    const { code, stderr } = await varve(['serve', ...flags])
     expect(code).toBe(3)
     expect(stderr).toBe(
       `Port ${server.port} of 127.0.0.1 is taken. Is varve running already? Choose another with --port.\n`
@@ -181,7 +185,8 @@ describe('not starting', () => {
       '--port',
       '0',
       '--data-dir',
-      dataDir('far')
+      dataDir('far'),
+      ...quiet
     ])
     expect([code, stderr]).toEqual([3, '192.0.2.1 is no address of this machine. Choose another with --host.\n'])
   })
