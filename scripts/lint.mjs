@@ -2,13 +2,16 @@
 // can be corrected automatically.
 //
 //   node scripts/lint.mjs                      every check but units, which is a part of npm run test:long
-//   node scripts/lint.mjs --only=biome,types   only the named checks: biome, types, tidy, clang-format, cppcheck, units
+//   node scripts/lint.mjs --only=biome,types   only the named checks: biome, types, tidy, actionlint, clang-format,
+//                                              cppcheck, units
 //
 // A check whose tool is not installed is skipped with a message. In CI it fails. scripts/debian-packages.txt lists the
-// tools.
+// tools, except actionlint, which micromamba installs from conda-forge.
 import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildWithCMake } from './support/cmake.mjs'
+import { CondaEnvironment } from './support/conda.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { ensureScratch, filesUnder, hasCommand, inCi, inRoot, run, runTool } from './support/project.mjs'
 
@@ -20,6 +23,8 @@ const nativeFiles = [
   ...filesUnder('native', (name) => /\.(cc|h)$/.test(name)).filter((path) => !path.startsWith('native/vendor/')),
   ...filesUnder('test/native', (name) => /\.(cc|h)$/.test(name))
 ]
+
+const actionlint = new CondaEnvironment('actionlint', ['actionlint=1.7.12'])
 
 const checks = {
   biome: {
@@ -36,6 +41,14 @@ const checks = {
     title: 'layers, banned calls, documents and packaging (test/tidy.test.ts)',
     skipInFix: true,
     run: () => runTool('vitest', ['run', '--project=tidy', '--reporter=dot'])
+  },
+  actionlint: {
+    title: 'workflows of GitHub (actionlint)',
+    tool: 'actionlint from conda-forge, and micromamba to install it',
+    isThere: () => actionlint.install(),
+    skipInFix: true,
+    files: filesUnder('.github/workflows', (name) => /\.ya?ml$/.test(name)),
+    run: (files) => run(join(actionlint.directory, 'bin', 'actionlint'), files)
   },
   'clang-format': {
     title: 'C++: format (clang-format)',
@@ -79,13 +92,13 @@ function runCppcheck(files) {
   ])
 }
 
-function check([name, { title, tool, files, run: work, skipInFix }]) {
+function check([name, { title, tool, isThere = () => hasCommand(tool), files, run: work, skipInFix }]) {
   if (options.fix && skipInFix) return true
   if (files?.length === 0) {
     console.log(`lint: ${name} has no files to look at`)
     return true
   }
-  if (tool && !hasCommand(tool)) {
+  if (tool && !isThere()) {
     console.log(`lint: skipped: ${name} (needs ${tool})`)
     return !inCi
   }

@@ -23,7 +23,14 @@ jobs:
       options: --privileged
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The tests build earlier releases from their commits.
+          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The checks install Node.js, servers and other programs with micromamba.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: bash .ci/run
       - run: npm run test:native
 
@@ -36,9 +43,14 @@ jobs:
         node: ['22', '24', '26']
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
           node-version: ${{ matrix.node }}
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       # What is not installed here is skipped by name; the job above may not skip.
       - run: CI=false npm test
       - run: CI=false npm run test:unit

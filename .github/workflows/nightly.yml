@@ -1,4 +1,14 @@
 # `npm run test:long` with a new seed, in one job for each of its parts.
+name: nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
 jobs:
   parts:
     runs-on: ubuntu-24.04
@@ -23,6 +33,9 @@ jobs:
       options: --privileged
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The tests build earlier releases from their commits.
+          fetch-depth: 0
       # installs.mjs clones the repository.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: >
