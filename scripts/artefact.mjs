@@ -9,7 +9,9 @@
 //
 // The same input always gives the same bytes. The archive is unpacked in /opt/varve, and contains
 //
-//   bin/varve, bin/node    the command; Node.js, in the version of scripts/support/downloads.mjs
+//   bin/varve, bin/node    the command; Node.js, from scripts/support/downloads.mjs
+//   licenses/node          the licences of Node.js
+//   lib/*.so.*, ssl        the libraries of Node.js, if it is conda-forge's build
 //   lib/varve              the package and its dependencies, with the versions of package-lock.json
 //   deploy                 systemd units, and the scripts that nodes on EC2 run
 import { createHash } from 'node:crypto'
@@ -101,9 +103,17 @@ async function addPackage(options, stage, work) {
 }
 
 function addNode({ arch }, stage) {
+  const { directory, isFromMakers } = unpack(`node-linux-${arch}`)
   mkdirSync(join(stage, 'bin'))
-  copyFileSync(join(unpack(`node-linux-${arch}`), 'bin', 'node'), join(stage, 'bin', 'node'))
+  copyFileSync(join(directory, 'bin', 'node'), join(stage, 'bin', 'node'))
   chmodSync(join(stage, 'bin', 'node'), 0o755)
+  cpSync(join(directory, 'LICENSE'), join(stage, 'licenses', 'node'), { recursive: true })
+  if (isFromMakers) return
+  // conda-forge's build needs only glibc from the system. It loads its other libraries from ../lib, and OpenSSL reads
+  // its settings and the public certificate authorities from ssl/.
+  const libraries = readdirSync(join(directory, 'lib')).filter((name) => /\.so\.\d/.test(name))
+  for (const path of [...libraries.map((name) => join('lib', name)), 'ssl'])
+    cpSync(join(directory, path), join(stage, path), { recursive: true, verbatimSymlinks: true })
 }
 
 const command = `#!/bin/sh

@@ -66,7 +66,9 @@ function fillShared(volumes, account) {
   copyFileSync(makeArtefact(), artefact)
   for (const name of ['bin/aws', 'metadata.mjs', 'first-boot.sh'])
     copyFileSync(inRoot('scripts', 'deploy-drill', name), join(shared, basename(name)))
-  sh('tar', '-xzf', artefact, '-C', shared, '--strip-components=1', 'bin/node')
+  // The metadata service needs Node.js, with its libraries, before the user data has unpacked the archive.
+  mkdirSync(join(shared, 'runtime'))
+  sh('tar', '-xzf', artefact, '-C', join(shared, 'runtime'), '--exclude=lib/varve')
   const artefactSha256 = createHash('sha256').update(readFileSync(artefact)).digest('hex')
   for (const [i, name] of names.entries()) {
     const values = sampleValues(i + 1, { artefact_sha256: artefactSha256, archive_url: archiveUrl })

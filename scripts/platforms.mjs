@@ -8,7 +8,7 @@
 //   … --tarball=varve.tgz                         with a tarball that exists already
 //
 // The tarball must contain the prebuilds of these platforms (npm run prebuilds). Exits with 77 if a runtime is missing,
-// or if the npm registry cannot be reached.
+// or if it cannot be downloaded.
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

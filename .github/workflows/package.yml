@@ -18,7 +18,7 @@ jobs:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends g++-mingw-w64-x86-64-posix
       - run: npm run prebuilds
         env:
-          # A release is never built with a third party's copy of the compiler.
+          # A release is built only with the compiler whose hash is pinned.
           VARVE_DOWNLOADS: makers
       # The npm page resolves the README's links against this address, and provenance requires it.
       - run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"

@@ -14,7 +14,30 @@ const cache = join(scratch, 'zig-cache')
 
 export const hasZig = canUnpack(download)
 
-const zig = () => join(unpack(download), 'zig')
+/** The paths of the compiler, of the sources of its runtimes, and of its own licence. */
+function toolchain() {
+  const { directory, isFromMakers } = unpack(download)
+  const at = (path) => join(directory, path)
+  return isFromMakers
+    ? { command: at('zig'), runtimes: at('lib'), licence: at('LICENSE') }
+    : { command: at('bin/zig'), runtimes: at('lib/zig'), licence: at('LICENSE/zig/zig-source/LICENSE') }
+}
+
+/** The runtimes of which zig links code, or inlines headers, into the addon of a platform. */
+function noticesOf({ runtimes, licence }, { os, libc }) {
+  const at = (path) => join(runtimes, path)
+  return {
+    'libc++': at('libcxx/LICENSE.TXT'),
+    'libc++abi': at('libcxxabi/LICENSE.TXT'),
+    // macOS has the unwinder in its system library.
+    ...(os !== 'mac' && { libunwind: at('libunwind/LICENSE.TXT') }),
+    "zig's compiler-rt": licence,
+    // compiler-rt has mathematical functions of musl on every platform.
+    musl: at('libc/musl/COPYRIGHT'),
+    ...(libc === 'glibc' && { 'the start-up code of glibc': at('libc/glibc/LICENSES') }),
+    ...(os === 'win' && { 'mingw-w64': at('libc/mingw/COPYING') })
+  }
+}
 
 /** Runs the compiler, which prints its errors itself. */
 function run(command, args) {
@@ -59,7 +82,11 @@ async function build(command, platform, folder, built) {
   await run(command, [...flags, ...linking, ...sourcesFor(platform, folder)])
 }
 
-/** Builds the addon for one platform (an entry of `prebuilds`). Moves it to its path only when it is complete. */
+/**
+ * Builds the addon for one platform (an entry of `prebuilds`). Moves it to its path only when it is complete.
+ *
+ * @returns {Promise<Record<string, string>>} the licence file of each runtime in the addon
+ */
 export async function compileByZig(platform) {
   const { triple, path } = platform
   const objects = join(scratch, 'objects', triple)
@@ -68,8 +95,10 @@ export async function compileByZig(platform) {
   process.env.ZIG_GLOBAL_CACHE_DIR = cache
   process.env.ZIG_LOCAL_CACHE_DIR = cache
   const built = join(objects, basename(path))
-  await build(zig(), platform, objects, built)
+  const zig = toolchain()
+  await build(zig.command, platform, objects, built)
   mkdirSync(dirname(inRoot(path)), { recursive: true })
   renameSync(built, inRoot(path))
   rmSync(objects, { recursive: true })
+  return noticesOf(zig, platform)
 }

@@ -1,8 +1,9 @@
-// What the deployments download: archives with a pinned hash, the base image and packages. The archives here are local files.
+// What the deployments download: archives with a pinned hash, the base image and packages. The archives here are local files,
+// and micromamba is a script.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
@@ -22,20 +23,39 @@ test.runIf(skipUnless(...needsShell))('the makers come first, and a wrong hash e
       .digest('hex')
     return { from: `file://${at(`${name}.tgz`)}`, sha256 }
   }
-  const [makers, npm] = [archive('original'), archive('copy')]
-  const unpack = (cache: string, sources: object, only = '') => {
-    const options = JSON.stringify({ sources, cache: at(cache), only })
-    const code = `import { unpack } from ${JSON.stringify(script)}; process.stdout.write(unpack('tool', ${options}))`
+  const makers = archive('original')
+  const conda = { from: 'tool=1', pinnedVersion: '1.0.0' }
+  const record = { name: 'tool', version: '1.2.3', extracted_package_dir: at('extracted') }
+  mkdirSync(at('extracted', 'info', 'licenses'), { recursive: true })
+  writeFileSync(at('extracted', 'info', 'licenses', 'COPYING'), 'terms')
+  mkdirSync(at('bin'))
+  const micromamba = `#!/bin/sh
+[ "$1" = create ] || exit 0
+mkdir -p "$5/conda-meta"
+echo '${JSON.stringify(record)}' >"$5/conda-meta/tool.json"
+echo "$6 $7 $8 $9" >"$5/package.json"
+`
+  writeFileSync(at('bin', 'micromamba'), micromamba, { mode: 0o755 })
+  const env = { ...process.env, PATH: at('bin') + delimiter + process.env['PATH'], VARVE_CHECK_CACHE: at('conda') }
+  const unpack = (cache: string, ofMakers: object, only = '') => {
+    const options = JSON.stringify({ sources: { makers: ofMakers, 'conda-forge': conda }, cache: at(cache), only })
+    const code = `import { unpack } from ${JSON.stringify(script)}; console.log(unpack('tool', ${options}).directory)`
     const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', code], {
-      encoding: 'utf8'
+      encoding: 'utf8',
+      env
     })
-    return status === 0 ? readFileSync(join(stdout, 'package.json'), 'utf8') + stderr : `failed: ${stderr}`
+    if (status !== 0) return `failed: ${stderr}`
+    return readFileSync(join(stdout.trim().split('\n').at(-1) ?? '', 'package.json'), 'utf8') + stderr
   }
   const absent = { ...makers, from: `file://${at('absent.tgz')}` }
-  expect(unpack('a', { makers, npm })).toMatch(/^{"name":"original"/)
-  expect(unpack('b', { makers: absent, npm })).toMatch(/^{"name":"copy".*third party's copy/s)
-  expect(unpack('b', { makers: absent, npm }, 'makers')).toMatch(/^failed: .*tool cannot be downloaded/s)
-  expect(unpack('c', { makers: { ...makers, from: npm.from }, npm })).toMatch(/^failed: .*has the SHA-256 \w{64}/s)
+  const ofConda = /^--override-channels --channel conda-forge tool=1\n.*conda-forge's build of version 1\.2\.3/s
+  expect(unpack('a', makers)).toMatch(/^{"name":"original"/)
+  expect(unpack('b', absent)).toMatch(ofConda)
+  expect(readFileSync(at('conda', 'tool-1.0.0', 'LICENSE', 'tool', 'COPYING'), 'utf8')).toBe('terms')
+  expect(unpack('a', makers, 'conda-forge')).toMatch(ofConda)
+  expect(unpack('a', makers, 'npm')).toMatch(/^failed: .*comes from makers or conda-forge/s)
+  expect(unpack('b', absent, 'makers')).toMatch(/^failed: .*tool cannot be downloaded/s)
+  expect(unpack('c', { ...makers, from: archive('other').from })).toMatch(/^failed: .*has the SHA-256 \w{64}/s)
   expect(readdirSync(at('c'))).toEqual([])
 })
 
