@@ -16,6 +16,7 @@ RUN npm ci --omit=dev --omit=peer --ignore-scripts --no-audit --no-fund --loglev
   && { grep -rlZ '^// Only for tests and benchmarks' dist | xargs -0r rm; } \
   && addon="prebuilds/linux-$(node -p process.arch)/varve.glibc.node" \
   && install -D "$addon" "/image/opt/varve/$addon" \
+  && find "$(dirname "$addon")" -name varve.glibc.notices.txt -exec install -m 644 {} /image/opt/varve/{} \; \
   && install -D -m 644 native/index.cjs /image/opt/varve/native/index.cjs \
   && install -D -m 644 native/vendor/lz4/LICENSE /image/opt/varve/native/vendor/lz4/LICENSE \
   && install -D -m 644 native/vendor/zstd/LICENSE /image/opt/varve/native/vendor/zstd/LICENSE \

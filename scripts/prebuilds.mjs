@@ -1,5 +1,5 @@
 // npm run prebuilds: cross-compiles the addon for every platform, into prebuilds/, from where native/index.cjs loads
-// it.
+// it. Beside each addon it writes the notices of the runtimes that are linked into it.
 //
 //   node scripts/prebuilds.mjs                  all platforms
 //   node scripts/prebuilds.mjs linux-x64-musl   only the named platforms
@@ -15,7 +15,7 @@ import { binaryFaults } from './support/binary.mjs'
 import { buildPrebuild } from './support/cross-compile.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { hasMingw } from './support/mingw.mjs'
-import { isReleaseBuild, prebuildPath, prebuilds } from './support/prebuild.mjs'
+import { isReleaseBuild, noticesPathOf, prebuildPath, prebuilds } from './support/prebuild.mjs'
 import { inRoot, localNodeDirectory, runTool } from './support/project.mjs'
 import { hasZig } from './support/zig.mjs'
 
@@ -25,6 +25,7 @@ function faultsOf(name) {
   const { path, ...platform } = prebuilds[name]
   if (!existsSync(inRoot(path))) return [`${path} is missing`]
   if (!isReleaseBuild(path)) return [`${path} is not what "npm run prebuilds" makes of the present sources`]
+  if (!existsSync(inRoot(noticesPathOf(path)))) return [`${noticesPathOf(path)} is missing`]
   return binaryFaults(inRoot(path), platform).map((fault) => `${path} ${fault}`)
 }
 

@@ -4,7 +4,7 @@
 import { copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'
-import { isReleaseBuild, prebuildPath } from './support/prebuild.mjs'
+import { isReleaseBuild, noticesPathOf, prebuildPath } from './support/prebuild.mjs'
 import { inRoot, run } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
@@ -26,5 +26,5 @@ if (isReleased) process.exit(0)
 
 const prebuild = inRoot(prebuildPath())
 mkdirSync(dirname(prebuild), { recursive: true })
-rmSync(prebuild, { force: true })
+for (const path of [prebuild, noticesPathOf(prebuild)]) rmSync(path, { force: true })
 copyFileSync(inRoot('build', 'Release', 'varve.node'), prebuild)

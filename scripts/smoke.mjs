@@ -20,7 +20,7 @@ import {
   seconds,
   withPath
 } from './support/package.mjs'
-import { prebuildPath } from './support/prebuild.mjs'
+import { isReleaseBuild, noticesPathOf, prebuildPath } from './support/prebuild.mjs'
 import { inRoot, localNodeDirectory, output } from './support/project.mjs'
 import { fetchTools, Unreachable } from './support/tools.mjs'
 
@@ -53,7 +53,8 @@ function checkTarball({ path, files, size, unpackedSize }) {
     'LICENSE',
     'README.md'
   ]
-  const absent = [prebuildPath(), ...needed].filter((file) => !files.includes(file))
+  const released = files.filter((file) => file.endsWith('.node') && isReleaseBuild(file))
+  const absent = [prebuildPath(), ...released.map(noticesPathOf), ...needed].filter((file) => !files.includes(file))
   if (absent.length > 0) throw new CheckError(`the tarball lacks ${absent.join(', ')}`)
   const unwanted = files.filter((file) =>
     /^(binding\.gyp$|(test|bench|scripts|lib|server)\/)|\.map$|^native\/build\//.test(file)

@@ -18,7 +18,17 @@ const objects = join(scratch, 'windows', 'objects')
 
 export const hasMingw = hasCommand(compiler)
 
-/** Builds the addon at `path`. Objects are kept, so that a later build compiles only changed sources. */
+/** Debian installs these files with the compiler. */
+const licences = {
+  'libstdc++ and libgcc, under the GCC Runtime Library Exception': '/usr/share/doc/gcc-mingw-w64-base/copyright',
+  'mingw-w64 and winpthreads': '/usr/share/doc/mingw-w64-common/copyright'
+}
+
+/**
+ * Builds the addon at `path`. Objects are kept, so that a later build compiles only changed sources.
+ *
+ * @returns {Promise<Record<string, string>>} the licence file of each runtime in the addon
+ */
 export async function compileByMingw({ path }) {
   mkdirSync(objects, { recursive: true })
   const includes = [inRoot('native'), inRoot(require('node-addon-api').include_dir), nodeHeaders()]
@@ -41,6 +51,7 @@ export async function compileByMingw({ path }) {
   await run(['-shared', '-static', '-s', '-Wl,--gc-sections', '-o', built, ...made])
   mkdirSync(dirname(inRoot(path)), { recursive: true })
   copyFileSync(built, inRoot(path))
+  return licences
 }
 
 function writeWhenChanged(path, text) {

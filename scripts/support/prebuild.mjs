@@ -46,6 +46,9 @@ export function hashOfSources() {
   return hash.digest('hex')
 }
 
+/** The file beside a release build with the licences of the runtimes that are linked into it. */
+export const noticesPathOf = (path) => path.replace(/\.node$/, '.notices.txt')
+
 // The hash of a release build's sources is stored next to it. npm does not pack that file.
 const stampOf = (path) => inRoot(`${path}.sources`)
 
