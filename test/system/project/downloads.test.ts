@@ -72,3 +72,13 @@ test('no dependency is only a peer of another, because the image and the nodes i
   const peers = Object.entries(packages).filter(([, one]) => one.peer && !one.dev && !one.optional && !one.devOptional)
   expect(peers.map(([path]) => path)).toEqual([])
 })
+
+test('the page of the vendored libraries names the packages that the build takes', () => {
+  const text = (path: string) => readFileSync(join(root, path), 'utf8')
+  const { devDependencies } = JSON.parse(text('package.json'))
+  const downloaded = [...text('scripts/setup/vendor.mjs').matchAll(/name: '(.+)',\s+version: '(.+)'/g)]
+  expect(text('docs/internals/vendored.md').match(/(?<=`)[\w.-]+@[\d.]+(?=`)/g)).toEqual([
+    ...downloaded.map(([, name, version]) => `${name}@${version}`),
+    ...['wasmoon-lua5.1', 'uplot'].map((name) => `${name}@${devDependencies[name]}`)
+  ])
+})
