@@ -145,8 +145,8 @@ async function announceShards() {
   console.log(
     `\n${groups === 1 ? 'One shard serves' : `${groups} shards serve`}, after ${seconds()} s. In another terminal:\n`
   )
-  console.log(`  npx varve shards status${at}`)
-  console.log(`  npx varve set test1 value1${at}`)
+  console.log(`  npx --no-install varve shards status${at}`)
+  console.log(`  npx --no-install varve set test1 value1${at}`)
   console.log(`  redis-cli -c -p ${ports[0]} get test1   # clients of Redis need their cluster mode\n`)
   for (const { id, shard, port, url } of nodes)
     if (id === 1) console.log(`  ${shard}: 127.0.0.1:${port}, console ${url}#shards`)
@@ -160,9 +160,9 @@ async function announceNodes() {
     console.error(`\nNode 1 does not lead, so give the examples the port of the leader. ${fault}`)
   console.log(`\nThree nodes serve, after ${seconds()} s. In another terminal:\n`)
   const at = (id) => (options.ports === undefined && id === 1 ? '' : ` --port ${nodes[id - 1].port}`)
-  console.log(`  npx varve cluster status${at(1)}`)
-  console.log(`  npx varve set test1 value1${at(1)}              # by the leader`)
-  console.log(`  npx varve get test1${at(2)}         # by any node`)
+  console.log(`  npx --no-install varve cluster status${at(1)}`)
+  console.log(`  npx --no-install varve set test1 value1${at(1)}              # by the leader`)
+  console.log(`  npx --no-install varve get test1${at(2)}         # by any node`)
   console.log(`  printf 'PUT test2 value2\\nQUIT\\n' | nc 127.0.0.1 ${nodes[1].port}   # a follower names the leader`)
   console.log(`  kill -9 ${nodes[0].child.pid}                          # another one leads at once\n`)
 }

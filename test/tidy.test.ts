@@ -196,6 +196,21 @@ describe('bans', () => {
     expect(banFaults(file(path, text))).toEqual([])
   })
 
+  test('finds a command that takes varve from the npm registry', () => {
+    const faultsOf = (line: string) => banFaults(file('docs/a.md', `Run \`${line}\`.`))
+    const fetching = [
+      ...['npx varve serve', 'npx -y varve@latest', 'npx --package=varve a', 'npx\nvarve', 'npx \\\n  varve'],
+      ...['npm exec -- varve', 'npm i varve', 'npm install -g yaml varve', 'yarn global add varve', 'pnpm add "varve"'],
+      ...['bunx varve', 'pnpm dlx varve', 'yarn dlx varve', 'deno run npm:varve', 'npm i a@npm:varve@1']
+    ]
+    const local = [
+      ...['npx --no-install varve serve', 'npm install ./varve-0.6.0.tgz', 'npm i varve.tgz', 'yarn add varve@./a.tgz'],
+      ...['npx node-gyp rebuild --directory node_modules/varve/native', 'npx esbuild --external:varve']
+    ]
+    expect(fetching.filter((line) => faultsOf(line).length !== 1)).toEqual([])
+    expect(local.flatMap(faultsOf)).toEqual([])
+  })
+
   test('finds any', () => {
     expect(anyFaults(file('a.ts', 'const a = b as any\nlet c: any[]'))).toHaveLength(2)
     expect(anyFaults(file('a.ts', 'const any = 1 // any'))).toEqual([])

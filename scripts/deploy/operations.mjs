@@ -57,7 +57,7 @@ const usageOf = ({ local, secret, region, tls }) => {
     '',
     `  export VARVE_PASSWORD="$(${field('password')})"`,
     ...(tls ? [`  ${field('ca')} > varve-ca.pem`] : []),
-    `  npx varve status --port ${local} --user default${tls ? ' --ca varve-ca.pem' : ''}`,
+    `  npx --no-install varve status --port ${local} --user default${tls ? ' --ca varve-ca.pem' : ''}`,
     ''
   ].join('\n')
 }

@@ -18,7 +18,11 @@ export function makeCertificates(directory, hosts) {
 export function makeDocumentedCertificates(name, cwd) {
   const pages = ['docker.md', 'kubernetes.md'].map((page) => readFileSync(inRoot('docs', 'deploy', page), 'utf8'))
   const blocks = pages.join('').split(/```(?:sh)?\n/)
-  const block = blocks.find((text) => text.startsWith(`npx varve certs ${name} `))
-  const args = [block.replaceAll('npx varve', '"$0" "$1"'), process.execPath, inRoot('dist', 'server', 'cli.js')]
+  const block = blocks.find((text) => text.startsWith(`npx --no-install varve certs ${name} `))
+  const args = [
+    block.replaceAll('npx --no-install varve', '"$0" "$1"'),
+    process.execPath,
+    inRoot('dist', 'server', 'cli.js')
+  ]
   execFileSync('bash', ['--norc', '-ec', ...args], { cwd })
 }

@@ -30,7 +30,7 @@ export async function joinShards(directory, nodes, signal) {
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === count) return true
   const additions = others.map(({ shard, port }) => ['add', `${host}:${port}`, '--name', shard])
   for (const words of [['init', '--name', first.shard], ...additions, ['rebalance']]) {
-    console.log(`$ npx varve shards ${words.join(' ')}`)
+    console.log(`$ npx --no-install varve shards ${words.join(' ')}`)
     const args = [inRoot('dist', 'server', 'cli.js'), 'shards', ...words, '--host', host, '--port', String(first.port)]
     const [code] = await once(spawn(process.execPath, args, { stdio: 'inherit', signal }), 'exit').catch(() => [])
     if (code !== 0) return false

@@ -37,7 +37,7 @@ class Reader {
     const lines = block.trimEnd().split('\n')
     await Promise.all(
       lines.map(async (line) => {
-        const file = /^npx varve serve -f (\S+)$/.exec(line)?.[1]
+        const file = /^npx --no-install varve serve -f (\S+)$/.exec(line)?.[1]
         if (file === undefined) throw new Error(`This line starts no server: ${line}`)
         this.#servers.set(file, await startServerProcess(['-f', file], {}, this.#folder))
       })
@@ -60,9 +60,9 @@ class Reader {
 
   /** A busy machine can cause an election at any time. A command that it has refused wrote nothing, and runs again. */
   async #run(line: string): Promise<Ended> {
-    expect(line).toMatch(/^(node|npx varve) /)
+    expect(line).toMatch(/^(node|npx --no-install varve) /)
     const [first, ...words] = line.split(' ')
-    const args = first === 'node' ? words : [program, ...words.slice(1)]
+    const args = first === 'node' ? words : [program, ...words.slice(2)]
     for (;;) {
       const ended = await runNode(args, { cwd: this.#folder })
       if (ended.code === 0 || !noLeader.test(ended.stderr)) return ended

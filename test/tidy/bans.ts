@@ -25,6 +25,14 @@ const cpp = /^native\/.*\.(cc|h)$/
 // The files of tidy contain the banned patterns as text.
 const tidy = /^test\/tidy/
 
+// Commands that fetch a package by its name. `--no-install` makes npx and bunx fail instead.
+const fetching = /\b(?:npx|pnpx|bunx|(?:npm|pnpm|yarn|bun|deno)(?: global)? (?:exec|x|dlx|i|install|add))/.source
+// Options and other packages, also on continued lines. Prose ends the command at its first punctuation mark.
+const otherWords = /(?:(?:[ \t]|\\\n)+(?!--no-install\b)[\w@/=^~:.-]*[\w/-])*?(?:\s|\\\n)+/.source
+// The name with or without a version, but not with the path of a tarball.
+const ownName = /(?:--package=)?["']?varve(?![\w/-]|\.\w|@(?:\.|\/|file:))/.source
+const fromRegistry = new RegExp(`${fetching}${otherWords}${ownName}|\\bnpm:${ownName}`, 'g')
+
 export const bans: readonly Ban[] = [
   {
     what: 'node:fs in the engine',
@@ -81,6 +89,14 @@ export const bans: readonly Ban[] = [
     files: /\.(ts|mjs|cjs|cc|h|md|txt|yml|yaml|json)$|(^|\/)(Dockerfile|CMakeLists.txt|run)$/,
     except: /^test\/tidy|^package-lock\.json$/,
     instead: 'the work itself, or an issue',
+    look: 'text'
+  },
+  {
+    what: 'a command that may install the name varve from the npm registry, where it is not this project',
+    pattern: fromRegistry,
+    files: /./,
+    except: tidy,
+    instead: '`npx --no-install varve`, or the path of the tarball',
     look: 'text'
   },
   {

@@ -117,7 +117,7 @@ function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTl
   if (http !== undefined && hasRest) print(`  rest   ${urlOf(http, isTls)} for @upstash/redis and @vercel/kv`)
   const commands =
     address === undefined
-      ? [`redis-cli -s ${socket} set hello world`, `npx varve set hello world --socket ${socket}`]
+      ? [`redis-cli -s ${socket} set hello world`, `npx --no-install varve set hello world --socket ${socket}`]
       : exampleCommands(reachableHost(address.host), address.port, isTls, isMember)
   for (const [index, command] of commands.entries()) {
     print(`  ${index === 0 ? 'try' : 'or '}    ${command}`)
@@ -133,7 +133,7 @@ function exampleCommands(host: string, port: number, isTls: boolean, isMember: b
   return [
     ...(hasNetcat ? [`printf 'PUT hello world\\nGET hello\\nQUIT\\n' | nc ${host} ${port}`] : []),
     `redis-cli${at} -p ${port}${isTls ? ' --tls' : ''} ${ofRedis}`,
-    `npx varve ${ofVarve}${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
+    `npx --no-install varve ${ofVarve}${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
   ]
 }
 

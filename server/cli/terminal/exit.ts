@@ -48,7 +48,7 @@ export function connectionExit(error: unknown, server: Dialled): Exit {
   if (socket !== undefined && ['ENOENT', 'ECONNREFUSED'].includes(codeOf(error)))
     return exit(
       exitCodes.connection,
-      `Nothing listens at ${socket}. Start the server with: npx varve serve --socket ${socket}`
+      `Nothing listens at ${socket}. Start the server with: npx --no-install varve serve --socket ${socket}`
     )
   if (socket !== undefined && codeOf(error) === 'EACCES')
     return exit(exitCodes.connection, `This user may not open ${socket}. See server.socket_mode in the configuration.`)
@@ -65,7 +65,7 @@ export function connectionExit(error: unknown, server: Dialled): Exit {
     case 'ECONNREFUSED':
       return exit(
         exitCodes.connection,
-        `Nothing listens at ${endpoint}. Is the server running? Start it with: npx varve serve`
+        `Nothing listens at ${endpoint}. Is the server running? Start it with: npx --no-install varve serve`
       )
     case 'ENOTFOUND':
     case 'EAI_AGAIN':

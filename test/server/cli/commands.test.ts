@@ -122,7 +122,7 @@ describe('without a server', () => {
       const { code, stdout, stderr } = await varve([...args, '--port', String(port)], { env })
       expect([code, stdout]).toEqual([3, ''])
       expect(stderr).toBe(
-        `Nothing listens at 127.0.0.1:${port}. Is the server running? Start it with: npx varve serve\n`
+        `Nothing listens at 127.0.0.1:${port}. Is the server running? Start it with: npx --no-install varve serve\n`
       )
     }
   })

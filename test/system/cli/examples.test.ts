@@ -141,7 +141,7 @@ const shortened = (line: string): string =>
 const localized = (line: string): string =>
   shortened(line)
     .replace(/\s+# .*$/, '')
-    .replace(/\bnpx varve\b/g, 'varve')
+    .replace(/\bnpx --no-install varve\b/g, 'varve')
     .replaceAll('redis://cache.internal:6379', redis.url)
     .replaceAll('10.0.1.10', '127.0.0.1')
     .replace(/\bport 9\d\d\d\b/g, `port ${server.port}`)
@@ -368,7 +368,7 @@ describe('the manual', () => {
   test('mentions only existing commands', () => {
     const known = new Set(paths.map((path) => path.join(' ')))
     const named = pages.flatMap(({ text }) =>
-      [...text.matchAll(/`(?:npx )?varve ([a-z]+)/g)].map(([, name]) => name ?? '')
+      [...text.matchAll(/`(?:npx --no-install )?varve ([a-z]+)/g)].map(([, name]) => name ?? '')
     )
     expect([...new Set(named)].filter((name) => !known.has(name))).toEqual([])
   })

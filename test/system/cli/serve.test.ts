@@ -59,7 +59,7 @@ test('the banner shows the addresses, the data directory and example commands', 
     `  open   ${http}/ in a browser for the console`,
     `  try    printf 'PUT hello world\\nGET hello\\nQUIT\\n' | nc 127.0.0.1 ${port}`,
     `  or     redis-cli -p ${port} set hello world`,
-    `  or     npx varve set hello world --port ${port}`,
+    `  or     npx --no-install varve set hello world --port ${port}`,
     '  stop   Ctrl-C',
     ''
   ])

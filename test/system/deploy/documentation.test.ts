@@ -29,7 +29,7 @@ test.runIf(skipUnless(...needsShell))('the commands of the documentation run', (
   const local = blocks.filter((block) => !needs(block))
   expect(local.length).toBeGreaterThanOrEqual(2)
   for (const block of local) {
-    const own = block.replaceAll('npx varve', `"${process.execPath}" "${program}"`)
+    const own = block.replaceAll('npx --no-install varve', `"${process.execPath}" "${program}"`)
     expect(run(own, directory.path)).toEqual({ status: 0, stderr: '' })
   }
   expect(existsSync(join(directory.path, 'certs', 'cert.pem'))).toBe(true)

@@ -39,7 +39,7 @@ async function operator() {
   atEnd(() => void server.close())
   const functions = [
     `kubectl() { "${process.execPath}" "${kubectl}" "${path}" "$@"; }`,
-    `npx() { shift; "${process.execPath}" "${program}" "$@"; }`,
+    `npx() { shift 2; "${process.execPath}" "${program}" "$@"; }`,
     blocksAfter('Procedures')[0]
   ].join('\n')
   const shell = async (script = ''): Promise<string> => {

@@ -43,8 +43,8 @@ test('every block is valid for the shell', async () => {
 test.each([
   ['`varve fly`', 'unknown command'],
   ['`varve cluster status\\|fly`', 'unknown command'],
-  ['`npx varve backup <dir> --fly`', 'unknown option'],
-  ['```sh\nA=1 npx varve get # needs a key\n```', 'missing required argument'],
+  ['`npx --no-install varve backup <dir> --fly`', 'unknown option'],
+  ['```sh\nA=1 npx --no-install varve get # needs a key\n```', 'missing required argument'],
   ['```console\n$ echo a | varve shell --fly > b\nvarve output\n```', 'unknown option'],
   ['`npm start -- --fly`', 'unknown option'],
   ['```sh\nadmin cluster fly\n```', 'unknown command'],

@@ -88,7 +88,7 @@ async function npmFault([verb = '', ...rest]: readonly string[], isInline: boole
 export async function faultOf({ words, isInline }: Documented): Promise<Fault> {
   const missing = words.find((word) => inClone.test(word) && !existsSync(join(root, word)))
   if (missing !== undefined) return `there is no ${missing}`
-  const [program = '', ...args] = words[0] === 'npx' ? words.slice(1) : words
+  const [program = '', ...args] = words[0] === 'npx' ? words.slice(words[1] === '--no-install' ? 2 : 1) : words
   if (program === 'varve') return await varveFault(args, isInline)
   if (program === 'npm') return await npmFault(args, isInline)
   if (program === 'node' || program === 'bash') return await programFault(args[0] ?? '', args.slice(1), isInline)
