@@ -75,7 +75,8 @@ async function build(command, platform, folder, built) {
   const { os, triple } = platform
   const { compile, link } = compilerFlags(os)
   const includes = [nodeHeaders(), inRoot('node_modules', 'node-addon-api'), inRoot('native')]
-  const ofSystem = os === 'win' ? windowsFlags : []
+  // zig defines an older version of Windows itself.
+  const ofSystem = os === 'win' ? ['-U_WIN32_WINNT', ...windowsFlags] : []
   const flags = ['c++', '-target', triple, ...compile, ...ofSystem, ...includes.flatMap((path) => ['-I', path])]
   const linking = ['-shared', '-s', ...link, ...symbolFlags(os, folder), '-o', built]
   // One call for all sources: zig compiles them in parallel.
