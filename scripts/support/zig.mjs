@@ -62,10 +62,10 @@ function symbolFlags(os, folder) {
 }
 
 /** The sources of the addon for a platform, with those that only these builds need. */
-function sourcesFor({ os, arch, libc }, folder) {
+function sourcesFor({ os, arch }, folder) {
   const own = sources('', os === 'win' ? 'win32' : 'linux')
   const units = writeUnits(own, folder)
-  if (os !== 'win') return libc === 'glibc' ? [...units, inRoot('scripts/support/stat.cc')] : units
+  if (os !== 'win') return units
   const runtime = join(folder, 'runtime.cc')
   writeFileSync(runtime, runtimeSource(arch, own))
   return [...units, runtime]
