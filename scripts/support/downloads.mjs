@@ -111,6 +111,9 @@ function fromCondaForge(name, { from, pinnedVersion, options }) {
     const licences = join(extracted, 'info', 'licenses')
     if (existsSync(licences)) cpSync(licences, join(directory, 'LICENSE', owner), { recursive: true, force: false })
   }
+  // GCC's runtimes install theirs instead.
+  const installed = join(directory, 'share', 'licenses')
+  if (existsSync(installed)) cpSync(installed, join(directory, 'LICENSE'), { recursive: true, force: false })
   const { version } = packages.find((one) => from.startsWith(`${one.name}=`))
   console.error(`${name} is conda-forge's build of version ${version}, and not the pinned archive of its makers.`)
   return directory
