@@ -9,6 +9,7 @@ import { checksOf, exposeAll } from '../../../server/http/metrics/all.ts'
 import { Exposition } from '../../../server/http/metrics/exposition.ts'
 import { ProcessMetrics } from '../../../server/http/metrics/process.ts'
 import type { ServerFigures, StatisticsView } from '../../../server/http/metrics/server.ts'
+import { closed } from '../../support/closed.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 
@@ -191,9 +192,8 @@ describe('other requests', () => {
     socket.on('data', (chunk: Buffer) => {
       reply += chunk
     })
-    socket.on('error', () => {})
     socket.write(`GET /livez HTTP/1.1\r\nX: ${'x'.repeat(100_000)}`)
-    await once(socket, 'close')
+    await closed(socket)
     expect(reply).toMatch(/^HTTP\/1\.1 431 /)
   })
 

@@ -15,6 +15,7 @@ import {
   welcomeFrame
 } from '../../../../server/cluster/transport/handshake.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { closed } from '../../../support/closed.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {
   append,
@@ -268,10 +269,10 @@ describe('bad bytes', () => {
       // This needs a connection of its own, because only the newest connection in a channel is used.
       const badControl = await bareClient(a, 'control')
       badControl.write(bytes)
-      await once(badControl, 'close')
+      await closed(badControl)
     } else {
       bad.write(bytes)
-      await once(bad, 'close')
+      await closed(bad)
     }
     expect(a.seen.notices.some(({ kind, fault }) => kind === 'ended' && fault.code === 'BYTES')).toBe(true)
     expect(a.seen.messages).toEqual([])
@@ -288,11 +289,9 @@ describe('bad bytes', () => {
       const bytes = Buffer.from(Array.from({ length: 1 + below(200) }, () => below(256)))
       const start = oneOf([Buffer.alloc(0), magic, Buffer.from('GET / HTTP/1.1\r\n\r\n')])
       const socket = connect(a.transport.address.port, '127.0.0.1')
-      socket.on('error', () => {})
-      const closed = once(socket, 'close')
       socket.end(Buffer.concat([start, bytes]))
       socket.resume()
-      await closed
+      await closed(socket)
     }
     a.transport.send(heartbeat(1, 2, 77))
     await b.seen.until(() => b.seen.messages.length > 0)
