@@ -148,10 +148,10 @@ describe.runIf(skipUnless(...needsMovableDirectories))('a directory whose name c
     const { one, two, filesOfTwo } = await projects()
     const link = join(one, 'current')
     const before = filesOfTwo()
-    symlinkSync(join(one, 'data'), link)
+    symlinkSync(join(one, 'data'), link, 'junction')
     const db = await open(link, small)
     unlinkSync(link)
-    symlinkSync(join(two, 'data'), link)
+    symlinkSync(join(two, 'data'), link, 'junction')
     await fill(db, 'later')
     await db.compact()
     await db.close()
@@ -165,13 +165,13 @@ describe.runIf(skipUnless(...needsMovableDirectories))('a directory whose name c
     await fill(db, 'a', 1000)
     await db.flush()
     for (const name of ['first', 'second']) mkdirSync(join(base, name))
-    symlinkSync(join(base, 'first'), join(base, 'backups'))
+    symlinkSync(join(base, 'first'), join(base, 'backups'), 'junction')
     let done = 0
     await db.backup(join(base, 'backups'), {
       onProgress: () => {
         if (done++ > 0) return
         unlinkSync(join(base, 'backups'))
-        symlinkSync(join(base, 'second'), join(base, 'backups'))
+        symlinkSync(join(base, 'second'), join(base, 'backups'), 'junction')
       }
     })
     expect(done).toBeGreaterThan(1)

@@ -140,7 +140,7 @@ test('a restore takes a linked volume with the remains of a killed restore, but 
   await restore(world.url, first, { ...world.bucket, onProgress: () => cpSync(first, volume, { recursive: true }) })
   mkdirSync(join(volume, 'lost+found'))
   writeFileSync(join(volume, '.keep'), '')
-  symlinkSync(volume, link)
+  symlinkSync(volume, link, 'junction')
   await expect(open(link)).rejects.toThrow('is not complete')
   await restore(world.url, link, world.bucket)
   expect(readdirSync(volume).sort()).toEqual([...readdirSync(first), 'lost+found', '.keep'].sort())
