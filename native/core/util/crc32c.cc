@@ -7,8 +7,19 @@
 
 #if defined(__x86_64__) && defined(__GNUC__)
 #define VARVE_CRC_SSE42 1
+#define VARVE_CRC_TARGET __attribute__((target("sse4.2,crc32,pclmul")))
 #include <cpuid.h>
 #include <immintrin.h>
+#elif defined(_MSC_VER) && !defined(__clang__) && (defined(_M_X64) || defined(_M_ARM64))
+// Microsoft's compiler allows each instruction in any function. ARM64EC also defines _M_X64.
+#define VARVE_CRC_TARGET
+#include <intrin.h>
+#if defined(_M_ARM64) || defined(_M_ARM64EC)
+#define VARVE_CRC_ARMV8 1
+#include <windows.h>
+#else
+#define VARVE_CRC_SSE42 1
+#endif
 #elif defined(__aarch64__) && defined(__GNUC__)
 #define VARVE_CRC_ARMV8 1
 #if defined(__linux__)
@@ -63,21 +74,21 @@ constexpr std::array<uint32_t, 2 * kStreamWordsMax + 1> MakeMoves() {
   uint32_t value = 1;
   for (size_t words = 1; words < moves.size(); ++words) {
     moves[words] = value;
-    for (int bit = 0; bit < 64; ++bit) value = TimesX(value);
+    // Single bits would take more steps than Microsoft's compiler allows in a constant.
+    for (int byte = 0; byte < 8; ++byte) value = (value >> 8) ^ kSlicing[0][value & 0xff];
   }
   return moves;
 }
 
 constexpr std::array<uint32_t, 2 * kStreamWordsMax + 1> kMove = MakeMoves();
 
-__attribute__((target("sse4.2,crc32,pclmul"))) inline uint64_t Multiply(uint64_t a, uint32_t b) {
+VARVE_CRC_TARGET inline uint64_t Multiply(uint64_t a, uint32_t b) {
   const __m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128(static_cast<int64_t>(a)),
                                                _mm_cvtsi32_si128(static_cast<int32_t>(b)), 0);
   return static_cast<uint64_t>(_mm_cvtsi128_si64(product));
 }
 
-__attribute__((target("sse4.2,crc32,pclmul"))) uint32_t ExtendSse42(uint32_t crc, const void* data,
-                                                                    size_t size) {
+VARVE_CRC_TARGET uint32_t ExtendSse42(uint32_t crc, const void* data, size_t size) {
   const char* from = static_cast<const char*>(data);
   uint64_t state = static_cast<uint32_t>(~crc);
   while (size >= 24 * kStreamWordsMin) {
@@ -107,9 +118,16 @@ __attribute__((target("sse4.2,crc32,pclmul"))) uint32_t ExtendSse42(uint32_t crc
 
 // __builtin_cpu_supports is not used: it needs a part of the compiler's runtime that zig lacks.
 bool HasHardware() {
-  unsigned a = 0, b = 0, c = 0, d = 0;
-  constexpr unsigned kNeeded = bit_SSE4_2 | bit_PCLMUL;
-  return __get_cpuid(1, &a, &b, &c, &d) != 0 && (c & kNeeded) == kNeeded;
+  constexpr unsigned kSse42 = 1 << 20, kPclmul = 1 << 1;
+#if defined(__GNUC__)
+  unsigned eax = 0, ebx = 0, ecx = 0, edx = 0;
+  if (__get_cpuid(1, &eax, &ebx, &ecx, &edx) == 0) return false;
+#else
+  int registers[4] = {};
+  __cpuid(registers, 1);
+  const auto ecx = static_cast<unsigned>(registers[2]);
+#endif
+  return (ecx & kSse42) != 0 && (ecx & kPclmul) != 0;
 }
 constexpr const char* kHardwareName = "sse4.2";
 constexpr auto* kHardwareExtend = ExtendSse42;
@@ -121,6 +139,9 @@ constexpr auto* kHardwareExtend = ExtendSse42;
 #define VARVE_CRC_TARGET __attribute__((target("crc")))
 #define VARVE_CRC_WORD __builtin_arm_crc32cd
 #define VARVE_CRC_BYTE __builtin_arm_crc32cb
+#elif defined(_MSC_VER)
+#define VARVE_CRC_WORD __crc32cd
+#define VARVE_CRC_BYTE __crc32cb
 #else
 #define VARVE_CRC_TARGET __attribute__((target("+crc")))
 #define VARVE_CRC_WORD __builtin_aarch64_crc32cx
