@@ -1,6 +1,9 @@
 # The build target of the addon. `native_dir` is the path of native/, relative to the including binding.gyp.
 # It sets no -march flags: functions that profit from newer instructions choose them at run time.
 {
+  # These are the settings with which Node.js itself was linked. On Windows they select options of clang, which node-gyp
+  # before version 13 passes to Microsoft's linker.
+  'variables': { 'enable_lto': 'false', 'enable_thin_lto': 'false' },
   'targets': [
     {
       'target_name': 'varve',
