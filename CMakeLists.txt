@@ -12,7 +12,7 @@
 #   VARVE_UNITS      compiles many sources as one unit, as binding.gyp does, which is several times faster
 #   VARVE_CHECK      adds the target varve_check_units; no other target can be built then
 #   VARVE_WERROR     warnings are errors
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 3.19)
 project(varve LANGUAGES CXX)
 
 set(VARVE_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
@@ -137,10 +137,11 @@ if(VARVE_ADDON)
     varve_node_print("require('node-api-headers').include_dir" CMAKE_JS_INC)
   endif()
   varve_node_print("path.resolve(require('node-addon-api').include_dir)" node_addon_api)
-  # The loop that the reactor is polled by: the headers of Node-API alone do not have it, those of this Node do.
-  varve_node_print("path.resolve(process.execPath, '../../include/node')" node_headers)
-  find_path(UV_INCLUDE_DIR uv.h HINTS ${CMAKE_JS_INC} ${node_headers} REQUIRED)
-  target_include_directories(varve_addon_flags SYSTEM INTERFACE ${CMAKE_JS_INC} ${node_addon_api} ${UV_INCLUDE_DIR})
+  # The package node-api-headers does not have the headers of libuv.
+  set(node_headers ${CMAKE_BINARY_DIR}/headers)
+  execute_process(COMMAND ${NODE_COMMAND} native/headers.cjs ${node_headers} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+                  OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
+  target_include_directories(varve_addon_flags SYSTEM INTERFACE ${CMAKE_JS_INC} ${node_addon_api} ${node_headers})
   target_compile_definitions(varve_addon_flags INTERFACE NAPI_VERSION=9 NAPI_DISABLE_CPP_EXCEPTIONS
                              NODE_ADDON_API_DISABLE_DEPRECATED NODE_GYP_MODULE_NAME=varve BUILDING_NODE_EXTENSION)
   if(NOT MSVC)

@@ -1,5 +1,5 @@
 # Builds the addon in an installed package, for platforms without a prebuild:
-#   npx node-gyp rebuild --directory node_modules/varve/native
+#   node node_modules/varve/native/build.cjs
 {
   'variables': { 'native_dir': '.' },
   'includes': ['varve.gypi'],

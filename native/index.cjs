@@ -124,10 +124,11 @@ function helpPage(target) {
   } else if (process.env.VARVE_NATIVE_BINDING) {
     lines.push('  - VARVE_NATIVE_BINDING must name a .node file built from this version of varve; else unset it.')
   } else {
+    const tools = process.platform === 'win32' ? 'Python and Visual Studio' : 'python3, make and a C++20 compiler'
     lines.push(
       exists(join(root, 'scripts', 'setup.mjs'))
-        ? '  - In a clone: run "npm run build" (it needs python3, make and a C++20 compiler).'
-        : `  - Build it here: npx node-gyp rebuild --directory="${__dirname}" (it needs python3, make and a C++20 compiler).`,
+        ? `  - In a clone: run "npm run build" (it needs ${tools}).`
+        : `  - Build it here: node "${join(__dirname, 'build.cjs')}" (it needs ${tools}).`,
       '  - Copied from another machine or image? Install again on this one: node_modules is not portable across platforms.',
       '  - Bundling? Mark "varve" as external (esbuild: --external:varve), or copy .node files beside a CommonJS bundle (esbuild: --format=cjs --loader:.node=copy).'
     )

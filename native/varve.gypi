@@ -26,6 +26,11 @@
       'cflags_cc!': ['-std=gnu++17', '-std=gnu++20', '-fexceptions'],
       'cflags_cc': ['-std=c++20', '-fno-exceptions', '-fno-rtti', '-fvisibility-inlines-hidden'],
       'conditions': [
+        ['OS!="win"', {
+          # A copy of the headers replaces the directories that node-gyp adds. headers.cjs gives the reasons.
+          'include_dirs/': [['exclude', '^/']],
+          'include_dirs': ['<!(node <(native_dir)/headers.cjs build/headers "<(node_root_dir)")'],
+        }],
         ['OS=="linux"', {
           'cflags': ['-pthread', '-ffunction-sections', '-fdata-sections'],
           'ldflags': ['-pthread', '-Wl,--gc-sections', '-Wl,-z,relro,-z,now'],

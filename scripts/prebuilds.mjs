@@ -11,12 +11,13 @@
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { localInstallation } from '../native/headers.cjs'
 import { binaryFaults } from './support/binary.mjs'
 import { buildPrebuild } from './support/cross-compile.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { hasMingw } from './support/mingw.mjs'
 import { isReleaseBuild, noticesPathOf, prebuildPath, prebuilds } from './support/prebuild.mjs'
-import { inRoot, localNodeDirectory, runTool } from './support/project.mjs'
+import { inRoot, runTool } from './support/project.mjs'
 import { hasZig } from './support/zig.mjs'
 
 helpIfAsked(import.meta.url)
@@ -36,7 +37,7 @@ function report(names) {
 }
 
 function buildNatively() {
-  const headers = localNodeDirectory()
+  const headers = process.platform === 'win32' ? undefined : localInstallation()
   const env = { JOBS: String(availableParallelism()), ...(headers ? { npm_config_nodedir: headers } : {}) }
   const args = ['--napi', '--strip', '--tag-libc', '--name', 'varve', '--cwd', inRoot('native'), '--out', inRoot()]
   const status = runTool('prebuildify', args, { env })

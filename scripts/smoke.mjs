@@ -21,7 +21,7 @@ import {
   withPath
 } from './support/package.mjs'
 import { isReleaseBuild, noticesPathOf, prebuildPath } from './support/prebuild.mjs'
-import { inRoot, localNodeDirectory, output } from './support/project.mjs'
+import { inRoot, output } from './support/project.mjs'
 import { fetchTools, Unreachable } from './support/tools.mjs'
 
 helpIfAsked(import.meta.url)
@@ -36,6 +36,8 @@ function checkTarball({ path, files, size, unpackedSize }) {
   const needed = [
     'native/binding.gyp',
     'native/varve.gypi',
+    'native/build.cjs',
+    'native/headers.cjs',
     'native/sources.cjs',
     'native/addon.cc',
     'native/vendor/aegis/aegis256.c',
@@ -254,14 +256,13 @@ function buildFromSource() {
   rmSync(join(native, '..', 'prebuilds'), { recursive: true })
   const load = `try { require(${JSON.stringify(join(native, 'index.cjs'))}).about() } catch (error) { console.log(error.message) }`
   const page = runIn(user, process.execPath, ['-e', load])
-  const command = /Build it here: (npx .*?) \(/.exec(page)?.[1]
+  const command = /Build it here: (node .*?) \(/.exec(page)?.[1]
   if (!command) throw new CheckError(`the loader does not say how to build: ${page}`)
-  const documented = command.replace(`"${native}"`, 'node_modules/varve/native')
+  const documented = command.replace(`"${join(native, 'build.cjs')}"`, 'node_modules/varve/native/build.cjs')
   if (!readFileSync(inRoot('docs', 'start', 'install.md'), 'utf8').includes(`\n${documented}\n`))
     throw new CheckError(`docs/start/install.md does not say ${documented}`)
-  const headers = localNodeDirectory()
-  const env = { ...process.env, npm_config_yes: 'true', JOBS: '2', ...(headers ? { npm_config_nodedir: headers } : {}) }
-  runIn(user, '/bin/sh', ['-c', command], env)
+  // A user's shell does not have the variables that `npm run` sets.
+  runIn(user, '/bin/sh', ['-c', command], { ...process.env, npm_config_node_gyp: undefined })
   console.log(`smoke: ok ${command}`)
 }
 

@@ -44,7 +44,7 @@ describe('the loader', () => {
     const { stdout } = node(['-e', program], { VARVE_NATIVE_BINDING: '' })
     expect(stdout).toContain(`on ${process.platform}-${process.arch}`)
     expect(stdout).toContain(`Node.js ${process.versions.node}`)
-    expect(stdout).toContain(`npx node-gyp rebuild --directory="${installed}"`)
+    expect(stdout).toContain(`node "${join(installed, 'build.cjs')}"`)
   })
 })
 

@@ -1,7 +1,9 @@
 // Flags and headers for builds without node-gyp. The flags come from native/varve.gypi, so that all builds use the same
 // ones.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { inRoot, localNodeDirectory, output, runTool, scratch } from './project.mjs'
+import { copyHeaders, headersOf, localInstallation } from '../../native/headers.cjs'
+import { inRoot, output, runTool, scratch } from './project.mjs'
 
 // A gyp file is a Python literal, so Python converts it to JSON.
 const print = 'import ast, json, sys; print(json.dumps(ast.literal_eval(open(sys.argv[1]).read())))'
@@ -21,13 +23,24 @@ export function compilerFlags(os) {
   }
 }
 
-/** The folder with the headers of Node.js and libuv, which are the same for every platform. */
-export function nodeHeaders() {
-  const local = localNodeDirectory()
-  if (local) return join(local, 'include', 'node')
+/** Whether an installation has the headers for all platforms. The libuv of a distribution lacks those of other systems. */
+function servesAllPlatforms(installation) {
+  const headers = installation && headersOf(installation)
+  return Boolean(headers) && ['win.h', 'darwin.h'].every((name) => existsSync(join(headers.libuv, 'uv', name)))
+}
+
+function downloadHeaders() {
   const folder = join(scratch, 'headers')
   if (runTool('node-gyp', ['install', '--ensure', `--devdir=${folder}`, '--silent']) !== 0) {
     throw new Error('node-gyp could not download the headers of Node.js')
   }
-  return join(folder, process.versions.node, 'include', 'node')
+  return join(folder, process.versions.node)
+}
+
+/** The folder with the headers of Node-API and libuv, which are the same for every platform. */
+export function nodeHeaders() {
+  const local = localInstallation()
+  const folder = join(scratch, 'headers', 'include')
+  copyHeaders(servesAllPlatforms(local) ? local : downloadHeaders(), folder)
+  return folder
 }

@@ -91,15 +91,6 @@ export function filesUnder(folder, passes) {
     .sort()
 }
 
-/**
- * The installation directory of Node.js if it has header files, so that a build need not download them; otherwise
- * undefined.
- */
-export function localNodeDirectory() {
-  const directory = resolve(dirname(process.execPath), '..')
-  return existsSync(join(directory, 'include', 'node', 'node_api.h')) ? directory : undefined
-}
-
 /** The lines of a text file without comments and empty lines. */
 export function readList(path) {
   if (!existsSync(path)) return []

@@ -236,7 +236,7 @@ describe('a package without its addon', () => {
     expect(code).toBe('VARVE_NATIVE_UNAVAILABLE')
     expect(message).toContain('varve could not load its native addon')
     expect(message).toContain(`Tried:\n  - the prebuild ${process.platform}-${process.arch}`)
-    expect(message).toContain(`npx node-gyp rebuild --directory="${join(directory, 'native')}"`)
+    expect(message).toContain(`node "${join(directory, 'native', 'build.cjs')}"`)
     expect(message).toContain('node_modules is not portable')
   })
 
