@@ -26,6 +26,25 @@ test('npm run test:conformance fails where there are no files', () => {
   expect(stderr).toContain(`There are no conformance files in ${work}`)
 })
 
+test('an npm that a script starts does not inherit the variable of allow-scripts, which it would refuse', () => {
+  const script = `
+    import { run } from './scripts/support/project.mjs'
+    run(process.execPath, ['-p', 'process.env.npm_config_allow_scripts + " " + process.env.npm_config_fund'])`
+  const env = { npm_config_allow_scripts: 'esbuild', npm_config_fund: 'false' }
+  expect(node(['--input-type=module', '-e', script], env).stdout.trim()).toBe('undefined false')
+})
+
+// An install from git also installs the development packages, and an older npm runs their scripts despite `allowScripts`.
+// So a package may enter that list only if its script downloads nothing. `overrides` replaces sqlite3, whose script
+// does, with a package of headers: @keyv/test-suite depends on it, but never loads it.
+test('package.json denies the install script of each package that has one', () => {
+  const json = (path: string) => JSON.parse(readFileSync(join(root, path), 'utf8'))
+  const scripted = Object.entries<{ hasInstallScript?: true }>(json('package-lock.json').packages)
+    .filter(([path, { hasInstallScript }]) => path !== '' && hasInstallScript)
+    .map(([path]) => [path.split('node_modules/').at(-1), false])
+  expect(json('package.json').allowScripts).toEqual(Object.fromEntries(scripted))
+})
+
 describe('the loader', () => {
   const load = `try { require('./native/index.cjs').about() } catch (e) { console.log(e.code + '\\n' + e.message) }`
 

@@ -7,6 +7,21 @@ import { runNpm, SetupError } from './run.mjs'
 /** The development packages without which nothing can be built. */
 const buildTools = ['node-gyp', 'rolldown', 'tar', 'uplot', 'wasmoon-lua5.1']
 
+/**
+ * These options override the user's settings that would leave packages out, put them elsewhere or refuse them. The
+ * programs of rolldown and TypeScript are optional packages.
+ */
+const wholeLockFile = [
+  '--include=dev',
+  '--include=optional',
+  '--include=peer',
+  '--legacy-peer-deps=false',
+  '--engine-strict=false',
+  '--install-strategy=hoisted',
+  '--global=false',
+  '--location=project'
+]
+
 /** The part of package.json that decides what is installed. */
 export function manifestOf({ isComplete }) {
   const { name, dependencies, devDependencies, peerDependencies, peerDependenciesMeta, overrides } = JSON.parse(
@@ -30,7 +45,7 @@ export async function installPackages(manifest) {
   mkdirSync(staging)
   writeFileSync(join(staging, 'package.json'), JSON.stringify(manifest))
   for (const file of ['package-lock.json', '.npmrc']) copyFileSync(inRoot(file), join(staging, file))
-  const options = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund']
+  const options = [...wholeLockFile, '--ignore-scripts', '--no-audit', '--no-fund']
   if (!(await runNpm(['ci', ...options], staging))) {
     throw new SetupError('npm ci failed. The first run in a clone needs the npm registry; later runs do not.')
   }

@@ -15,6 +15,10 @@ export const inCi = Boolean(process.env.CI) && process.env.CI !== 'false'
  */
 export const exitNotThere = 77
 
+// npm passes the user's setting `allow-scripts` to its scripts as a variable, and an install refuses it in that form.
+// Every npm that a script or a test starts still reads the setting from .npmrc.
+delete process.env.npm_config_allow_scripts
+
 export function ensureScratch() {
   mkdirSync(scratch, { recursive: true })
   return scratch
