@@ -15,7 +15,8 @@ const quiet = ['--loglevel=error', '--no-audit', '--no-fund']
 export function packPackage(folder) {
   // The errors of npm and of the hooks go to the terminal.
   const stdio = ['ignore', 'pipe', 'inherit']
-  const report = output('npm', ['pack', '--json', '--pack-destination', folder, ...quiet], { stdio })
+  const args = ['pack', '--ignore-scripts=false', '--json', '--pack-destination', folder, ...quiet]
+  const report = output('npm', args, { stdio })
   if (!report) throw new CheckError('npm pack failed')
   const { filename, files, size, unpackedSize } = readPackReport(report)
   return { path: join(folder, filename), files: files.map(({ path }) => path), size, unpackedSize }
