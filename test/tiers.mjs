@@ -142,6 +142,13 @@ export const longParts = {
       'scripts/bundlers.mjs'
     ]
   },
+  'first-try': {
+    programs: [
+      'scripts/first-try.mjs --node=22',
+      'scripts/first-try.mjs --node=24',
+      'scripts/first-try.mjs --node=26 --compiler=conda-forge'
+    ]
+  },
   scripts: { programs: ['scripts/check-scripts.mjs'] },
   deploy: { programs: ['scripts/check-deploy.mjs', 'scripts/deploy-drill.mjs'] },
   // It needs `npm run prebuilds` first.

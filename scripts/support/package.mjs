@@ -70,6 +70,9 @@ const program = /```js\n([\s\S]*?)```/.exec(readFileSync(inRoot('README.md'), 'u
 const promised = [...program.matchAll(/^.*console\.log\(.*\/\/ (.*)$/gm)].map((match) => match[1])
 if (promised.length === 0) throw new Error('the first program of README.md does not say what it prints')
 
+/** What the README says that its quick start prints. */
+export const quickStartOutput = promised.join('\n')
+
 /** The quick start of the README as an ES module and as a CommonJS module, by file name. */
 export const quickStarts = {
   'import.mjs': program,
@@ -80,10 +83,9 @@ export const quickStarts = {
 export function playQuickStarts(project, node = process.execPath) {
   for (const [name, text] of Object.entries(quickStarts)) {
     writeFileSync(join(project, name), text.replaceAll("'./data'", `'./data-${name}'`))
-    const printed = runIn(project, node, [name]).trimEnd().split('\n')
-    if (printed.join('\n') !== promised.join('\n')) {
-      throw new CheckError(`${name} printed\n${printed.join('\n')}\ninstead of\n${promised.join('\n')}`)
-    }
+    const printed = runIn(project, node, [name]).trimEnd()
+    if (printed !== quickStartOutput)
+      throw new CheckError(`${name} printed\n${printed}\ninstead of\n${quickStartOutput}`)
   }
 }
 

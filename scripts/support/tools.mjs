@@ -49,3 +49,10 @@ export function fetchNode(major, { isForWindows = false } = {}) {
   if (!environment.install()) throw new Unreachable(`micromamba is missing, or could not install Node.js ${major}`)
   return join(environment.directory, isForWindows ? 'node.exe' : 'bin/node')
 }
+
+/** Installs the newest GCC from conda-forge if there is none in the cache, and returns the path of its g++. */
+export function fetchGcc() {
+  const environment = new CondaEnvironment('gcc', ['gxx'])
+  if (!environment.install()) throw new Unreachable('micromamba is missing, or could not install GCC')
+  return join(environment.directory, 'bin/g++')
+}
