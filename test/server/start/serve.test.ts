@@ -10,7 +10,7 @@ import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
 import { MemorySocket } from '../../../server/base/net/memory-socket.ts'
 import { type ServeOptions, serve } from '../../../server/start/index.ts'
-import { scratch } from '../../support/directory.ts'
+import { scratch, temporaryDirectory } from '../../support/directory.ts'
 import { needsUnixSockets, skipUnless } from '../../support/skip.ts'
 import { messagesOf, opened, redisOf, served } from './support.ts'
 
@@ -69,7 +69,9 @@ test('a side of a connection in memory that does not read holds back the other',
 
 test('the url names the port or the socket, and the data stays in the path', async () => {
   const path = scratch()
-  const places = [{ port: 0 }, ...(skipUnless(...needsUnixSockets) ? [{ socket: join(scratch(), 's') }] : [])]
+  // TMPDIR may have a space, which ioredis turns into %20 when it takes the path from a URL.
+  const socket = () => join(temporaryDirectory('/tmp').path, 's')
+  const places = [{ port: 0 }, ...(skipUnless(...needsUnixSockets) ? [{ socket: socket() }] : [])]
   for (const [i, place] of places.entries()) {
     await using server = await serve({ path, ...place })
     const redis = new Redis(server.url)
