@@ -5,7 +5,8 @@ import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { localNodeDirectory, runTool, scratch } from '../../scripts/support/project.mjs'
+import { localInstallation } from '../../native/headers.cjs'
+import { runTool, scratch } from '../../scripts/support/project.mjs'
 import { fetchTools } from '../../scripts/support/tools.mjs'
 import { isTrial } from './trial.mjs'
 
@@ -48,7 +49,7 @@ const isInstalled = (name) => existsSync(join(directoryOf(name), packages[name]?
 /** @param {string} name */
 function compile(name) {
   console.log(`Compiling ${name}, which may take some minutes …`)
-  const headers = localNodeDirectory()
+  const headers = process.platform === 'win32' ? undefined : localInstallation()
   const args = ['rebuild', '--release', '--silent', `--jobs=${availableParallelism()}`]
   if (headers) args.push(`--nodedir=${headers}`)
   if (runTool('node-gyp', args, { cwd: directoryOf(name), stdio: ['ignore', 'ignore', 'inherit'] }) !== 0)
