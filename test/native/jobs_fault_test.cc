@@ -94,6 +94,27 @@ TEST_F(JobsFault, TooFewOutputs) {
   EXPECT_EQ(bench_.Files(), files_);
 }
 
+// Every checksum is correct, but the run continues with a newer version of its key, or a lower key.
+TEST_F(JobsFault, EntriesOutOfOrderAreDamage) {
+  const auto table_of = [this](Slice key, Sequence sequence) {
+    const auto memtable = std::make_shared<Memtable>(4096);
+    EXPECT_OK(memtable->Add(sequence, Kind::kPut, key, "value", 0));
+    return bench_.Flush({memtable}, facts_).at(0);
+  };
+  for (const Slice second_key : {"b", "a"}) {
+    const Tables run{table_of("b", 1), table_of(second_key, 3)};
+    files_ = bench_.Files();
+    for (const auto& snapshots : {std::vector<Sequence>{}, std::vector<Sequence>{2}}) {
+      MergeFacts facts;
+      facts.snapshots = snapshots;
+      const CompactionJob job = bench_.MakeCompaction({run}, facts);
+      const Status status = RunCompaction(job, &bench_.progress, &bench_.result);
+      EXPECT_TRUE(status.IsCorruption()) << second_key << ": " << status.ToString();
+      EXPECT_EQ(bench_.Files(), files_);
+    }
+  }
+}
+
 TEST_F(JobsFault, AnExistingFileStays) {
   CompactionJob job = MakeCompaction();
   job.outputs[1].path = inputs_[0][0]->path();

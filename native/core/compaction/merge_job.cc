@@ -53,7 +53,13 @@ class Merge {
 
   Status MergeEntry() {
     Entry entry{cursor_->key(), cursor_->sequence(), cursor_->kind(), cursor_->value()};
-    const bool newest = pace_.entries() == 0 || entry.key != Slice(key_);
+    const int order = pace_.entries() == 0 ? 1 : entry.key.compare(key_);
+    // The table writer checks the order as well, but it does not see the entries that are dropped.
+    if (order < 0 || (order == 0 && entry.sequence > sequence_)) {
+      return Status::Corruption("the entries that a job reads are out of order");
+    }
+    sequence_ = entry.sequence;
+    const bool newest = order > 0;
     if (newest) {
       key_.assign(entry.key);
       key_kept_ = false;
@@ -148,6 +154,7 @@ class Merge {
   SingleOutput value_output_;
   JobPace pace_;
   std::string key_;        // of the previous entry
+  Sequence sequence_ = 0;  // of the previous entry
   bool key_kept_ = false;  // an entry of key_ was written
   std::string replaced_;   // the value of an entry that has changed its kind
 };
