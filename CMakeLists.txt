@@ -4,6 +4,8 @@
 #   node scripts/native-tests.mjs [--sanitize=…]    the tests of the core, in build-dev/<variant>/
 #   npm run lint -- --only=units                    the target varve_check_units, in build-dev/units/
 #
+# Every variant has the assertions of core/util/assertion.h and of the C++ library turned on.
+#
 # Options:
 #   VARVE_SANITIZE   "address,undefined" or "thread"
 #   VARVE_COVERAGE   counts executed lines for gcov
@@ -57,6 +59,7 @@ endfunction()
 add_library(varve_flags INTERFACE)
 target_include_directories(varve_flags INTERFACE native)
 target_link_libraries(varve_flags INTERFACE Threads::Threads)
+target_compile_definitions(varve_flags INTERFACE VARVE_ASSERTIONS _GLIBCXX_ASSERTIONS)
 if(MSVC)
   target_compile_options(varve_flags INTERFACE /W3 /utf-8)
   target_compile_definitions(varve_flags INTERFACE NOMINMAX WIN32_LEAN_AND_MEAN)

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "binding/convert.h"
+#include "core/util/assertion.h"
 
 namespace varve::binding {
 
@@ -19,6 +20,7 @@ void SetNumber(napi_env env, napi_value object, const char* name, double number)
 }  // namespace
 
 napi_value MakeError(napi_env env, const Status& status) {
+  VARVE_ASSERT(!status.ok());
   std::string message(status.message().empty() ? CodeName(status.code()) : status.message());
   if (status.os_error() == EMFILE) message += "; raise the limit with ulimit -n";
   napi_value code = MakeText(env, CodeName(status.code()));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/port.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -84,10 +85,14 @@ Status Engine::OpenWal(std::shared_ptr<Wal> wal, Sequence visible) {
 }
 
 Status Engine::RequireLog() const {
+  VARVE_ASSERT(IsHeld(write_mutex_));
   return wal_ ? Status::Ok() : Status::InvalidArgument("the engine has no log yet");
 }
 
-void Engine::UpdateTerm() { term_ = std::max<uint64_t>(1, wal_->position().term); }
+void Engine::UpdateTerm() {
+  VARVE_ASSERT(IsHeld(write_mutex_));
+  term_ = std::max<uint64_t>(1, wal_->position().term);
+}
 
 Status Engine::Rotate(std::shared_ptr<WalSegment> segment, const SegmentIdentity& identity) {
   std::lock_guard<std::mutex> lock(write_mutex_);
@@ -115,6 +120,7 @@ Status Engine::Write(const WriteRequest& request, uint64_t* memtable_bytes) {
 }
 
 Status Engine::WriteLocked(const WriteRequest& request, uint64_t* memtable_bytes) {
+  VARVE_ASSERT(IsHeld(write_mutex_));
   VARVE_TRY(RequireLog());
   const std::shared_ptr<Memtable> memtable = ActiveMemtable();
   if (!memtable) return Status::InvalidArgument("the engine has no view yet");
@@ -145,6 +151,7 @@ void Engine::EnqueueWrite(QueuedWrite* write) {
 void Engine::FinishWrite(QueuedWrite* write) {
   std::lock_guard<std::mutex> lock(write_mutex_);
   if (!write->done) RunQueuedWrites(write);
+  VARVE_ASSERT(write->done);
 }
 
 void Engine::WaitForWrites() {
@@ -154,10 +161,12 @@ void Engine::WaitForWrites() {
 
 // Runs queued writes up to `last`, or all of them. REQUIRES: write_mutex_ is held.
 void Engine::RunQueuedWrites(const QueuedWrite* last) {
+  VARVE_ASSERT(IsHeld(write_mutex_));
   for (;;) {
     QueuedWrite* write = nullptr;
     {
       std::lock_guard<std::mutex> lock(queue_mutex_);
+      VARVE_ASSERT(queued_.load(std::memory_order_relaxed) == queue_.size());
       if (queue_.empty()) return;
       write = queue_.front();
       queue_.pop_front();

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/memtable/operations.h"
+#include "core/util/assertion.h"
 #include "core/util/immortal.h"
 
 namespace varve {
@@ -85,6 +86,7 @@ void Port::Send(uint64_t to, std::string text, std::string bytes) {
 
 // REQUIRES: the mutex of the state is held.
 void Port::Deliver(Message message) {
+  VARVE_ASSERT(IsHeld(state_->mutex_));
   inbox_.push_back(std::move(message));
   if (inbox_.size() == 1) wake_();
 }

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "testing/memory_disk_impl.h"
 
 namespace varve::memory {
@@ -82,11 +83,13 @@ Status MemoryFile::Read(uint64_t offset, size_t size, char* to, size_t* read) co
 }
 
 void MemoryFile::Write(uint64_t offset, Slice bytes) {
+  VARVE_ASSERT(IsHeld(impl_->mutex));
   node_->image.Write(offset, bytes);
   node_->modified = ++impl_->ticks;
 }
 
 void MemoryFile::Resize(uint64_t size) {
+  VARVE_ASSERT(IsHeld(impl_->mutex));
   node_->image.Resize(size);
   node_->modified = ++impl_->ticks;
 }

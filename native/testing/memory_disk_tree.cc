@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "testing/memory_disk_impl.h"
 
 namespace varve {
@@ -44,12 +45,14 @@ MemoryFileSystem::Impl::Impl() : device(NewDevice()), root(NewNode(true)) {}
 
 Status MemoryFileSystem::Impl::CheckOpen(uint64_t handle_generation,
                                          const std::string& path) const {
+  VARVE_ASSERT(IsHeld(mutex));
   if (handle_generation == generation) return Status::Ok();
   return Status(Code::kIoError, "it was open when the system stopped").InFile(path);
 }
 
 Status MemoryFileSystem::Impl::Count(memory::Operation operation, const char* what,
                                      const std::string& path) {
+  VARVE_ASSERT(IsHeld(mutex));
   if ((faults.operations & operation) == 0) return Status::Ok();
   ++calls;
   if (faults.at_call == 0 || calls < faults.at_call) return Status::Ok();
@@ -59,6 +62,7 @@ Status MemoryFileSystem::Impl::Count(memory::Operation operation, const char* wh
 
 Status MemoryFileSystem::Impl::Find(const char* what, const std::string& path,
                                     memory::Place* place) const {
+  VARVE_ASSERT(IsHeld(mutex));
   *place = {root, "", root};
   for (std::string& name : Split(path)) {
     if (place->node == nullptr) return Status::FromErrno(ENOENT, what, path);

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 
 class SeededRandom {
@@ -18,7 +20,10 @@ class SeededRandom {
     return value ^ (value >> 31);
   }
   // A number in [0, bound). REQUIRES: bound > 0.
-  uint64_t Below(uint64_t bound) { return Next() % bound; }
+  uint64_t Below(uint64_t bound) {
+    VARVE_ASSERT(bound > 0);
+    return Next() % bound;
+  }
   bool Coin() { return (Next() >> 63) != 0; }
 
  private:

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "testing/seeded_random.h"
 
 namespace varve {
@@ -31,6 +32,7 @@ struct SteppedExecutor::Impl {
 };
 
 Executor::Task SteppedExecutor::Impl::TakeNext() {
+  VARVE_ASSERT(IsHeld(mutex) && queued > 0);
   std::array<std::deque<Queued>*, kLanes> ready{};
   size_t lanes_ready = 0;
   std::deque<Queued>* first = nullptr;

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "core/block/entry.h"
+#include "core/util/assertion.h"
 #include "core/util/prefetch.h"
 
 namespace varve {
@@ -15,6 +16,7 @@ constexpr size_t kOutlineUnit = 16, kOutlineUnitsMax = 4095, kOutlineEntriesMax 
 }  // namespace
 
 bool FindRestart(const Block& block, Slice key, uint64_t trailer, uint32_t* restart) {
+  VARVE_ASSERT(block.restarts() > 0);
   const char* const begin = block.contents().data();
   const char* const end = begin + block.entries_end();
   uint32_t low = 0;
@@ -68,6 +70,7 @@ Status Block::Parse(BlockMemory contents, size_t size, Block* block) {
 }
 
 uint32_t Block::restart_offset(uint32_t index) const {
+  VARVE_ASSERT(index < restarts_);
   return DecodeFixed32(contents_.get() + entries_end_ + size_t{index} * 4);
 }
 

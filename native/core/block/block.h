@@ -20,6 +20,7 @@
 
 #include "core/block/memory.h"
 #include "core/entry/cursor.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -86,9 +87,18 @@ class BlockWalker {
   void Prev();
   bool valid() const { return valid_; }
   bool damaged() const { return damaged_; }
-  Slice key() const { return Slice(key_.data(), key_.size()); }
-  uint64_t trailer() const { return trailer_; }
-  Slice value() const { return value_; }
+  Slice key() const {
+    VARVE_ASSERT(valid_);
+    return Slice(key_.data(), key_.size());
+  }
+  uint64_t trailer() const {
+    VARVE_ASSERT(valid_);
+    return trailer_;
+  }
+  Slice value() const {
+    VARVE_ASSERT(valid_);
+    return value_;
+  }
 
  private:
   // The position of an entry in the loaded interval, and how much of its key comes from the

@@ -5,6 +5,7 @@
 
 #include "core/block/block.h"
 #include "core/block/entry.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 namespace {}  // namespace
@@ -14,6 +15,8 @@ BlockBuilder::BlockBuilder(int restart_interval, bool hash_index)
       hash_index_(hash_index) {}
 
 void BlockBuilder::Add(Slice key, uint64_t hash, uint64_t trailer, Slice value) {
+  VARVE_ASSERT(!finished_);
+  VARVE_ASSERT(empty() || CompareEntries(last_key_, last_trailer_, key, trailer) < 0);
   const bool restart = entries_ == 0 || since_restart_ == restart_interval_;
   const size_t common =
       CommonLength(key.data(), last_key_.data(), std::min(key.size(), last_key_.size()));

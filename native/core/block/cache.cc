@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/block/cache_shard.h"
+#include "core/util/assertion.h"
 #include "core/util/prefetch.h"
 
 namespace varve {
@@ -31,6 +32,7 @@ BlockPin& BlockPin::operator=(BlockPin&& other) noexcept {
 
 void BlockPin::Release() {
   CachedBlock* const block = std::exchange(block_, nullptr);
+  VARVE_ASSERT(block == nullptr || block->references.load(std::memory_order_relaxed) > 0);
   if (block == nullptr || block->references.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
   const BlockMemory memory(reinterpret_cast<char*>(block));
   std::destroy_at(block);
@@ -55,11 +57,13 @@ BlockSlots::~BlockSlots() {
 }
 
 BlockPin BlockSlots::Find(uint32_t block) {
+  VARVE_ASSERT(block < blocks_);
   if (cache_ == nullptr) return BlockPin();
   return cache_->ShardOf(table_hash_, block)->Find(&slots_[block]);
 }
 
 bool BlockSlots::Has(uint32_t block) const {
+  VARVE_ASSERT(block < blocks_);
   return cache_ != nullptr && slots_[block].block.load(std::memory_order_relaxed) != nullptr;
 }
 
@@ -68,6 +72,7 @@ void BlockSlots::PrefetchSlots(uint32_t first, uint32_t count) const {
 }
 
 bool BlockSlots::PrefetchBlock(uint32_t block) const {
+  VARVE_ASSERT(block < blocks_);
   if (cache_ == nullptr) return false;
   const auto* cached =
       reinterpret_cast<const char*>(slots_[block].block.load(std::memory_order_relaxed));
@@ -80,6 +85,7 @@ bool BlockSlots::PrefetchBlock(uint32_t block) const {
 }
 
 BlockPin BlockSlots::Insert(uint32_t block, Block contents, CacheFill fill) {
+  VARVE_ASSERT(block < blocks_);
   char* const memory = AllocateBlock(sizeof(CachedBlock), LifeOf(fill)).release();
   CachedBlock* const cached = std::construct_at(reinterpret_cast<CachedBlock*>(memory));
   cached->block = std::move(contents);
@@ -97,7 +103,7 @@ BlockCache::BlockCache(size_t capacity_bytes, int shards)
   SetCapacity(capacity_bytes);
 }
 
-BlockCache::~BlockCache() = default;
+BlockCache::~BlockCache() { VARVE_ASSERT(Stats().blocks == 0); }
 
 BlockCache::Shard* BlockCache::ShardOf(uint64_t table_hash, uint32_t block) const {
   // table_hash + block is not used: it could overflow, and then neighbouring blocks would not be in

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -59,6 +61,8 @@ void BlockQueue::PushBack(CachedBlock* block) {
 }
 
 void BlockQueue::Remove(CachedBlock* block) {
+  VARVE_ASSERT(blocks_ > 0 && bytes_ >= ChargeOf(*block));
+  VARVE_ASSERT(block->previous != nullptr || block == front_);
   (block->previous == nullptr ? front_ : block->previous->next) = block->next;
   (block->next == nullptr ? back_ : block->next->previous) = block->previous;
   bytes_ -= ChargeOf(*block);
@@ -86,6 +90,7 @@ BlockPin BlockCache::Shard::Find(CacheSlot* slot) {
     return BlockPin();
   }
   ++hits_;
+  VARVE_ASSERT(block->slot == slot && block->references.load(std::memory_order_relaxed) > 0);
   if (block->hits < kHitsMax) ++block->hits;
   block->references.fetch_add(1, std::memory_order_relaxed);
   return BlockPin(block);
@@ -93,6 +98,8 @@ BlockPin BlockCache::Shard::Find(CacheSlot* slot) {
 
 BlockPin BlockCache::Shard::Insert(CacheSlot* slot, uint64_t fingerprint, BlockPin fresh,
                                    CachedBlock* block, CacheFill fill) {
+  VARVE_ASSERT(fresh.get() == &block->block &&
+               block->references.load(std::memory_order_relaxed) == 1);
   RemovedBlocks removed;
   const std::lock_guard lock(mutex_);
   if (CachedBlock* const faster = slot->block.load(std::memory_order_relaxed); faster != nullptr) {
@@ -110,6 +117,7 @@ BlockPin BlockCache::Shard::Insert(CacheSlot* slot, uint64_t fingerprint, BlockP
   slot->outline.store(block->block.Outline(), std::memory_order_relaxed);
   slot->block.store(block, std::memory_order_relaxed);
   (block->in_main ? main_ : small_).PushBack(block);
+  VARVE_ASSERT(used() <= capacity_);
   return fresh;
 }
 
@@ -143,6 +151,7 @@ void BlockCache::Shard::AddTo(CacheStats* stats) const {
 
 // Each iteration evicts a block, moves one to the main queue, or takes one hit from a block there.
 void BlockCache::Shard::Shrink(size_t limit, RemovedBlocks* removed) {
+  VARVE_ASSERT(IsHeld(mutex_));
   while (used() > limit) {
     if (main_.blocks() == 0 || small_.bytes() > capacity_ / kSmallQueueDivisor) {
       ShrinkSmall(removed);
@@ -177,6 +186,7 @@ void BlockCache::Shard::ShrinkMain(RemovedBlocks* removed) {
 }
 
 void BlockCache::Shard::Evict(CachedBlock* block, RemovedBlocks* removed) {
+  VARVE_ASSERT(block->slot->block.load(std::memory_order_relaxed) == block);
   block->slot->block.store(nullptr, std::memory_order_relaxed);
   ++evictions_;
   removed->Add(block);

@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "core/block/block.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -68,6 +69,7 @@ class TargetComparison {
   // Returns a negative number, 0 or a positive number if `entry` is before, at or after the target.
   // REQUIRES: Follows(entry), and all previous entries were before the target.
   int Compare(const BlockEntry& entry) {
+    VARVE_ASSERT(Follows(entry));
     size_ = entry.shared + entry.unshared;
     same_key_ = false;
     // The entry shares the byte that makes the previous entry's key lower than the target.

@@ -11,6 +11,7 @@
 #include <new>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/huge_pages.h"
 #include "core/util/immortal.h"
 #include "core/util/spare_blocks.h"
@@ -119,14 +120,19 @@ void FreeBlockMemory::operator()(char* bytes) const {
   ::operator delete(HeaderOf(bytes));
 }
 
-BlockHeap::~BlockHeap() { DeleteRegion(spare_); }
+BlockHeap::~BlockHeap() {
+  VARVE_ASSERT(used_region_bytes_ == 0);
+  DeleteRegion(spare_);
+}
 
 char* BlockHeap::Allocate(size_t size) {
   static_assert(sizeof(Chunk) == kUnitBytes);
+  VARVE_ASSERT(size <= kBytesMax);
   const size_t needed = (sizeof(ChunkHeader) + size + kUnitBytes - 1) / kUnitBytes * kUnitBytes;
   std::unique_lock lock(mutex_);
   Chunk* chunk = TakeFitting(needed);
   if (chunk == nullptr) chunk = TakeRegion(&lock);
+  VARVE_ASSERT(chunk->size >= needed);
   if (chunk->size > needed) {
     Chunk* const rest = std::construct_at(chunk->At(static_cast<ptrdiff_t>(needed)));
     rest->Resize(chunk->size - needed, chunk->is_last);
@@ -138,6 +144,7 @@ char* BlockHeap::Allocate(size_t size) {
 
 void BlockHeap::Free(char* bytes) {
   std::unique_lock lock(mutex_);
+  VARVE_ASSERT(!HeaderOf(bytes)->is_free);
   Chunk* const chunk = JoinNeighbours(static_cast<Chunk*>(HeaderOf(bytes)));
   if (chunk->previous_size != 0 || !chunk->is_last) return Link(chunk);
   // Without a spare, one block that comes and goes could cost a new region each time.
@@ -179,6 +186,7 @@ void BlockHeap::DeleteRegion(Chunk* region) {
 }
 
 void BlockHeap::Link(Chunk* chunk) {
+  VARVE_ASSERT(IsHeld(mutex_) && !chunk->is_free);
   const size_t list = ListOf(*chunk);
   chunk->is_free = true;
   chunk->before = nullptr;
@@ -188,6 +196,7 @@ void BlockHeap::Link(Chunk* chunk) {
 }
 
 void BlockHeap::Unlink(Chunk* chunk) {
+  VARVE_ASSERT(IsHeld(mutex_) && chunk->is_free);
   const size_t list = ListOf(*chunk);
   chunk->is_free = false;
   (chunk->before == nullptr ? lists_[list] : chunk->before->after) = chunk->after;

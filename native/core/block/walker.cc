@@ -1,6 +1,7 @@
 // BlockWalker: iteration over a block, forward entry by entry, backward by whole intervals.
 #include "core/block/block.h"
 #include "core/block/entry.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -33,6 +34,7 @@ void BlockWalker::SeekToFirst() {
 }
 
 void BlockWalker::Next() {
+  VARVE_ASSERT(block_ != nullptr && !damaged_);
   valid_ = false;
   position_ = kNoPosition;
   if (next_ >= block_->entries_end()) return;
@@ -170,6 +172,7 @@ bool BlockWalker::LoadCurrentInterval() {
 }
 
 void BlockWalker::Prev() {
+  VARVE_ASSERT(valid_);
   if (position_ == kNoPosition && !LoadCurrentInterval()) return Fail();
   valid_ = false;
   if (position_ != 0) return MoveTo(position_ - 1, positions_[position_].shared);

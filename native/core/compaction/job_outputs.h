@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/compaction/jobs.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -36,6 +37,7 @@ class JobOutputs {
   // `kept_for`: the snapshot because of which the entry is kept, or 0.
   Status Add(Slice key, bool starts_key, uint64_t trailer, Slice value, Sequence kept_for) {
     if (starts_key) VARVE_TRY(OpenTableFor(key));
+    VARVE_ASSERT(writer_ != nullptr);
     VARVE_TRY(writer_->Add(key, trailer, value));
     writer_->NoteKeptFor(kept_for);
     return Status::Ok();

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -20,6 +21,7 @@ bool DeeperSpans::MayOverlap(Slice start, Slice end, bool end_inclusive) {
   for (size_t level = 0; level < at_.size(); ++level) {
     const auto& spans = facts_.deeper[level];
     size_t& at = at_[level];
+    VARVE_ASSERT(at == 0 || Slice(spans[at - 1].second) < start);
     while (at < spans.size() && Slice(spans[at].second) < start) ++at;
     if (at == spans.size()) continue;
     const int order = Slice(spans[at].first).compare(end);
@@ -73,6 +75,7 @@ bool MergeRules::IsDeleted(Kind kind, Slice value) const {
 
 void MergeRules::FindRangeOver(Slice key) {
   const std::vector<Fragment>& fragments = ranges_.fragments();
+  VARVE_ASSERT(fragment_at_ == 0 || fragments[fragment_at_ - 1].end <= key);
   while (fragment_at_ < fragments.size() && fragments[fragment_at_].end <= key) {
     ++fragment_at_;
   }
@@ -83,6 +86,7 @@ void MergeRules::FindRangeOver(Slice key) {
 MergeRules::Verdict MergeRules::Decide(Slice key, bool newest, uint64_t trailer, Slice value) {
   const Sequence sequence = TrailerSequence(trailer);
   const size_t stripe = StripeOf(sequence);
+  VARVE_ASSERT(newest || stripe <= stripe_);
   // The stripe of the next newer entry or tombstone that hides this entry. The snapshot below that
   // stripe is the last one that sees the entry.
   size_t hidden_from = newest ? kNoStripe : stripe_;

@@ -9,6 +9,7 @@
 
 #include "core/compaction/jobs.h"
 #include "core/entry/range_tombstones.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -56,7 +57,10 @@ class MergeRules {
   // The number of snapshots that cannot see `sequence`. Stripe 0 is older than every snapshot.
   size_t StripeOf(Sequence sequence) const;
   // The snapshot between this stripe and the next lower one. REQUIRES: stripe > 0.
-  Sequence SnapshotBelow(size_t stripe) const { return facts_.snapshots[stripe - 1]; }
+  Sequence SnapshotBelow(size_t stripe) const {
+    VARVE_ASSERT(stripe > 0);
+    return facts_.snapshots[stripe - 1];
+  }
   bool IsDeleted(Kind kind, Slice value) const;
   void FindRangeOver(Slice key);
   void ChooseRanges();

@@ -4,6 +4,7 @@
 #include "core/compaction/job_outputs.h"
 #include "core/compaction/job_pace.h"
 #include "core/table/level_cursor.h"
+#include "core/util/assertion.h"
 #include "core/util/hash.h"
 
 namespace varve {
@@ -46,6 +47,7 @@ class References {
 
   // REQUIRES: keys come in key order.
   Status Find(const LookupKey& key, bool* is_found) {
+    VARVE_ASSERT(at_ == 0 || EndsBefore(run_[at_ - 1]->properties(), key.key));
     while (at_ < run_.size() && EndsBefore(run_[at_]->properties(), key.key)) ++at_;
     if (at_ == run_.size() || !run_[at_]->MayReferTo(key)) return Status::Ok();
     cursor_->Seek(key.key, SeekTrailer(key.sequence));

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -33,10 +35,12 @@ class SkippingCursor final : public Cursor {
     SkipCovered();
   }
   void Next() override {
+    VARVE_ASSERT(valid_);
     child_->Next();
     SkipCovered();
   }
   void Prev() override {
+    VARVE_ASSERT(valid_);
     child_->Prev();
     SkipCovered();
   }

@@ -10,6 +10,7 @@
 
 #include "core/entry/cursor.h"
 #include "core/entry/range_tombstones.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -37,8 +38,14 @@ class Covering {
     return newest_;
   }
   // The range around the last key in which the result is the same. REQUIRES: the result was > 0.
-  Slice start() const { return start_; }
-  Slice end() const { return end_; }
+  Slice start() const {
+    VARVE_ASSERT(newest_ > 0);
+    return start_;
+  }
+  Slice end() const {
+    VARVE_ASSERT(newest_ > 0);
+    return end_;
+  }
 
  private:
   void Locate(Slice key);

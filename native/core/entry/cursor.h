@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "core/entry/format.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -37,15 +38,26 @@ class Cursor {
   virtual void set_tier(ReadTier) {}
 
   bool valid() const { return valid_; }
-  Slice key() const { return key_; }
-  uint64_t trailer() const { return trailer_; }
-  Slice value() const { return value_; }
-  Sequence sequence() const { return TrailerSequence(trailer_); }
-  Kind kind() const { return TrailerKind(trailer_); }
+  // REQUIRES, for the next five: valid()
+  Slice key() const {
+    VARVE_ASSERT(valid_);
+    return key_;
+  }
+  uint64_t trailer() const {
+    VARVE_ASSERT(valid_);
+    return trailer_;
+  }
+  Slice value() const {
+    VARVE_ASSERT(valid_);
+    return value_;
+  }
+  Sequence sequence() const { return TrailerSequence(trailer()); }
+  Kind kind() const { return TrailerKind(trailer()); }
   const Status& status() const { return status_; }
 
  protected:
   void Fail(Status status) {
+    VARVE_ASSERT(!status.ok());
     status_ = std::move(status);
     valid_ = false;
   }

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -13,8 +15,8 @@ class EmptyCursor final : public Cursor {
   void SeekToLast() override {}
   void Seek(Slice, uint64_t) override {}
   void SeekBefore(Slice) override {}
-  void Next() override {}
-  void Prev() override {}
+  void Next() override { VARVE_ASSERT(valid_); }
+  void Prev() override { VARVE_ASSERT(valid_); }
 };
 
 // There are few children, so a sorted array is faster than a heap. While the entries of one child
@@ -40,10 +42,12 @@ class MergingCursor final : public Cursor {
     Start([key](Cursor* child) { child->SeekBefore(key); });
   }
   void Next() override {
+    VARVE_ASSERT(valid_ && !kReverse);
     order_.front().cursor->Next();
     Reorder();
   }
   void Prev() override {
+    VARVE_ASSERT(valid_ && kReverse);
     order_.front().cursor->Prev();
     Reorder();
   }

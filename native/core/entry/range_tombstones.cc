@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/entry/prefix_search.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -66,6 +67,8 @@ class RangeTombstones::Builder {
   void Add(Slice start, Slice end, const Sequence* sequences, size_t count) {
     std::vector<Fragment>& fragments = list_->fragments_;
     std::vector<Sequence>& older = list_->older_;
+    VARVE_ASSERT(start < end && count > 0);
+    VARVE_ASSERT(fragments.empty() || fragments.back().end <= start);
     if (!fragments.empty() && fragments.back().end == start &&
         fragments.back().newest == sequences[0] &&
         std::equal(sequences + 1, sequences + count, older.begin() + Begin(fragments.size() - 1),
@@ -83,6 +86,7 @@ class RangeTombstones::Builder {
   Slice CopyKey(Slice key) {
     std::vector<char>& keys = list_->keys_;
     const size_t at = keys.size();
+    VARVE_ASSERT(key.size() <= keys.capacity() - at);
     keys.insert(keys.end(), key.begin(), key.end());
     return Slice(keys.data() + at, key.size());
   }
@@ -140,6 +144,7 @@ RangeTombstones RangeTombstones::Fragmented(const std::vector<RangeSpan>& spans,
     if (bound.begins) {
       active.insert(bound.sequence);
     } else {
+      VARVE_ASSERT(active.contains(bound.sequence));
       active.erase(active.find(bound.sequence));
     }
   }
@@ -155,6 +160,7 @@ RangeTombstones::RangeTombstones(const std::vector<RangeTombstone>& tombstones) 
 }
 
 RangeTombstones RangeTombstones::Of(const RangeSpan& span) {
+  VARVE_ASSERT(span.start < span.end);
   RangeTombstones list;
   list.fragments_.push_back({span.start, span.end, span.sequence, {}});
   list.sequence_last_ = span.sequence;
@@ -163,6 +169,7 @@ RangeTombstones RangeTombstones::Of(const RangeSpan& span) {
 
 RangeTombstones RangeTombstones::Overlaid(const RangeTombstones& newer,
                                           const RangeTombstones& older) {
+  VARVE_ASSERT(newer.older_.empty() && older.older_.empty());
   RangeTombstones list;
   Builder builder(&list);
   list.fragments_.reserve(newer.size() + older.size());

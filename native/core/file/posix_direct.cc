@@ -21,6 +21,8 @@
 #include <sys/vfs.h>
 #endif
 
+#include "core/util/assertion.h"
+
 namespace varve::posix {
 
 #if defined(__linux__)
@@ -139,6 +141,7 @@ int OpenForDirectWrites(int descriptor, std::string* why) {
 }
 
 Status WriteDirect(const DirectWrite& write, const std::string& path) {
+  VARVE_ASSERT(write.descriptor >= 0);
   uint64_t offset = write.offset;
   for (size_t first = 0; first < write.parts.size(); first += kPartsAtOnce) {
     iovec vectors[kPartsAtOnce];

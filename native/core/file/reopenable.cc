@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/immortal.h"
 
 namespace varve {
@@ -59,6 +60,7 @@ bool DescriptorPool::Relieve() {
 }
 
 DescriptorPool::Queue* DescriptorPool::QueueOf(const ReopenableFile* file) {
+  VARVE_ASSERT(IsHeld(mutex_));
   return file->rank_ == FileRank::kMinor ? &minor_ : &major_;
 }
 
@@ -66,6 +68,7 @@ void DescriptorPool::Add(const ReopenableFile* file) {
   Closed closed;
   const std::lock_guard lock(mutex_);
   Queue* const queue = QueueOf(file);
+  VARVE_ASSERT(!file->entry_);
   file->entry_ = queue->insert(queue->end(), {file, turns_++});
   Trim(&closed);
 }
@@ -76,11 +79,13 @@ void DescriptorPool::Remove(const ReopenableFile* file) {
 }
 
 void DescriptorPool::Trim(Closed* closed) {
+  VARVE_ASSERT(IsHeld(mutex_));
   while (minor_.size() > kMinorMax && CloseOne(true, closed)) continue;
   while (size() > limit_ && CloseOne(false, closed)) continue;
 }
 
 bool DescriptorPool::CloseOne(bool only_minor, Closed* closed) {
+  VARVE_ASSERT(IsHeld(mutex_));
   const size_t candidates = only_minor ? minor_.size() : size();
   // The second round gives no further chance.
   for (size_t step = 0; step < 2 * candidates; ++step) {
@@ -114,7 +119,10 @@ ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<F
   if (mode == OpenMode::kRead) pool_->Add(this);
 }
 
-ReopenableFile::~ReopenableFile() { pool_->Remove(this); }
+ReopenableFile::~ReopenableFile() {
+  VARVE_ASSERT((state_.load(std::memory_order_relaxed) & ~kOpen) == 0);
+  pool_->Remove(this);
+}
 
 bool ReopenableFile::Pin() const {
   if ((state_.fetch_add(1, std::memory_order_acquire) & kOpen) == 0) {
@@ -126,6 +134,7 @@ bool ReopenableFile::Pin() const {
 }
 
 std::unique_ptr<File> ReopenableFile::TakeUnpinned() const {
+  VARVE_ASSERT(IsHeld(mutex_));
   uint32_t unpinned = kOpen;
   if (!state_.compare_exchange_strong(unpinned, 0, std::memory_order_acquire)) return nullptr;
   return std::move(file_);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/file/file.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -60,7 +61,10 @@ class DescriptorPool {
   void Add(const ReopenableFile* file);
   void Remove(const ReopenableFile* file);
   // REQUIRES, for the next four: mutex_ is held. The caller destroys `closed` after releasing it.
-  size_t size() const { return major_.size() + minor_.size(); }
+  size_t size() const {
+    VARVE_ASSERT(IsHeld(mutex_));
+    return major_.size() + minor_.size();
+  }
   Queue* QueueOf(const ReopenableFile* file);
   void Trim(Closed* closed);
   // Returns false if all candidates are in a call.
@@ -115,7 +119,10 @@ class ReopenableFile final : public File {
 
   // Keeps the file open until Unpin. Returns false, and needs no Unpin, if the file is closed.
   bool Pin() const;
-  void Unpin() const { state_.fetch_sub(1, std::memory_order_release); }
+  void Unpin() const {
+    VARVE_ASSERT((state_.load(std::memory_order_relaxed) & ~kOpen) > 0);
+    state_.fetch_sub(1, std::memory_order_release);
+  }
   Status ReopenAndPin() const;
   // Calls `use` with the open file, which stays open during the call.
   template <typename Use>

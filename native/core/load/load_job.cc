@@ -6,6 +6,7 @@
 
 #include "core/compaction/merge_job.h"
 #include "core/memtable/operations.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 namespace {
@@ -32,6 +33,7 @@ class PartitionCursor final : public Cursor {
   }
 
   void Next() override {
+    VARVE_ASSERT(valid_);
     Run* const run = heap_.front().run;
     if (Advance(run)) {
       SiftDown({KeyPrefix(run->operation.key, common_), run});

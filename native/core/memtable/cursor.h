@@ -8,6 +8,7 @@
 
 #include "core/entry/cursor.h"
 #include "core/memtable/entry_tree.h"
+#include "core/util/assertion.h"
 #include "core/util/prefetch.h"
 
 namespace varve {
@@ -29,6 +30,7 @@ class MemtableCursor final : public Cursor {
   void Seek(Slice key, uint64_t trailer) override;
   void SeekBefore(Slice key) override { StartBackward(tree_->Seek(key, kTrailerFirst, &batch_)); }
   void Next() override {
+    VARVE_ASSERT(valid_);
     if (++at_ == batch_.count) return StartForward(at_);
     CopyEntry();
     // The next value is probably as long as this one.
@@ -37,6 +39,7 @@ class MemtableCursor final : public Cursor {
     if (at_ == batch_.count / 2) ReadAhead();
   }
   void Prev() override {
+    VARVE_ASSERT(valid_);
     if (--at_ >= 0) {
       CopyEntry();
     } else {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/memtable/operations.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 namespace {
@@ -47,6 +48,7 @@ bool EmptySpans::Skip(Slice place, const Reader& reader, bool reverse, std::stri
 }
 
 bool EmptySpans::Begin(const Memtable* memtable, uint64_t generation, Watch* watch) {
+  VARVE_ASSERT(!watch->is_on);
   if (watch->start.size() > kBoundBytesMax || watch->end.size() > kBoundBytesMax) return false;
   {
     std::lock_guard<std::mutex> lock(mutex_);
@@ -62,6 +64,7 @@ bool EmptySpans::Begin(const Memtable* memtable, uint64_t generation, Watch* wat
 
 void EmptySpans::End(const Reader& reader, const Passed* passed, Watch* watch) {
   std::lock_guard<std::mutex> lock(mutex_);
+  VARVE_ASSERT(watch->is_on);
   watches_.erase(std::find(watches_.begin(), watches_.end(), watch));
   watch->is_on = false;
   if (passed != nullptr && reader.generation == generation()) Add(reader, *passed, *watch);
@@ -69,6 +72,7 @@ void EmptySpans::End(const Reader& reader, const Passed* passed, Watch* watch) {
 }
 
 void EmptySpans::Add(const Reader& reader, const Passed& passed, const Watch& watch) {
+  VARVE_ASSERT(IsHeld(mutex_));
   std::string start(std::max(passed.start, Slice(watch.start)));
   Span added;
   added.end = std::min(passed.end, Slice(watch.end));
@@ -129,6 +133,7 @@ void EmptySpans::NotePuts(Slice payload) {
 
 // Removes the key from the span that contains it, by splitting the span.
 void EmptySpans::Cut(Slice key) {
+  VARVE_ASSERT(IsHeld(mutex_));
   auto span = spans_.upper_bound(key);
   if (span == spans_.begin()) return;
   --span;
@@ -166,6 +171,8 @@ void EmptySpans::Renew() {
 }
 
 void EmptySpans::UpdateCounts() {
+  VARVE_ASSERT(IsHeld(mutex_));
+  VARVE_ASSERT(spans_.size() <= kSpansMax && watches_.size() <= kWatchesMax);
   spans_count_.store(spans_.size(), std::memory_order_relaxed);
   is_used_.store(!spans_.empty() || !watches_.empty(), std::memory_order_relaxed);
 }

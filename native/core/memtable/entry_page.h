@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "core/memtable/entry_tree.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -22,6 +23,7 @@ class SlotOrder {
 
   // Uses the first free slot for a new entry at `position`. REQUIRES: there is a free slot.
   SlotOrder WithInserted(int position) const {
+    VARVE_ASSERT(count() < EntryTree::kSlots && position >= 0 && position <= count());
     const uint64_t slots = word_ >> 4;
     const uint64_t free = at(count());
     const uint64_t before = slots & Below(position);
@@ -61,6 +63,7 @@ struct EntryTree::Page {
   inline uint64_t CheckedPrefixOf(Slice key) const;
   SlotOrder LoadOrder() const { return SlotOrder(order.load(std::memory_order_acquire)); }
   const Entry* EntryAt(int position) const {
+    VARVE_ASSERT(position >= 0 && position < LoadOrder().count());
     return entries[LoadOrder().at(position)].load(std::memory_order_acquire);
   }
   inline Page* ChildAt(SlotOrder in, int position) const;
@@ -78,6 +81,7 @@ struct EntryTree::InnerPage : EntryTree::Page {
 };
 
 inline EntryTree::Page* EntryTree::Page::ChildAt(SlotOrder in, int position) const {
+  VARVE_ASSERT(level > 0 && position >= 0 && position < in.count());
   const auto* inner = static_cast<const InnerPage*>(this);
   return inner->children[in.at(position)].load(std::memory_order_acquire);
 }

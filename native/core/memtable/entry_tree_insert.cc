@@ -5,6 +5,7 @@
 
 #include "core/memtable/entry_page.h"
 #include "core/memtable/entry_tree.h"
+#include "core/util/assertion.h"
 #include "core/util/prefetch.h"
 
 namespace varve {
@@ -20,6 +21,17 @@ constexpr uint32_t kSkipGainMin = 4;
 constexpr uint32_t kSkipMargin = 4;
 
 uint32_t SharedStart(Slice a, Slice b) { return static_cast<uint32_t>(CommonStart(a, b).size()); }
+
+// Whether `entry` belongs at this position of the page.
+[[maybe_unused]] bool IsInOrder(const EntryTree::Page& page, int at,
+                                const EntryTree::Entry& entry) {
+  const int first = page.level > 0 ? 1 : 0;
+  const auto compare = [&](int i) {
+    return page.EntryAt(i)->CompareTo(entry.key(), entry.trailer);
+  };
+  return (at == first || compare(at - 1) <= 0) &&
+         (at == page.LoadOrder().count() || compare(at) >= 0);
+}
 
 uint32_t GuessedSkip(const EntryTree::Entry* a, const EntryTree::Entry* b) {
   const uint32_t shared = SharedStart(a->key(), b->key());
@@ -55,6 +67,7 @@ EntryTree::Page* EntryTree::NewPage(int level, uint32_t skip, bool skip_is_guess
   static_assert(sizeof(Page) == 4 * kCacheLineBytes && sizeof(InnerPage) <= 6 * kCacheLineBytes);
   char* const at = pages_next_;
   const size_t bytes = level > 0 ? 6 * kCacheLineBytes : 4 * kCacheLineBytes;
+  VARVE_ASSERT(pages_room_ >= bytes && level < kLevelsMax);
   pages_next_ += bytes;
   pages_room_ -= bytes;
   if (level > 0) return new (at) InnerPage(level, skip, skip_is_guess, low, base);
@@ -84,6 +97,8 @@ const EntryTree::Entry* EntryTree::Insert(Slice key, uint64_t trailer, Slice val
   const Target target{key, trailer, Target::Side::kPlace};
   const bool is_near = IsInLastLeaf(target);
   if (!is_near) FindLeaf(target);
+  VARVE_ASSERT(low_ == nullptr || low_->CompareTo(key, trailer) <= 0);
+  VARVE_ASSERT(high_ == nullptr || high_->CompareTo(key, trailer) >= 0);
   Page* const leaf = path_[0].page;
   const SlotOrder order = leaf->LoadOrder();
   const int count = order.count();
@@ -147,6 +162,7 @@ void EntryTree::Fill(Page* page, int at, uint64_t prefix, const Entry* entry, Pa
 // `child`.
 void EntryTree::Add(int level, int at, const Entry* entry, Page* child) {
   Page* const page = path_[level].page;
+  VARVE_ASSERT(IsInOrder(*page, at, *entry));
   if (page->LoadOrder().count() < kSlots) {
     Fill(page, at, page->PrefixOf(entry->key()), entry, child);
   } else {

@@ -5,6 +5,7 @@
 #include <bit>
 #include <cstdint>
 
+#include "core/util/assertion.h"
 #include "core/util/hash.h"
 #include "core/util/huge_pages.h"
 
@@ -53,6 +54,7 @@ bool KeyIndex::Grow() {
   const size_t old_count = old == nullptr ? 0 : old->mask + 1;
   if (old_count == slots_max_ || !complete()) return false;
   const size_t count = NextCount();
+  VARVE_ASSERT(std::has_single_bit(count) && count > old_count);
   Slots& next = arrays_[arrays_used_];
   next.at.reset(static_cast<std::atomic<uint64_t>*>(std::calloc(count, sizeof(uint64_t))));
   if (next.at == nullptr) return false;

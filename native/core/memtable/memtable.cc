@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "core/memtable/cursor.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/hash.h"
 
@@ -34,6 +35,7 @@ Memtable::Memtable(size_t bytes_expected)
 Memtable::~Memtable() = default;
 
 Status Memtable::Add(Sequence sequence, Kind kind, Slice key, Slice value, uint64_t expires_at) {
+  VARVE_ASSERT(kind != Kind::kRangeTombstone);
   const uint64_t hash = Hash64(key);
   index_.Prefetch(hash);
   if (key.size() > kKeyBytesMax) return Status(Code::kTooLarge, "the key is too large");

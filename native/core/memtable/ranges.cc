@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -11,6 +13,7 @@ constexpr int kParts = 4;
 }  // namespace
 
 void MemtableRanges::Add(const RangeSpan& span) {
+  VARVE_ASSERT(span.start < span.end);
   Node& added = nodes_.emplace_back();
   added.list = RangeTombstones::Of(span);
   added.first = added.last = span.sequence;

@@ -5,6 +5,7 @@
 
 #include "core/entry/merging.h"
 #include "core/table/level_cursor.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 namespace {
@@ -37,6 +38,7 @@ View::Tables Between(const View::Tables& tables, bool sorted, const ScanOptions&
 }  // namespace
 
 void ScanSources::Open(const ScanOptions& options) {
+  VARVE_ASSERT(!opened());
   sequence_last_ = view_->memtable()->sequence_last();
   AddMemtable(*view_->memtable(), options);
   for (const auto& memtable : view_->frozen()) AddMemtable(*memtable, options);

@@ -10,6 +10,7 @@
 
 #include "core/entry/covering.h"
 #include "core/read/scan.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -30,8 +31,14 @@ class ScanSources {
   Sequence sequence_last() const { return sequence_last_; }
 
   // REQUIRES: opened.
-  Cursor* cursor() const { return cursor_.get(); }
-  Covering* covering() { return &*covering_; }
+  Cursor* cursor() const {
+    VARVE_ASSERT(opened());
+    return cursor_.get();
+  }
+  Covering* covering() {
+    VARVE_ASSERT(opened());
+    return &*covering_;
+  }
 
  private:
   struct Source {

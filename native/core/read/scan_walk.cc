@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/table/entry.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/hash.h"
 
@@ -28,6 +29,7 @@ ScanWalk::ScanWalk(std::shared_ptr<const View> view, ScanOptions options)
 }
 
 void ScanWalk::SetPosition(Slice key) {
+  VARVE_ASSERT(options_.reverse || key >= Slice(std::min(options_.start, options_.end)));
   key_.assign(key);
   trailer_ = kTrailerFirst;
   has_newer_ = false;
@@ -67,6 +69,7 @@ void ScanWalk::SeekPosition() {
 }
 
 Found ScanWalk::Find(int64_t* visits) {
+  VARVE_ASSERT(is_positioned_);
   const Found found = options_.reverse ? FindBackward(visits) : FindForward(visits);
   if (HasRun()) {
     if (found == Found::kEntry) {

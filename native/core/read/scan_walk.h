@@ -32,7 +32,7 @@ class ScanWalk {
 
   const ScanOptions& options() const { return options_; }
   const View& view() const { return sources_.view(); }
-  // Sets the position. REQUIRES: it is within the bounds.
+  // Sets the position. REQUIRES: in a forward scan, `key` is at least the lower of the two bounds.
   void SetPosition(Slice key);
   // Continues on another view.
   void Refresh(std::shared_ptr<const View> view);

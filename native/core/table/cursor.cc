@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -60,11 +62,13 @@ void TableCursor::SeekBefore(Slice key) {
 }
 
 void TableCursor::Next() {
+  VARVE_ASSERT(valid_);
   walker_.Next();
   FindForward();
 }
 
 void TableCursor::Prev() {
+  VARVE_ASSERT(valid_);
   walker_.Prev();
   FindBackward();
 }
@@ -181,6 +185,7 @@ Status TableCursor::Load(uint32_t block) {
 
 Status TableCursor::LoadAhead(uint32_t block) {
   if (!IsAhead(block)) VARVE_TRY(ReadAhead(block));
+  VARVE_ASSERT(IsAhead(block));
   const char* const bytes =
       ahead_.get() + (index().block_offset(block) - index().block_offset(ahead_first_));
   Block parsed;

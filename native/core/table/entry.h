@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "core/table/format.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -25,6 +26,8 @@ inline bool IsWellFormed(Kind kind, Slice value) {
 
 // REQUIRES: the reference is well formed. It may have lost its expiry.
 inline size_t ReferredBytes(Slice reference) {
+  VARVE_ASSERT(reference.size() == kReferenceBytes ||
+               reference.size() == kExpiryBytes + kReferenceBytes);
   return DecodeFixed32(reference.data() + reference.size() - kReferenceBytes);
 }
 
@@ -38,6 +41,7 @@ inline void CountSequence(Sequence sequence, TableProperties* counts) {
 // REQUIRES: the entry is well formed.
 inline void CountEntry(Slice key, uint64_t trailer, Slice value, TableProperties* counts) {
   const Kind kind = TrailerKind(trailer);
+  VARVE_ASSERT(IsWellFormed(kind, value));
   CountSequence(TrailerSequence(trailer), counts);
   if (counts->entries++ == 0) counts->key_first.assign(key);
   counts->key_bytes += key.size();

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/table/entry.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -15,6 +16,7 @@ constexpr size_t kExpirySamplesMax = 1024;
 }  // namespace
 
 void ExpirySample::Add(Slice key, Kind kind, Slice value) {
+  VARVE_ASSERT(HasExpiry(kind) && IsWellFormed(kind, value));
   bytes_ += key.size() + value.size() + (IsReference(kind) ? ReferredBytes(value) : 0);
   while (next_byte_ < bytes_) {
     times_ms_.push_back(DecodeFixed64(value.data()));

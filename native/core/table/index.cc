@@ -5,6 +5,7 @@
 
 #include "core/entry/prefix_search.h"
 #include "core/table/format.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/prefetch.h"
 
@@ -34,6 +35,7 @@ uint32_t RunEnd(const uint64_t* words, uint64_t word, uint32_t low, uint32_t hig
 }  // namespace
 
 std::string ShortestSeparator(Slice last, Slice next) {
+  VARVE_ASSERT(last < next);
   const size_t at = CommonBytes(last, next);
   if (at == last.size()) return std::string(last);
   const auto low = static_cast<uint8_t>(last[at]);
@@ -56,6 +58,7 @@ std::string ShortestSeparator(Slice last, Slice next) {
 }
 
 void TableIndexBuilder::Add(uint64_t offset, Slice key, uint64_t trailer) {
+  VARVE_ASSERT(Follows(offset, key, trailer));
   offsets_.push_back(offset);
   separators_.append(key);
   PutFixed64(&separators_, trailer);
@@ -125,6 +128,7 @@ Status TableIndex::Parse(Slice section, uint64_t data_start, uint64_t data_end, 
 }
 
 uint64_t TableIndex::separator_trailer(uint32_t block) const {
+  VARVE_ASSERT(block < blocks_);
   return DecodeFixed64(separators_ + ends_[block + 1] - kWord);
 }
 

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "core/entry/format.h"
+#include "core/util/assertion.h"
+#include "core/util/coding.h"
 
 namespace varve {
 
@@ -17,13 +19,22 @@ std::string ShortestSeparator(Slice last, Slice next);
 
 class TableIndexBuilder {
  public:
-  // Adds a block at `offset` with the separator (key, trailer).
+  // Adds a block at `offset` with the separator (key, trailer). REQUIRES: both ascend.
   void Add(uint64_t offset, Slice key, uint64_t trailer);
   // Returns kTooLarge if the separators exceed the limits of the format.
   Status Finish(uint64_t data_end, std::string* section);
   size_t SizeEstimate() const;
 
  private:
+  bool Follows(uint64_t offset, Slice key, uint64_t trailer) const {
+    if (offsets_.empty()) return true;
+    const size_t start = ends_.size() == 1 ? 0 : ends_[ends_.size() - 2];
+    const size_t end = separators_.size() - sizeof(uint64_t);
+    const Slice last_key = Slice(separators_).substr(start, end - start);
+    return offset > offsets_.back() &&
+           CompareEntries(last_key, DecodeFixed64(separators_.data() + end), key, trailer) < 0;
+  }
+
   std::vector<uint64_t> offsets_;
   std::vector<size_t> ends_;  // the end of each separator in separators_
   std::string separators_;
@@ -36,9 +47,17 @@ class TableIndex {
   static Status Parse(Slice section, uint64_t data_start, uint64_t data_end, TableIndex* index);
 
   uint32_t blocks() const { return blocks_; }
-  uint64_t block_offset(uint32_t block) const { return offsets_[block]; }  // of blocks(): the end
-  size_t block_bytes(uint32_t block) const { return offsets_[block + 1] - offsets_[block]; }
+  // For blocks() it is the end of the last block.
+  uint64_t block_offset(uint32_t block) const {
+    VARVE_ASSERT(block <= blocks_);
+    return offsets_[block];
+  }
+  size_t block_bytes(uint32_t block) const {
+    VARVE_ASSERT(block < blocks_);
+    return offsets_[block + 1] - offsets_[block];
+  }
   Slice separator_key(uint32_t block) const {
+    VARVE_ASSERT(block < blocks_);
     const uint32_t start = ends_[block];
     return Slice(separators_ + start, ends_[block + 1] - start - sizeof(uint64_t));
   }

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -42,10 +44,12 @@ class LevelCursor final : public Cursor {
     FindBackward();
   }
   void Next() override {
+    VARVE_ASSERT(valid_);
     cursor_->Next();
     FindForward();
   }
   void Prev() override {
+    VARVE_ASSERT(valid_);
     cursor_->Prev();
     FindBackward();
   }

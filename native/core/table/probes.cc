@@ -3,10 +3,13 @@
 
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 
 void TableProbes::Add(const TableReader* table, const LookupKey* key, LookupResult* result,
                       bool* blocked) {
+  VARVE_ASSERT(count_ < kMax);
   table->Prefetch(key->hash);
   probes_[count_++] = {table, key, result, blocked, {}, 0, BlockPin()};
 }

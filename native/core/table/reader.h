@@ -18,6 +18,7 @@
 #include "core/table/index.h"
 #include "core/table/layout.h"
 #include "core/table/preloader.h"
+#include "core/util/assertion.h"
 
 namespace varve {
 
@@ -45,7 +46,10 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   ~TableReader();
 
   // Lets reads have the table preloaded. REQUIRES: it has a cache, and nothing has been read yet.
-  void set_preloader(std::shared_ptr<Preloader> preloader) { preloader_ = std::move(preloader); }
+  void set_preloader(std::shared_ptr<Preloader> preloader) {
+    VARVE_ASSERT(cache_ != nullptr);
+    preloader_ = std::move(preloader);
+  }
 
   // The limit for reads with kNoWait: for one block, and for all blocks that a cursor reads until
   // its tier is set again. To read, verify and copy more bytes would occupy the thread for too

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/table/entry.h"
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/hash.h"
 
@@ -83,10 +84,12 @@ void TableWriter::NoteKeptFor(Sequence snapshot) {
 }
 
 void TableWriter::SetRangeTombstones(RangeTombstones tombstones) {
+  VARVE_ASSERT(ranges_.empty());
   ranges_ = std::move(tombstones);
 }
 
 void TableWriter::FinishBlock() {
+  VARVE_ASSERT(!block_.empty());
   Slice stored = block_.Finish();
   last_block_offset_ = written_ + buffer_.size();
   const Compression compression = Compress(&stored);
@@ -186,6 +189,7 @@ Status TableWriter::Finish() {
   }
   AddProperties();
   FinishFile();
+  VARVE_ASSERT(!status_.ok() || written_ == properties_.file_bytes);
   if (status_.ok()) status_ = file_->SyncData();
   if (!status_.ok()) return status_;
   // Returned if the caller uses the writer again.

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/thread.h"
 
 namespace varve {
@@ -79,6 +80,7 @@ thread_local LowPriorityTask* task_of_this_thread = nullptr;
 }  // namespace
 
 void Background::Run(const char* thread_name, const std::function<void()>& task) {
+  VARVE_ASSERT(task_of_this_thread == nullptr);
   if (Clock::now() < busy_until_.load()) return task();
   LowPriorityTask low([this] { busy_until_.store(Clock::now() + kBusyTime); });
   Thread thread;

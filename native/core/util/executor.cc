@@ -9,6 +9,7 @@
 #include <mutex>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/background.h"
 #include "core/util/free_memory.h"
 #include "core/util/immortal.h"
@@ -67,6 +68,7 @@ class TaskCount {
   }
 
   void Leave() {
+    VARVE_ASSERT(state_.load(std::memory_order_relaxed) >= kOne);
     // Release order: the thread that closes sees everything that the task did.
     if (state_.fetch_sub(kOne, std::memory_order_acq_rel) != kOne) return;
     const std::lock_guard<std::mutex> guard(mutex_);

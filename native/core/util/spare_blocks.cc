@@ -5,6 +5,7 @@
 #include <new>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/immortal.h"
 
 namespace varve {
@@ -22,6 +23,7 @@ char* SpareBlocks::Take() {
 
 void SpareBlocks::Return(char* block) {
   std::unique_lock lock(mutex_);
+  VARVE_ASSERT(used_ > 0);
   const size_t count_max = std::min(kAlwaysKept + --used_, blocks_.size());
   if (block != nullptr && count_ < count_max) blocks_[count_++] = std::exchange(block, nullptr);
   char* const excess = count_ > count_max ? std::exchange(blocks_[--count_], nullptr) : nullptr;
@@ -38,6 +40,7 @@ char* SpareBlocks::Release() {
 void SpareBlocks::CountArenas(int change) {
   const std::lock_guard lock(mutex_);
   arenas_ += change;
+  VARVE_ASSERT(arenas_ >= 0);
   while (arenas_ == 0 && count_ > 0) ::operator delete(blocks_[--count_]);
 }
 

@@ -4,11 +4,14 @@
 #include <chrono>
 #include <utility>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 
 ThreadPool::~ThreadPool() {
   {
     const Lock lock(mutex_);
+    VARVE_ASSERT(ready_.empty());
     is_stopping_ = true;
     for (Sleeper* sleeper : sleepers_) sleeper->wake.notify_one();
     stopped_.notify_all();
@@ -25,6 +28,7 @@ void ThreadPool::Widen(int threads) {
 
 void ThreadPool::Submit(Queue* queue, Task task) {
   Lock lock(mutex_);
+  VARVE_ASSERT(!is_stopping_);
   queue->tasks.push_back(std::move(task));
   if (!MarkReady(queue)) return;
   FindThread();
@@ -32,6 +36,9 @@ void ThreadPool::Submit(Queue* queue, Task task) {
 }
 
 bool ThreadPool::MarkReady(Queue* queue) {
+  VARVE_ASSERT(IsHeld(mutex_));
+  VARVE_ASSERT(queue->ready <= queue->tasks.size() &&
+               queue->ready + queue->running <= queue->width);
   if (queue->ready == queue->tasks.size() || queue->ready + queue->running == queue->width) {
     return false;
   }
@@ -41,6 +48,7 @@ bool ThreadPool::MarkReady(Queue* queue) {
 }
 
 void ThreadPool::FindThread() {
+  VARVE_ASSERT(IsHeld(mutex_));
   if (!sleepers_.empty()) {
     sleepers_.back()->is_woken = true;
     sleepers_.back()->wake.notify_one();
@@ -53,6 +61,7 @@ void ThreadPool::FindThread() {
 }
 
 bool ThreadPool::StartThread(bool watches) {
+  VARVE_ASSERT(IsHeld(mutex_));
   for (Thread& thread : ended_) thread.Join();
   ended_.clear();
   const auto self = threads_.emplace(threads_.end());
@@ -68,6 +77,7 @@ bool ThreadPool::StartThread(bool watches) {
 
 // Returns true if the workers are stalled, so that this thread has to become one.
 bool ThreadPool::Watch(Lock* lock) {
+  VARVE_ASSERT(IsHeld(mutex_));
   bool is_stalled = false;
   while (!is_stalled && !is_stopping_ && !ready_.empty()) {
     const size_t before = tasks_started_;
@@ -81,6 +91,7 @@ bool ThreadPool::Watch(Lock* lock) {
 }
 
 void ThreadPool::Work(Lock* lock) {
+  VARVE_ASSERT(IsHeld(mutex_));
   do {
     while (!ready_.empty()) RunNext(lock);
   } while (Sleep(lock));
@@ -88,6 +99,7 @@ void ThreadPool::Work(Lock* lock) {
 }
 
 void ThreadPool::RunNext(Lock* lock) {
+  VARVE_ASSERT(IsHeld(mutex_));
   Queue* const queue = ready_.front();
   ready_.pop_front();
   Task task = std::move(queue->tasks.front());
@@ -106,6 +118,7 @@ void ThreadPool::RunNext(Lock* lock) {
 
 // Returns false if the thread has to end.
 bool ThreadPool::Sleep(Lock* lock) {
+  VARVE_ASSERT(IsHeld(mutex_));
   Sleeper sleeper;
   sleepers_.push_back(&sleeper);
   sleeper.wake.wait_for(*lock, std::chrono::milliseconds(options_.idle_ms),

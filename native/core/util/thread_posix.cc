@@ -19,6 +19,8 @@
 #include <pthread/qos.h>
 #endif
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -117,7 +119,10 @@ bool Thread::Start(const char* name, bool background, std::function<void()> body
   return true;
 }
 
-void Thread::Join() { pthread_join(handle_, nullptr); }
+void Thread::Join() {
+  VARVE_ASSERT(handle_ != pthread_t{});
+  pthread_join(handle_, nullptr);
+}
 
 ThreadTimes TimesOfThisThread() {
   ThreadTimes times;

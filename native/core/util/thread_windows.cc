@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/thread.h"
 
 namespace varve {
@@ -57,6 +58,7 @@ bool Thread::Start(const char* name, bool background, std::function<void()> body
 }
 
 void Thread::Join() {
+  VARVE_ASSERT(handle_ != nullptr);
   WaitForSingleObject(handle_, INFINITE);
   CloseHandle(handle_);
 }

@@ -25,6 +25,8 @@
 #define VARVE_VECTOR_TARGET
 #endif
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -190,6 +192,7 @@ QueryVector::QueryVector(Metric metric, Slice bytes, Instructions instructions)
     : metric_(metric),
       uses_simd_(instructions == Instructions::kFastest && HasSimd()),
       floats_(bytes.size() / sizeof(float)) {
+  VARVE_ASSERT(!bytes.empty() && bytes.size() % sizeof(float) == 0);
   std::memcpy(floats_.data(), bytes.data(), floats_.size() * sizeof(float));
   doubles_.assign(floats_.begin(), floats_.end());
   if (metric == Metric::kCosine) squares_ = SumsOf<Metric::kCosine>(bytes.data()).squares;

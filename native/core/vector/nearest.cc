@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 namespace {
 
@@ -52,6 +54,7 @@ void SortInto(std::vector<Neighbour>* within, Neighbours* found) {
 
 Status FindNeighbours(Scan* scan, const QueryVector& query, double distance_max,
                       const NearestLimits& limits, const JobProgress& progress, Neighbours* found) {
+  VARVE_ASSERT(found->entries == 0 && found->distances.empty() && !found->done);
   DistancePage read;
   std::vector<Neighbour> within;
   uint64_t values_bytes = 0;

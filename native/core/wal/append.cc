@@ -1,6 +1,7 @@
 // Wal: appending of records, each in one write.
 #include <algorithm>
 
+#include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/wal/sealing.h"
 #include "core/wal/wal.h"
@@ -89,6 +90,7 @@ Status Wal::Append(const EntryToAppend& entry, char* frame, size_t payload_bytes
   std::lock_guard<std::mutex> lock(mutex_);
   if (header.index <= position_.index) TruncateTo(before);
   index_.Push(header.term, slot_, offset);
+  VARVE_ASSERT(index_.last() == header.index);
   if (header.kind == RecordKind::kMembership) {
     index_.SetMembership(header.index, std::string(frame + kRecordHeaderBytes, payload_bytes));
   }
@@ -99,6 +101,7 @@ Status Wal::Append(const EntryToAppend& entry, char* frame, size_t payload_bytes
 }
 
 void Wal::AdvanceEnd(uint64_t plain_bytes, bool requires_sync) {
+  VARVE_ASSERT(IsHeld(mutex_) && !active_->read_only_);
   const uint64_t bytes = plain_bytes + SealBytesIn(*active_->file_);
   const uint64_t end = active_->bytes() + bytes;
   active_->end_.store(end, std::memory_order_relaxed);

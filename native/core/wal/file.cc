@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/immortal.h"
 
 namespace varve {
@@ -74,6 +75,7 @@ WalFile::WalFile(std::unique_ptr<File> file, uint64_t reserved, uint64_t recycle
 WalFile::~WalFile() { ReleaseChunks(); }
 
 void WalFile::MakeElastic(std::shared_ptr<FileSystem> fs, uint64_t reserved_max) {
+  VARVE_ASSERT(reopenable_ == nullptr);
   auto file =
       std::make_unique<ReopenableFile>(std::move(fs), std::move(file_), OpenMode::kReadWrite);
   reopenable_ = file.get();
@@ -97,12 +99,14 @@ bool WalFile::Close(std::string header) {
 void WalFile::Retire() {
   std::lock_guard<std::mutex> lock(mutex_);
   if (reopenable_ == nullptr) return;
+  VARVE_ASSERT(!holds_writes_ || synced_ == end_);
   // The pool counts one descriptor for each file.
   if (std::exchange(descriptor_, -1) >= 0) reopenable_->Close("");
   reopenable_->Retire();
 }
 
 Status WalFile::Reserve(uint64_t end) {
+  VARVE_ASSERT(IsHeld(mutex_));
   // A sealed file keeps its unused space, which counts as history. So a short file grows by little.
   const uint64_t growth = reserved_max_ == 0
                               ? kGrowthBytes
@@ -145,6 +149,7 @@ bool WalFile::HoldWrites(uint64_t end) {
 }
 
 char* WalFile::AddressOf(uint64_t offset) const {
+  VARVE_ASSERT(IsHeld(mutex_) && offset >= start_);
   const uint64_t at = offset - start_;
   return chunks_[at / kChunkBytes]->bytes + at % kChunkBytes;
 }
@@ -155,6 +160,7 @@ void WalFile::ReleaseChunks() {
 }
 
 Status WalFile::AppendHeld(uint64_t offset, Slice bytes) {
+  VARVE_ASSERT(IsHeld(mutex_) && holds_writes_);
   if (offset != end_)
     return Status::InvalidArgument("a buffered write must follow the previous one");
   if (const uint64_t end = BlockEnd(end_ + bytes.size()); end > reserved_) VARVE_TRY(Reserve(end));
@@ -172,6 +178,8 @@ Status WalFile::AppendHeld(uint64_t offset, Slice bytes) {
 // The held blocks, beginning with the one that contains `offset`. The last block is a copy, unless
 // it is full.
 std::vector<Slice> WalFile::BlocksFrom(uint64_t offset) {
+  VARVE_ASSERT(IsHeld(mutex_));
+  VARVE_ASSERT(start_ % kBlock == 0 && start_ <= offset && offset <= end_);
   std::vector<Slice> blocks;
   const uint64_t full_end = BlockStart(end_);
   uint64_t at = BlockStart(offset);
@@ -193,6 +201,7 @@ std::vector<Slice> WalFile::BlocksFrom(uint64_t offset) {
 
 // There are never more zeros than held bytes so far, so that a few synced writes waste little.
 void WalFile::ZeroAhead(DirectWrite* write) {
+  VARVE_ASSERT(IsHeld(mutex_) && BlockEnd(end_) <= reserved_);
   const uint64_t end = BlockEnd(end_);
   const bool has_new_block = end > std::max({BlockEnd(synced_), zeroed_, recycled_});
   if (descriptor_ < 0 || !has_new_block || end_ - synced_ > kShortWriteBytesMax) return;
@@ -215,6 +224,7 @@ bool WalFile::BeginDirect(uint64_t bytes_max, DirectWrite* write) {
 
 void WalFile::EndDirect(bool is_written) {
   std::lock_guard<std::mutex> lock(mutex_);
+  VARVE_ASSERT(is_writing_);
   is_writing_ = false;
   if (!is_written) return;
   synced_ = writing_end_;
@@ -231,6 +241,7 @@ Status WalFile::ReleaseWrites() {
 }
 
 Status WalFile::ReleaseLocked() {
+  VARVE_ASSERT(IsHeld(mutex_));
   if (!holds_writes_) return Status::Ok();
   if (is_writing_) return Status::WouldBlock();
   // The last block is written even if it is on disk. Otherwise the next write to a part of it would

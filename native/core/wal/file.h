@@ -88,7 +88,7 @@ class WalFile final : public File {
  private:
   struct Chunk;
   class ChunkPool;
-  // REQUIRES, for the next seven functions: the mutex is held.
+  // REQUIRES, for the next seven functions: the mutex is held, except in the destructor.
   Status Reserve(uint64_t end);
   Status AppendHeld(uint64_t offset, Slice bytes);
   std::vector<Slice> BlocksFrom(uint64_t offset);

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "core/util/assertion.h"
+
 namespace varve {
 
 namespace {
@@ -18,18 +20,21 @@ void LogIndex::Reset(const LogPosition& base, std::string membership) {
 }
 
 void LogIndex::Push(uint64_t term, uint32_t slot, uint64_t offset) {
+  VARVE_ASSERT(locations_.empty() || slot >= Locate(last()).slot);
   const uint64_t last_term = terms_.empty() ? base_.term : terms_.back().term;
   locations_.push_back(uint64_t{slot} << kOffsetBits | offset);
   if (term != last_term) terms_.push_back({last(), term});
 }
 
 void LogIndex::TruncateAfter(uint64_t index) {
+  VARVE_ASSERT(base_.index <= index && index <= last());
   locations_.resize(index - base_.index);
   while (!terms_.empty() && terms_.back().index > index) terms_.pop_back();
   while (memberships_.size() > 1 && memberships_.back().index > index) memberships_.pop_back();
 }
 
 void LogIndex::DropThrough(const LogPosition& new_base) {
+  VARVE_ASSERT(base_.index <= new_base.index && new_base.index <= last());
   const auto dropped = static_cast<std::ptrdiff_t>(new_base.index - base_.index);
   locations_.erase(locations_.begin(), locations_.begin() + dropped);
   base_ = new_base;
@@ -38,6 +43,7 @@ void LogIndex::DropThrough(const LogPosition& new_base) {
 }
 
 EntryLocation LogIndex::Locate(uint64_t index) const {
+  VARVE_ASSERT(Holds(index));
   const uint64_t packed = locations_[index - base_.index - 1];
   return {static_cast<uint32_t>(packed >> kOffsetBits),
           packed & ((uint64_t{1} << kOffsetBits) - 1)};

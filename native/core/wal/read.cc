@@ -1,6 +1,7 @@
 // Wal: reading of entries, for replication and for memtables.
 #include <algorithm>
 
+#include "core/util/assertion.h"
 #include "core/wal/record_reader.h"
 #include "core/wal/wal.h"
 
@@ -24,6 +25,7 @@ std::vector<Wal::PlacedEntry> Wal::Locate(uint64_t from, uint64_t to) const {
   for (uint64_t index = from; index <= to && index - from < kLocatedAtOnce; ++index) {
     if (!index_.Holds(index)) break;
     const EntryLocation location = index_.Locate(index);
+    VARVE_ASSERT(segments_.contains(location.slot));
     placed.push_back({segments_.find(location.slot)->second, location.offset});
   }
   return placed;

@@ -2,6 +2,7 @@
 // synced before any of them is acknowledged. The entries of short segments are copied with them.
 #include <algorithm>
 
+#include "core/util/assertion.h"
 #include "core/wal/record_reader.h"
 #include "core/wal/wal.h"
 
@@ -142,6 +143,7 @@ Status Wal::Restart(std::shared_ptr<WalSegment> segment, const SegmentIdentity& 
 }
 
 void Wal::TrimReplayed(FileSystem* fs) {
+  VARVE_ASSERT(restarted_ && active_ != nullptr);
   for (const auto& [slot, segment] : segments_) {
     uint64_t size = 0;
     if (!segment->read_only_ || !segment->file().Size(&size).ok()) continue;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/util/assertion.h"
 #include "core/wal/sealing.h"
 
 namespace varve {
@@ -45,6 +46,7 @@ std::shared_ptr<WalSegment> WalSegment::Replayed(std::unique_ptr<File> file, Seg
 }
 
 void WalSegment::SetHeader(SegmentHeader header) {
+  VARVE_ASSERT(!begun());
   header_ = std::move(header);
   max_synced_index_ = header_.synced_index;
   requires_sync_below_ = StoredHeaderBytes(*file_, header_);

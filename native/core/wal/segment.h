@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/wal/file.h"
 #include "core/wal/format.h"
 
@@ -35,12 +36,17 @@ class WalSegment {
 
   // See WalFile::MakeElastic. REQUIRES: the segment has not begun.
   void MakeElastic(std::shared_ptr<FileSystem> fs, uint64_t reserved_max) {
+    VARVE_ASSERT(!begun());
     file_->MakeElastic(std::move(fs), reserved_max);
   }
 
   uint64_t bytes() const { return end_.load(std::memory_order_relaxed); }  // header and records
   bool begun() const { return bytes() != 0; }
-  const SegmentHeader& header() const { return header_; }  // REQUIRES: begun
+  // REQUIRES: begun()
+  const SegmentHeader& header() const {
+    VARVE_ASSERT(begun());
+    return header_;
+  }
   uint64_t number() const { return header_.identity.number; }
   const std::string& path() const { return file_->path(); }
   const File& file() const { return *file_; }

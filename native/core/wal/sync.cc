@@ -1,4 +1,5 @@
 // Wal: syncs, through the page cache or by direct writes past it.
+#include "core/util/assertion.h"
 #include "core/wal/wal.h"
 
 namespace varve {
@@ -59,6 +60,7 @@ Status Wal::SyncSegment(WalSegment* segment) {
 }
 
 std::vector<Wal::DirtySegment> Wal::BeginSync() {
+  VARVE_ASSERT(IsHeld(mutex_));
   std::vector<DirtySegment> dirty;
   for (const auto& [slot, segment] : segments_) {
     if (segment->read_only_ || segment->bytes() == segment->synced_bytes_.load()) continue;
@@ -70,6 +72,7 @@ std::vector<Wal::DirtySegment> Wal::BeginSync() {
 
 void Wal::EndSync() {
   std::lock_guard<std::mutex> lock(mutex_);
+  VARVE_ASSERT(sync_target_ <= position_.index);
   syncs_.fetch_add(1, std::memory_order_relaxed);
   if (sync_target_ > synced_index_.load(std::memory_order_relaxed)) {
     synced_index_.store(sync_target_, std::memory_order_release);
@@ -105,6 +108,7 @@ bool Wal::BeginDirectSync(uint64_t bytes_max, DirectWrite* write) {
 }
 
 Status Wal::EndDirectSync(Status written) {
+  VARVE_ASSERT(direct_sync_.segment != nullptr);
   const DirtySegment done = std::move(direct_sync_);
   done.segment->file_->EndDirect(written.ok());
   if (written.code() == Code::kUnsupported) return written;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/memtable/operations.h"
+#include "core/util/assertion.h"
 #include "core/wal/record_reader.h"
 
 namespace varve {
@@ -47,12 +48,14 @@ void SegmentTail::ApplyLong() {
 }
 
 void SegmentTail::FinishLong() {
+  VARVE_ASSERT(IsHeld(mutex_));
   if (!long_.memtable || long_.status) return;
   long_.status = ApplyRecords(applied_index_ + 1, 1, long_.memtable.get(), &long_.progress);
 }
 
 Status SegmentTail::ApplyRecords(uint64_t index, uint64_t bytes_max, Memtable* memtable,
                                  Progress* progress) {
+  VARVE_ASSERT(IsHeld(mutex_));
   constexpr uint64_t kBytesPerEntry = 1 << 10, kWindowEntriesMax = 64, kShortBytesMax = 1 << 20;
   uint64_t size = 0;
   VARVE_TRY(file_->Size(&size));

@@ -1,11 +1,13 @@
 // Wal: removal of entries, from its end and from its beginning.
 #include <algorithm>
 
+#include "core/util/assertion.h"
 #include "core/wal/wal.h"
 
 namespace varve {
 
 void Wal::TruncateTo(const LogPosition& last) {
+  VARVE_ASSERT(IsHeld(mutex_));
   index_.TruncateAfter(last.index);
   position_ = last;
   last_index_.store(last.index, std::memory_order_release);
