@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/util/poison.h"
 #include "seed.h"
 
 namespace varve::arena_test {
@@ -45,7 +46,7 @@ TEST(Arena, LargeRequestsDoNotReplaceTheCurrentBlock) {
   Arena arena(4096);
   char* const before = arena.Allocate(8);
   EXPECT_NE(arena.Allocate(5000), nullptr);
-  EXPECT_EQ(arena.Allocate(8), before + 8);
+  EXPECT_EQ(arena.Allocate(8), before + (kHasAddressSanitizer ? 16 : 8));
 }
 
 TEST(Arena, CountsWhatItReserves) {

@@ -14,6 +14,7 @@
 #include "core/util/assertion.h"
 #include "core/util/huge_pages.h"
 #include "core/util/immortal.h"
+#include "core/util/poison.h"
 #include "core/util/spare_blocks.h"
 
 namespace varve {
@@ -80,11 +81,7 @@ BlockHeap* SharedBlockHeap() {
 }
 
 // AddressSanitizer knows only the bounds of what the system's allocator returns.
-#if defined(__SANITIZE_ADDRESS__)
-constexpr bool kUsesBlockHeap = false;
-#else
-constexpr bool kUsesBlockHeap = true;
-#endif
+constexpr bool kUsesBlockHeap = !kHasAddressSanitizer;
 
 }  // namespace
 
@@ -109,6 +106,7 @@ BlockMemory AllocateBlock(size_t size, BlockLife life) {
   }
   auto* const header = static_cast<ChunkHeader*>(::operator new(sizeof(ChunkHeader) + size));
   char* const bytes = reinterpret_cast<char*>(std::construct_at(header) + 1);
+  PoisonMemory(header, sizeof(ChunkHeader));
   PreferHugePages(bytes, size);
   return BlockMemory(bytes);
 }
@@ -116,6 +114,7 @@ BlockMemory AllocateBlock(size_t size, BlockLife life) {
 void PrepareBlockMemory() { SharedBlockHeap()->PrepareSpare(); }
 
 void FreeBlockMemory::operator()(char* bytes) const {
+  UnpoisonMemory(HeaderOf(bytes), sizeof(ChunkHeader));
   if (HeaderOf(bytes)->size != 0) return SharedBlockHeap()->Free(bytes);
   ::operator delete(HeaderOf(bytes));
 }
@@ -223,6 +222,7 @@ BlockHeap::Chunk* BlockHeap::NewRegion(size_t heap_bytes) {
   size_t size = kSmallRegionBytes;
   void* memory = SpareBlocks::OfProcess()->Release();
   if (memory == nullptr) memory = ::operator new(size);
+  UnpoisonMemory(memory, size);
   if (heap_bytes >= kHugePageBytes && !IsResident(memory)) {
     const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
     const size_t large = (share / kHugePageBytes + 1) * kHugePageBytes;

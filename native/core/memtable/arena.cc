@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/util/huge_pages.h"
+#include "core/util/poison.h"
 #include "core/util/spare_blocks.h"
 
 namespace varve {
@@ -20,11 +21,16 @@ struct alignas(16) Link {
   size_t size;
 };
 
+// The memory of a block. No allocation is shorter than its red zone, so twice the size is enough.
+constexpr size_t WholeBlockBytes(size_t size) {
+  return sizeof(Link) + (kHasAddressSanitizer ? 2 * size : size);
+}
+
 // `will_fill`: all of the block will probably be written.
 char* TakeArenaBlock(size_t size, bool will_fill) {
   const bool is_usual = size == SpareBlocks::kBytes;
   if (char* const spare = is_usual ? SpareBlocks::OfProcess()->Take() : nullptr) return spare;
-  char* const block = static_cast<char*>(::operator new(sizeof(Link) + size, std::nothrow));
+  char* const block = static_cast<char*>(::operator new(WholeBlockBytes(size), std::nothrow));
   if (block == nullptr) {
     if (is_usual) SpareBlocks::OfProcess()->Return(nullptr);
     return nullptr;
@@ -35,6 +41,7 @@ char* TakeArenaBlock(size_t size, bool will_fill) {
 }
 
 void ReturnArenaBlock(char* block, size_t size) {
+  PoisonMemory(block, WholeBlockBytes(size));
   if (size == SpareBlocks::kBytes) return SpareBlocks::OfProcess()->Return(block);
   ::operator delete(block);
 }
@@ -48,6 +55,7 @@ Arena::Arena(size_t block_bytes) : block_bytes_((block_bytes + 7) & ~size_t{7}) 
 Arena::~Arena() {
   while (newest_block_ != nullptr) {
     Link link{};
+    UnpoisonMemory(newest_block_, sizeof(link));
     std::memcpy(&link, newest_block_, sizeof(link));
     ReturnArenaBlock(std::exchange(newest_block_, link.previous), link.size);
   }
@@ -56,11 +64,11 @@ Arena::~Arena() {
 
 char* Arena::AllocateSlow(size_t size) {
   if (size == 0) size = 8;  // nullptr is reserved for running out of memory
-  if (size <= remaining_) return Allocate(size);
+  if (size <= remaining_) return AllocateAligned(size);
   if (size > block_bytes_ / 4) return NewBlock(size);
   char* const block = NewBlock(block_bytes_);
   if (block == nullptr) return nullptr;
-  next_ = block + size;
+  next_ = block + size + kRedZoneBytes;
   remaining_ = block_bytes_ - size;
   return block;
 }
@@ -69,7 +77,9 @@ char* Arena::NewBlock(size_t size) {
   char* const block = TakeArenaBlock(size, bytes_reserved() >= kBusyFromBytes);
   if (block == nullptr) return nullptr;
   const Link link{newest_block_, size};
+  UnpoisonMemory(block, sizeof(link));
   std::memcpy(block, &link, sizeof(link));
+  PoisonMemory(block, WholeBlockBytes(size));
   newest_block_ = block;
   bytes_reserved_.fetch_add(sizeof(Link) + size, std::memory_order_relaxed);
   return block + sizeof(Link);

@@ -6,6 +6,7 @@
 #include "core/memtable/entry_page.h"
 #include "core/memtable/entry_tree.h"
 #include "core/util/assertion.h"
+#include "core/util/poison.h"
 #include "core/util/prefetch.h"
 
 namespace varve {
@@ -56,6 +57,7 @@ bool EntryTree::ReservePages() {
   const size_t bytes = std::max(usual, needed);
   char* const piece = arena_->Allocate(bytes + kCacheLineBytes);
   if (piece == nullptr) return false;
+  PoisonMemory(piece, bytes + kCacheLineBytes);
   pages_next_ = piece + (kCacheLineBytes - reinterpret_cast<uintptr_t>(piece) % kCacheLineBytes);
   pages_room_ = bytes;
   return true;
@@ -70,6 +72,7 @@ EntryTree::Page* EntryTree::NewPage(int level, uint32_t skip, bool skip_is_guess
   VARVE_ASSERT(pages_room_ >= bytes && level < kLevelsMax);
   pages_next_ += bytes;
   pages_room_ -= bytes;
+  UnpoisonMemory(at, level > 0 ? sizeof(InnerPage) : sizeof(Page));
   if (level > 0) return new (at) InnerPage(level, skip, skip_is_guess, low, base);
   return new (at) Page(level, skip, skip_is_guess, low);
 }

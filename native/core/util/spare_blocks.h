@@ -14,7 +14,8 @@ namespace varve {
 
 class SpareBlocks {
  public:
-  // Each block has this many bytes and 16 more, and comes from operator new.
+  // Each block has at least this many bytes and 16 more, comes from operator new, and is poisoned
+  // (poison.h).
   static constexpr size_t kBytes = 256 << 10;
 
   static SpareBlocks* OfProcess();

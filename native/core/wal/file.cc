@@ -7,6 +7,7 @@
 
 #include "core/util/assertion.h"
 #include "core/util/immortal.h"
+#include "core/util/poison.h"
 
 namespace varve {
 
@@ -54,12 +55,14 @@ class WalFile::ChunkPool {
       if (!chunks_.empty()) {
         std::unique_ptr<Chunk> chunk = std::move(chunks_.back());
         chunks_.pop_back();
+        UnpoisonMemory(chunk.get(), sizeof(Chunk));
         return chunk;
       }
     }
     return std::make_unique<Chunk>();
   }
   void Return(std::unique_ptr<Chunk> chunk) {
+    PoisonMemory(chunk.get(), sizeof(Chunk));
     std::lock_guard<std::mutex> lock(mutex_);
     if (chunks_.size() < kChunksMax) chunks_.push_back(std::move(chunk));
   }
