@@ -2,12 +2,9 @@
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { cutPower } from '../../scripts/support/power-cut.mjs'
 
 const run = (program, ...args) => execFileSync(program, args, { stdio: 'pipe' })
-
-/** Node.js has no ioctl. This one is EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, which writes nothing more. */
-const shutDown = `import fcntl, os, struct, sys
-for path in sys.argv[1:]: fcntl.ioctl(os.open(path, os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
 
 export class PowerDisk {
   #path
@@ -26,7 +23,7 @@ export class PowerDisk {
 
   /** Leaves the disks as they would be after a power cut and a restart. Their users must have been killed. */
   static cut(disks) {
-    run('python3', '-c', shutDown, ...disks.map((disk) => disk.#path))
+    cutPower(disks.map((disk) => disk.#path))
     for (const disk of disks) {
       run('umount', '--lazy', disk.#path)
       disk.#mount()

@@ -5,7 +5,7 @@
 // drives lose all or a part of their write cache.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
@@ -124,11 +124,20 @@ test.runIf(skipUnless('power cuts of drives', hasDrives, drivesNeed)).each(diskK
   }
 )
 
+const disks = [
+  { name: 'a disk', needs: ['power cuts', hasPowerSwitch, powerSwitchNeeds], start: async () => new PowerDisk() },
+  { name: 'a drive', needs: ['power cuts of drives', hasDrives, drivesNeed], start: () => Drive.start('ext4') }
+] as const
+
 // Other tests start processes in mount namespaces of their own, which begin with a copy of every mount.
-test.runIf(skipUnless('power cuts of drives', hasDrives, drivesNeed))(
-  'a drive loses its power also if another mount namespace holds its file system',
-  async () => {
-    await using disk = await Drive.start('ext4')
+for (const {
+  name,
+  needs: [skip, isThere, reason],
+  start
+} of disks) {
+  const title = `${name} loses its power also if another mount namespace holds its file system`
+  test.runIf(skipUnless(skip, isThere, reason))(title, async () => {
+    await using disk = await start()
     const holder = tracked(spawn('unshare', ['--mount', 'sh', '-c', 'echo; cat']))
     await once(holder.stdout, 'data')
     disk.cut(seed)
@@ -140,5 +149,15 @@ test.runIf(skipUnless('power cuts of drives', hasDrives, drivesNeed))(
     mkdirSync(disk.directory)
     holder.stdin.end()
     await once(holder, 'close')
-  }
-)
+  })
+}
+
+test.runIf(skipUnless('power cuts', hasPowerSwitch, powerSwitchNeeds))('a disk keeps only what was synced', () => {
+  using disk = new PowerDisk()
+  const file = `${disk.directory}.txt`
+  writeFileSync(file, 'synced', { flush: true })
+  appendFileSync(file, ' and cached')
+  disk.cut()
+  disk.restore()
+  expect(readFileSync(file, 'utf8')).toBe('synced')
+})

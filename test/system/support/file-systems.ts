@@ -60,13 +60,18 @@ export class Mounts {
     this.#mounted.push(path)
   }
 
-  /** Creates a file system in a file and mounts it with a loop device. */
-  disk(kind: DiskKind, megabytes?: number, options = 'loop'): string {
+  /** Creates a file system in a file, and returns the path of that file. */
+  image(kind: DiskKind, megabytes?: number): string {
     const image = join(this.path, `${kind}.img`)
     writeFileSync(image, '')
     truncateSync(image, bytesOf(kind, megabytes))
     makeFileSystem(kind, image)
-    return this.mount(kind, '-o', options, image)
+    return image
+  }
+
+  /** Creates a file system in a file and mounts it with a loop device. */
+  disk(kind: DiskKind, megabytes?: number, options = 'loop'): string {
+    return this.mount(kind, '-o', options, this.image(kind, megabytes))
   }
 
   /** Unmounts and removes a mount point. The removal also detaches the copies that other mount namespaces hold. */

@@ -1,71 +1,54 @@
-// PowerDisk: a file system on a loop mount whose power can be cut with the tool power-cut.
-import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+// PowerDisk: an ext4 file system on a loop mount whose power can be cut.
 import { join } from 'node:path'
+import { cutPower } from '../../../scripts/support/power-cut.mjs'
 import { isRoot } from '../../support/skip.ts'
-import { root } from '../../support/varve.ts'
-
-// The tool is in a directory beside the project; a worktree is one level deeper.
-const tool = ['../shared/tools/power-cut', '../../shared/tools/power-cut']
-  .map((path) => join(root, path))
-  .find((path) => existsSync(path))
-
-function call(verb: string, ...args: readonly string[]): void {
-  const { status, stderr, error } = spawnSync(tool as string, [verb, ...args], { encoding: 'utf8' })
-  if (status !== 0) throw new Error(`power-cut ${verb}: ${error?.message ?? stderr}`)
-}
+import { Mounts } from './file-systems.ts'
 
 export class PowerDisk {
-  readonly #mount: string
+  readonly #mounts = new Mounts()
+  readonly #image: string
+  readonly #path: string
 
   constructor(megabytes = 128) {
-    this.#mount = join(mkdtempSync(join(tmpdir(), 'varve-power-')), 'disk')
     try {
-      call('create', this.#mount, String(megabytes))
+      this.#image = this.#mounts.image('ext4', megabytes)
+      this.#path = this.#mount()
     } catch (error) {
-      rmSync(join(this.#mount, '..'), { recursive: true, force: true })
+      this[Symbol.dispose]()
       throw error
     }
   }
 
+  #mount(): string {
+    return this.#mounts.mount('disk', '-o', 'loop', this.#image)
+  }
+
   /** A directory for a database. The root of the disk contains lost+found. */
   get directory(): string {
-    return join(this.#mount, 'data')
+    return join(this.#path, 'data')
   }
 
   /** Cuts the power: unsynced data is lost, and writes fail. */
   cut(): void {
-    call('cut', this.#mount)
+    cutPower([this.#path])
   }
 
   /** Restores the power. No file may be open. */
   restore(): void {
-    // The mount namespace of a process of another test may hold the dead file system, which is then mounted again.
-    for (let triesLeft = 2_400; ; triesLeft--) {
-      call('restore', this.#mount)
-      try {
-        rmdirSync(mkdtempSync(join(this.#mount, 'probe-')))
-        return
-      } catch (error) {
-        const { code } = error as NodeJS.ErrnoException
-        if (code === 'ENOSPC') return
-        if (triesLeft === 0 || (code !== 'EIO' && code !== 'EROFS')) throw error
-      }
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250)
-    }
+    this.#mounts.unmount(this.#path)
+    this.#mount()
   }
 
   [Symbol.dispose](): void {
-    call('destroy', this.#mount)
-    rmdirSync(join(this.#mount, '..'))
+    this.#mounts[Symbol.dispose]()
   }
 }
 
-function canMount(): boolean {
-  if (!isRoot || tool === undefined) return false
+function canCut(): boolean {
+  if (!isRoot) return false
   try {
-    new PowerDisk()[Symbol.dispose]()
+    using disk = new PowerDisk()
+    disk.cut()
     return true
   } catch {
     return false
@@ -73,5 +56,5 @@ function canMount(): boolean {
 }
 
 /** Whether this machine can cut the power of a disk, and what that requires. */
-export const hasPowerSwitch: boolean = canMount()
-export const powerSwitchNeeds = 'needs root, loop mounts and the tool power-cut beside the project'
+export const hasPowerSwitch: boolean = canCut()
+export const powerSwitchNeeds = 'needs root, loop mounts, mkfs.ext4 and python3'
