@@ -68,6 +68,7 @@ export const longOnly = `long/
   system/library/campaigns/encrypted/repair system/library/campaigns/encrypted/short-writes
   system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
   system/library/release-orders system/library/sharing
+  system/older-releases/
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
   system/processes/commands
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
@@ -122,6 +123,7 @@ export const longParts = {
   'request-shapes': { tests: 'system/server/request-shapes' },
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
+  upgrades: { tests: 'system/released/ system/older-releases/', programs: ['scripts/releases.mjs --all'] },
   benchmarks: { tests: 'system/project/benchmarks' },
   // These benchmarks limit only bytes, descriptors and threads, so they need no idle machine.
   resources: { programs: ['bench/run.mjs amplification', 'bench/run.mjs databases', 'bench/run.mjs descriptors'] },

@@ -1,116 +1,85 @@
-// Upgrades a cluster of a release member by member under load, and finalizes it for a feature that the release lacks.
-// RELEASED_VARVE_0_2 and RELEASED_VARVE_0_4 name checkouts of 07e1ac3 and 1a83d3b2 in which `npm run build` has run.
-import { join } from 'node:path'
+// Upgrades a cluster of each release under load, takes it back, upgrades it again and finalizes. Members of both
+// versions lead, and send each other snapshots.
+import { rmSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { type Release, releases } from '../../../scripts/support/releases.mjs'
 import { run as varve } from '../../server/cli/support/in-process.ts'
-import { skipUnless } from '../../support/skip.ts'
+import { clusterScratch } from '../../server/support/stalls.ts'
 import { program } from '../../support/varve.ts'
-import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
+import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
-import { expectCollectionsRefused, expectCollectionsServed, formatOf } from './support/collections.ts'
-import { hashesOf, lead, say } from './support/members.ts'
+import { built, tierOf } from './support/builds.ts'
+import { lead } from './support/members.ts'
+import { ServedSamples } from './support/served-samples.ts'
 
-const patiently = { timeout: 120_000, interval: 100 }
-const id = 1234567890123456789n
+const newestVersion = 6
+const finalized = { code: 0, stdout: `the cluster has version ${newestVersion}\n` }
+const tooEarly = { code: 1, stderr: expect.stringContaining('2 runs an older varve') }
 
-interface Upgrade {
-  readonly release: string
-  readonly variable: string
-  /** The data format of the feature. */
-  readonly format: number
-  prepare(node: Node): Promise<void>
-  expectRefused(node: Node, isLeaderOld: boolean): Promise<void>
-  expectServed(nodes: readonly Node[]): Promise<void>
-  /** A request, and its reply at the end. */
-  readonly kept: readonly [string, string]
+async function upgrade(release: Release): Promise<void> {
+  const { program: released } = await built(release.version)
+  // The cluster grows from a directory, whose entries are in no log. So a member without data needs a snapshot.
+  const directories = [clusterScratch(), clusterScratch(), clusterScratch()]
+  const samples = await ServedSamples.start(release, directories[0] as string)
+  const directoryOf = (id: number) => directories[id - 1] as string
+  await using cluster = await ClusterProcesses.start({ ...withoutElections, program: released, directoryOf })
+  const [first, second, third] = cluster.nodes as [Node, Node, Node]
+  const [keys, ending] = [[] as string[], new AbortController()]
+  const writing = writeKeys(cluster.nodes, keys, ending.signal)
+
+  const command = async (...words: string[]) =>
+    varve(['cluster', ...words, '--port', String((await cluster.leader()).port)])
+  const restart = async (node: Node, to: string, { losesData = false } = {}): Promise<void> => {
+    expect(await cluster.end(node, 'SIGTERM')).toBe(0)
+    if (losesData) rmSync(node.directory, { recursive: true })
+    await cluster.restart(node, to)
+    await expect.poll(async () => (await command('status')).stdout.match(/(leader|follower) +online/g)?.length).toBe(3)
+    await expect.poll(() => keys.length).toBeGreaterThan(keys.length + 200)
+  }
+  const writeUnder = async (leader: Node): Promise<void> => {
+    await lead(cluster, leader)
+    await samples.write(leader)
+    for (const node of cluster.nodes) await expect.poll(() => samples.read(node)).toEqual(samples.expected)
+  }
+  // In 0.1.0, a member that has lost its data cannot return.
+  const losesData = release.clusterVersion > 1
+  const isRaised = release.clusterVersion < newestVersion
+
+  try {
+    await restart(first, program)
+    for (const leader of [second, first]) await writeUnder(leader)
+    await restart(third, released, { losesData })
+    await lead(cluster, second)
+    await restart(third, program, { losesData })
+    expect(await command('upgrade', 'finalize')).toMatchObject(isRaised ? tooEarly : finalized)
+    await restart(second, program)
+    await writeUnder(first)
+
+    for (const node of cluster.nodes) await restart(node, released)
+    await writeUnder(first)
+
+    for (const node of cluster.nodes) await restart(node, program)
+    expect(await command('upgrade', 'finalize')).toMatchObject(finalized)
+    await writeUnder(second)
+    await restart(first, program)
+    if (isRaised) {
+      await expect(restart(third, released)).rejects.toThrow(new RegExp(`is of version ${newestVersion}|has format`))
+      await cluster.restart(third)
+    } else await restart(third, released)
+  } finally {
+    ending.abort()
+    await writing
+  }
+  await cluster.applied()
+  for (const node of cluster.nodes) {
+    await expectAll(node, keys)
+    expect(await samples.read(node)).toEqual(samples.expected)
+  }
+  await expect.poll(async () => (await command('verify')).stdout).toContain('all 3 members hold the same data')
+  console.log(`rolling upgrade from ${release.version}: all ${keys.length} acknowledged writes are on all members`)
 }
 
-const upgrades: readonly Upgrade[] = [
-  {
-    release: '0.2.0',
-    variable: 'RELEASED_VARVE_0_2',
-    format: 3,
-    prepare: async ({ port }) =>
-      expect((await varve(['shards', 'check', '--port', String(port)])).stderr).toContain('too old for shards'),
-    expectRefused: expectCollectionsRefused,
-    expectServed: expectCollectionsServed,
-    kept: ['LLEN list', '3']
-  },
-  {
-    release: '0.4.0',
-    variable: 'RELEASED_VARVE_0_4',
-    format: 5,
-    prepare: async (node) => {
-      for (const line of ['VARVE.INDEX CREATE n UNIQUE', `SET !0 {"n":${id}}`, 'FT.CREATE h SCHEMA tag TAG'])
-        expect(await say(node, line)).toBe('OK')
-    },
-    expectRefused: async (node, isLeaderOld) =>
-      expect(await say(node, `SET !1 {"n":${id + 1n}}`)).toMatch(
-        isLeaderOld ? /cannot both have the key/ : /need cluster version 6.*upgrade finalize/
-      ),
-    expectServed: async (nodes) => {
-      for (const node of nodes) expect(await say(node, `SET !${node.id} {"n":${id + BigInt(node.id)}}`)).toBe('OK')
-      for (const node of nodes) {
-        expect(await say(node, `VARVE.QUERY WHERE n GTE ${id} ORDERBY n KEYS`)).toMatch(/,!0,!1,!2,!3$/)
-        expect(formatOf(node)).toBe(5)
-      }
-    },
-    kept: [`VARVE.COUNT WHERE n GT ${id}`, '3']
-  }
-]
-
-for (const { release, variable, format, prepare, expectRefused, expectServed, kept } of upgrades) {
-  const checkout = process.env[variable]
-  const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
-  const name = `a rolling upgrade from ${release} loses no write, and format ${format} waits until it is finalized`
-  test.runIf(skipUnless('rolling upgrade', checkout !== undefined, `needs ${variable}`))(name, async () => {
-    await using cluster = await ClusterProcesses.start({ program: released })
-    const [first, second, third] = cluster.nodes as [Node, Node, Node]
-    const keys: string[] = []
-    const ending = new AbortController()
-    const writing = writeKeys(cluster.nodes, keys, ending.signal)
-    const more = () => expect.poll(() => keys.length, patiently).toBeGreaterThan(keys.length + 200)
-    const finalize = () => varve(['cluster', 'upgrade', 'finalize', '--port', String(first.port)])
-    try {
-      await more()
-      await prepare(first)
-      for (const [i, node] of cluster.nodes.entries()) {
-        expect(await cluster.end(node, 'SIGTERM')).toBe(0)
-        await cluster.restart(node)
-        await more()
-        // Under an old leader as long as there is one, and under an upgraded one.
-        for (const leader of [third, first]) {
-          await lead(cluster, leader)
-          for (const upgraded of cluster.nodes.slice(0, i + 1))
-            await expectRefused(upgraded, leader === third && node !== third)
-        }
-        if (node === second) expect((await finalize()).stderr).toContain('3 runs an older varve')
-        expect(cluster.nodes.map(formatOf)).not.toContain(format)
-      }
-      // A member can still go back.
-      for (const to of [released, program]) {
-        expect(await cluster.end(third, 'SIGTERM')).toBe(0)
-        await cluster.restart(third, to)
-        await more()
-      }
-      await expect.poll(finalize, patiently).toMatchObject({ code: 0, stdout: 'the cluster has version 6\n' })
-      await expectServed(cluster.nodes)
-      await more()
-
-      expect(await cluster.end(third, 'SIGTERM')).toBe(0)
-      const before = hashesOf(third)
-      await expect(cluster.restart(third, released)).rejects.toThrow(new RegExp(`version 6|format ${format}`))
-      expect(hashesOf(third)).toEqual(before)
-      await cluster.restart(third)
-      await more()
-    } finally {
-      ending.abort()
-      await writing
-    }
-    for (const node of cluster.nodes) await expectAll(node, keys)
-    expect(await say(third, kept[0])).toBe(kept[1])
-    const verified = () => varve(['cluster', 'verify', '--port', String(first.port)])
-    await expect.poll(async () => (await verified()).stdout, patiently).toContain('all 3 members hold the same data')
-    console.log(`rolling upgrade from ${release}: all ${keys.length} acknowledged writes are on all members`)
-  })
+for (const release of releases) {
+  const name = `a rolling upgrade from ${release.version} loses no write, and can be taken back until it is finalized`
+  test(name, tierOf(release), () => upgrade(release))
 }

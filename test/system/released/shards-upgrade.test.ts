@@ -1,42 +1,47 @@
-// Upgrades shards of 0.3.0 (commit c1a56ded) member by member under load, and moves slots between the two versions.
-// RELEASED_VARVE_0_3 names a checkout of that commit in which `npm run build` has run.
-import { join } from 'node:path'
+// Upgrades the shards of each release member by member under load, and moves slots between the two versions.
 import { expect, test } from 'vitest'
 import { skipUnless } from '../../support/skip.ts'
 import { program } from '../../support/varve.ts'
 import { ShardLoad } from '../shards/support/load.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
+import { built, releasesSince } from './support/builds.ts'
 
-const checkout = process.env['RELEASED_VARVE_0_3']
-const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
 const patiently = { timeout: 120_000, interval: 200 }
 
-test.runIf(
-  skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_3') && skipUnless(...needsEtcd)
-)('a rolling upgrade of shards from 0.3.0 fails no call, loses no write, and can be taken back', async () => {
-  await using shards = await ShardProcesses.start({ groups: { a: 3, b: 3 }, optionsOf: () => ({ program: released }) })
-  const change = (...args: string[]) => shards.run([...args, '--wait', '600'])
-  await shards.join()
-  await change('rebalance')
-  await using load = await ShardLoad.start(shards)
-  const roll = async (name: string, to: string): Promise<void> => {
-    const group = shards.group(name)
-    for (const node of group.nodes) {
-      expect(await group.end(node, 'SIGTERM')).toBe(0)
-      await group.restart(node, to)
-      await expect.poll(() => shards.run(['status', '--check'], node), patiently).toContain('etcd: available')
-      await load.progress()
+test.runIf(skipUnless(...needsEtcd)).each(releasesSince('0.3.0'))(
+  'a rolling upgrade of shards from $version fails no call, loses no write, and can be taken back',
+  { tags: 'long' },
+  async ({ version }) => {
+    const { program: released } = await built(version)
+    await using shards = await ShardProcesses.start({
+      groups: { a: 3, b: 3 },
+      optionsOf: () => ({ program: released })
+    })
+    const change = (...args: string[]) => shards.run([...args, '--wait', '600'])
+    await shards.join()
+    await change('rebalance')
+    await using load = await ShardLoad.start(shards)
+    const roll = async (name: string, to: string): Promise<void> => {
+      const group = shards.group(name)
+      for (const node of group.nodes) {
+        expect(await group.end(node, 'SIGTERM')).toBe(0)
+        await group.restart(node, to)
+        await expect.poll(() => shards.run(['status', '--check'], node), patiently).toContain('etcd: available')
+        await load.progress()
+      }
     }
+    await roll('a', program)
+    // The slots move from 0.3.0 to this version, and back.
+    await change('remove', 'b')
+    await load.progress()
+    await shards.add('b')
+    await change('rebalance')
+    await roll('b', program)
+    await roll('a', released)
+    await roll('a', program)
+    await load.judge(shards)
+    console.log(
+      `rolling upgrade of shards from ${version}: all ${load.history.acknowledged.length} new keys are at their owners`
+    )
   }
-  await roll('a', program)
-  // The slots move from 0.3.0 to this version, and back.
-  await change('remove', 'b')
-  await load.progress()
-  await shards.add('b')
-  await change('rebalance')
-  await roll('b', program)
-  await roll('a', released)
-  await roll('a', program)
-  await load.judge(shards)
-  console.log(`rolling upgrade of shards: all ${load.history.acknowledged.length} new keys are at their owners`)
-})
+)

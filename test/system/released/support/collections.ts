@@ -20,7 +20,7 @@ function writesOf({ id }: Node): string[][] {
 }
 
 /** The highest format that the manifest states. */
-export function formatOf({ directory }: Node): number {
+export function formatOf({ directory }: Pick<Node, 'directory'>): number {
   const name = /MANIFEST-\d+/.exec(readFileSync(join(directory, 'CURRENT'), 'utf8'))?.[0] ?? ''
   const stated = readFileSync(join(directory, name), 'utf8').matchAll(/"format":(\d+)/g)
   return Math.max(...[...stated].map(([, format]) => Number(format)))

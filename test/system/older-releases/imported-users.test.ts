@@ -1,17 +1,14 @@
-// Users with the SHA-256 of a password, beside 0.4.0. RELEASED_VARVE_0_4 names a checkout of that release in which
-// `npm run build` has run.
+// Users with the SHA-256 of a password, beside 0.4.0.
 import { createHash } from 'node:crypto'
-import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { serving } from '../../../scripts/support/servers.mjs'
 import { connectTo } from '../../server/support/ask.ts'
 import { scratch } from '../../support/directory.ts'
-import { skipUnless } from '../../support/skip.ts'
 import { program, spawnServer } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
+import { built } from '../released/support/builds.ts'
 
-const checkout = process.env['RELEASED_VARVE_0_4']
-const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
+const { program: released } = await built('0.4.0')
 const digest = createHash('sha256').update('pw').digest('hex')
 const root = ['ACL SETUSER root on >root ~* &* +@all', 'AUTH root root']
 const user = (name: string): string => `ACL SETUSER ${name} on #${digest} ~* +@write`
@@ -25,7 +22,7 @@ async function codesAt({ port }: { readonly port: number }, ...lines: string[]):
   return codes.join(' ')
 }
 
-describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_4'))('0.4.0', () => {
+describe('0.4.0', () => {
   test('lets in only the users that have logged in before, with the same rights, and keeps the other hashes', async () => {
     const directory = scratch()
     const codesOf = async (path: string, ...lines: string[]): Promise<string> => {

@@ -1,5 +1,4 @@
-// Release 0.4.0 (commit 1a83d3b2) beside neighbours in a unique index. rolling-upgrade.test.ts has its cluster.
-// RELEASED_VARVE_0_4 names a checkout of that commit in which `npm run build` has run.
+// Release 0.4.0 beside neighbours in a unique index. finalize.test.ts has its cluster.
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -9,12 +8,12 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
-import { skipUnless } from '../../support/skip.ts'
-import { commandLineOf, hashesOf } from './support/members.ts'
+import { built } from '../released/support/builds.ts'
+import { commandLineOf, hashesOf } from '../released/support/members.ts'
 
-const checkout = process.env['RELEASED_VARVE_0_4']
-const old = commandLineOf(join(checkout ?? '', 'dist', 'server', 'cli.js'))
-const importOld = `import { open } from '${pathToFileURL(join(checkout ?? '', 'dist', 'lib', 'index.js'))}'`
+const { program, library } = await built('0.4.0')
+const old = commandLineOf(program)
+const importOld = `import { open } from '${library}'`
 
 async function withLongInteger(path: string, options: object = {}) {
   const db = await open<string, unknown>(path, { valueEncoding: 'json', ...options })
@@ -25,7 +24,7 @@ async function withLongInteger(path: string, options: object = {}) {
   return { db, addNeighbour: () => put('b', 1n) }
 }
 
-describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_4'))('0.4.0', () => {
+describe('0.4.0', () => {
   test('refuses a directory, its backup and its archive only once an index has a neighbour', async () => {
     const [directory, backups, url] = [scratch(), scratch(), pathToFileURL(scratch()).href]
     const write = async (hasNeighbour: boolean): Promise<void> => {

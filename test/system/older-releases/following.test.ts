@@ -1,25 +1,22 @@
-// Open imports of 0.4.0 (commit 1a83d3b2). RELEASED_VARVE_0_4 names a checkout of it in which `npm run build` has run.
-import { join } from 'node:path'
+// Open imports of 0.4.0.
 import { describe, expect, test } from 'vitest'
 import { serve } from '../../../server/start/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { scratch } from '../../support/directory.ts'
-import { skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'
 import { follow, importArgs, startImport } from '../redis/support/following.ts'
 import { keysOf, recordOf, startMove } from '../redis/support/move.ts'
 import { redis7 } from '../redis/support/products.ts'
+import { built } from '../released/support/builds.ts'
 
-const checkout = process.env['RELEASED_VARVE_0_4']
-const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
-const needs = ['rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_4'] as const
+const { program: released } = await built('0.4.0')
 
 async function keysIn(path: string): Promise<object> {
   await using server = await serve({ path, port: 0 })
   return await keysOf({ port: server.port as number })
 }
 
-describe.runIf(skipUnless(...needs) && redis7.isThere())('an open import of 0.4.0', () => {
+describe.runIf(redis7.isThere())('an open import of 0.4.0', () => {
   test('in a directory is not erased for another source, and finishes with either version', async () => {
     await using move = await startMove()
     const [source, other] = [await move.redis(), await move.redis()]

@@ -1,5 +1,4 @@
-// Release 0.3.0 (commit c1a56ded) beside eviction, expiring fields and remote indexes: what it refuses, and upgrades from it.
-// RELEASED_VARVE_0_3 names a checkout of that commit in which `npm run build` has run.
+// Release 0.3.0 beside eviction, expiring fields and remote indexes: what it refuses, and upgrades from it.
 import { execFileSync, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -15,12 +14,12 @@ import { skipUnless } from '../../support/skip.ts'
 import { program } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
+import { built } from '../released/support/builds.ts'
+import { formatOf } from '../released/support/collections.ts'
+import { commandLineOf, hashesOf, lead, say } from '../released/support/members.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
-import { formatOf } from './support/collections.ts'
-import { commandLineOf, hashesOf, lead, say } from './support/members.ts'
 
-const checkout = process.env['RELEASED_VARVE_0_3']
-const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
+const { program: released, library } = await built('0.3.0')
 const patiently = { timeout: 120_000, interval: 100 }
 const later = 4_000_000_000_000
 
@@ -33,7 +32,7 @@ async function shareWithOld(path: string): Promise<() => Promise<unknown>> {
   const script = join(scratch(), 'old.mjs')
   writeFileSync(
     script,
-    `import { open } from '${pathToFileURL(join(checkout ?? '', 'dist', 'lib', 'index.js'))}'
+    `import { open } from '${library}'
     const db = await open(process.argv[2], { shared: true })
     process.on('message', async () => process.send(await db.hash('h').toArray().then(String, (error) => error.code)))
     process.send('open')`
@@ -46,7 +45,7 @@ async function shareWithOld(path: string): Promise<() => Promise<unknown>> {
   return async () => child.send('read') && answer()
 }
 
-describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_3'))('0.3.0', () => {
+describe('0.3.0', () => {
   test('maintains an index by field, and refuses the directory and its archive with an index of hashes', async () => {
     const [directory, url] = [scratch(), pathToFileURL(scratch()).href]
     const declare = async (hashes: boolean): Promise<void> => {
@@ -58,7 +57,7 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
       if (hashes) await db.flushArchive()
     }
     await declare(false)
-    const script = `import { open } from '${pathToFileURL(join(checkout ?? '', 'dist', 'lib', 'index.js'))}'
+    const script = `import { open } from '${library}'
       const db = await open(process.argv[1], { valueEncoding: 'json' })
       await db.index('n', 'n', { onProgress: () => process.exit(1) }).ready
       await db.put('a', { n: 1 })

@@ -1,0 +1,110 @@
+// Upgrades a cluster of a release member by member under load, and finalizes it for a feature that the release lacks.
+import { expect, test } from 'vitest'
+import { run as varve } from '../../server/cli/support/in-process.ts'
+import { program } from '../../support/varve.ts'
+import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
+import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
+import { built } from '../released/support/builds.ts'
+import { expectCollectionsRefused, expectCollectionsServed, formatOf } from '../released/support/collections.ts'
+import { hashesOf, lead, say } from '../released/support/members.ts'
+
+const patiently = { timeout: 120_000, interval: 100 }
+const id = 1234567890123456789n
+
+interface Upgrade {
+  readonly release: string
+  /** The data format of the feature. */
+  readonly format: number
+  prepare(node: Node): Promise<void>
+  expectRefused(node: Node, isLeaderOld: boolean): Promise<void>
+  expectServed(nodes: readonly Node[]): Promise<void>
+  /** A request, and its reply at the end. */
+  readonly kept: readonly [string, string]
+}
+
+const upgrades: readonly Upgrade[] = [
+  {
+    release: '0.2.0',
+    format: 3,
+    prepare: async ({ port }) =>
+      expect((await varve(['shards', 'check', '--port', String(port)])).stderr).toContain('too old for shards'),
+    expectRefused: expectCollectionsRefused,
+    expectServed: expectCollectionsServed,
+    kept: ['LLEN list', '3']
+  },
+  {
+    release: '0.4.0',
+    format: 5,
+    prepare: async (node) => {
+      for (const line of ['VARVE.INDEX CREATE n UNIQUE', `SET !0 {"n":${id}}`, 'FT.CREATE h SCHEMA tag TAG'])
+        expect(await say(node, line)).toBe('OK')
+    },
+    expectRefused: async (node, isLeaderOld) =>
+      expect(await say(node, `SET !1 {"n":${id + 1n}}`)).toMatch(
+        isLeaderOld ? /cannot both have the key/ : /need cluster version 6.*upgrade finalize/
+      ),
+    expectServed: async (nodes) => {
+      for (const node of nodes) expect(await say(node, `SET !${node.id} {"n":${id + BigInt(node.id)}}`)).toBe('OK')
+      for (const node of nodes) {
+        expect(await say(node, `VARVE.QUERY WHERE n GTE ${id} ORDERBY n KEYS`)).toMatch(/,!0,!1,!2,!3$/)
+        expect(formatOf(node)).toBe(5)
+      }
+    },
+    kept: [`VARVE.COUNT WHERE n GT ${id}`, '3']
+  }
+]
+
+for (const { release, format, prepare, expectRefused, expectServed, kept } of upgrades) {
+  const name = `a rolling upgrade from ${release} loses no write, and format ${format} waits until it is finalized`
+  test(name, async () => {
+    const { program: released } = await built(release)
+    await using cluster = await ClusterProcesses.start({ program: released })
+    const [first, second, third] = cluster.nodes as [Node, Node, Node]
+    const keys: string[] = []
+    const ending = new AbortController()
+    const writing = writeKeys(cluster.nodes, keys, ending.signal)
+    const more = () => expect.poll(() => keys.length, patiently).toBeGreaterThan(keys.length + 200)
+    const finalize = () => varve(['cluster', 'upgrade', 'finalize', '--port', String(first.port)])
+    try {
+      await more()
+      await prepare(first)
+      for (const [i, node] of cluster.nodes.entries()) {
+        expect(await cluster.end(node, 'SIGTERM')).toBe(0)
+        await cluster.restart(node)
+        await more()
+        // Under an old leader as long as there is one, and under an upgraded one.
+        for (const leader of [third, first]) {
+          await lead(cluster, leader)
+          for (const upgraded of cluster.nodes.slice(0, i + 1))
+            await expectRefused(upgraded, leader === third && node !== third)
+        }
+        if (node === second) expect((await finalize()).stderr).toContain('3 runs an older varve')
+        expect(cluster.nodes.map(formatOf)).not.toContain(format)
+      }
+      // A member can still go back.
+      for (const to of [released, program]) {
+        expect(await cluster.end(third, 'SIGTERM')).toBe(0)
+        await cluster.restart(third, to)
+        await more()
+      }
+      await expect.poll(finalize, patiently).toMatchObject({ code: 0, stdout: 'the cluster has version 6\n' })
+      await expectServed(cluster.nodes)
+      await more()
+
+      expect(await cluster.end(third, 'SIGTERM')).toBe(0)
+      const before = hashesOf(third)
+      await expect(cluster.restart(third, released)).rejects.toThrow(new RegExp(`version 6|format ${format}`))
+      expect(hashesOf(third)).toEqual(before)
+      await cluster.restart(third)
+      await more()
+    } finally {
+      ending.abort()
+      await writing
+    }
+    for (const node of cluster.nodes) await expectAll(node, keys)
+    expect(await say(third, kept[0])).toBe(kept[1])
+    const verified = () => varve(['cluster', 'verify', '--port', String(first.port)])
+    await expect.poll(async () => (await verified()).stdout, patiently).toContain('all 3 members hold the same data')
+    console.log(`rolling upgrade from ${release}: all ${keys.length} acknowledged writes are on all members`)
+  })
+}
