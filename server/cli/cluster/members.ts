@@ -130,7 +130,7 @@ async function promote(name: string, flags: ClientFlags): Promise<void> {
 async function finalize(flags: ClientFlags & { readonly force?: boolean }): Promise<void> {
   const leader = await Leader.find(flags)
   const before = await leader.state()
-  if (before.version === undefined)
+  if (before.version === undefined || (await leader.isOutdated()))
     throw exit(exitCodes.failed, `Member ${before.member} runs an older varve. Upgrade it first.`)
   await leader.call('FINALIZE', ...(flags.force ? ['FORCE'] : []))
   const { version } = await leader.state()
