@@ -1,16 +1,20 @@
-// Databases written by the first release (commit 817610f) open completely in this version, which can also write to
-// them. One archive is in test/fixtures, with the script that created it. A larger one may exist beside the project.
-// A further archive has the files of format 2.
+// Databases of each released format open completely in this version, which can also write to them. Their archives are
+// in test/fixtures, with the scripts that created them. A larger one of the first release may exist beside the project.
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { type Database, open, restore, verify, verifyBackup } from '../../../lib/index.ts'
+import { releases } from '../../../scripts/support/releases.mjs'
+import { serve } from '../../../server/start/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { entriesOf } from '../../support/entries.mjs'
 import { skipUnless } from '../../support/skip.ts'
 import { root } from '../../support/varve.ts'
+import { formatOf } from './support/collections.ts'
 import { released } from './support/releases.ts'
+import { readSamples } from './support/samples.mjs'
 
 const fixture = join(root, 'test', 'fixtures', 'format-1.tar.gz')
 const larger = join(released, '817610f-library.tar.gz')
@@ -27,7 +31,12 @@ const linesOf = async (db: Database): Promise<string[]> =>
 const listed = (path: string): string[] => readFileSync(path, 'utf8').trimEnd().split('\n').sort()
 
 const filesOf = (directory: string): Record<string, string> =>
-  Object.fromEntries(readdirSync(directory).map((name) => [name, readFileSync(join(directory, name), 'latin1')]))
+  Object.fromEntries(
+    readdirSync(directory, { withFileTypes: true, recursive: true }).map((entry) => {
+      const path = join(entry.parentPath, entry.name)
+      return [path, entry.isFile() ? readFileSync(path, 'latin1') : 'a folder']
+    })
+  )
 
 /** Copies an open database within one turn. A thread may meanwhile remove files that the manifest has dropped. */
 function copyOpen(path: string, copy: string): void {
@@ -41,9 +50,15 @@ function copyOpen(path: string, copy: string): void {
   }
 }
 
+interface Reading {
+  readonly options?: { readonly encryptionKey?: string }
+  /** Checks what is not among the plain entries, in a writable database. */
+  readonly checkRest?: (db: Database) => Promise<void>
+}
+
 async function withDatabase<Result>(
   path: string,
-  options: { readonly readOnly?: boolean },
+  options: Reading['options'] & { readonly readOnly?: boolean },
   work: (db: Database) => Promise<Result>
 ): Promise<Result> {
   const db = await open(path, { ...options, createIfMissing: false })
@@ -58,35 +73,48 @@ async function withDatabase<Result>(
  * Checks the content with a read-only open, which must not change any file, with a writable one, after a compaction,
  * and after new writes and another open.
  */
-async function check(directory: string, expected: readonly string[]): Promise<void> {
+async function check(
+  directory: string,
+  expected: readonly string[],
+  { options = {}, checkRest }: Reading = {}
+): Promise<void> {
   const before = filesOf(directory)
-  expect(await withDatabase(directory, { readOnly: true }, linesOf)).toEqual(expected)
+  expect(await withDatabase(directory, { ...options, readOnly: true }, linesOf)).toEqual(expected)
   expect(filesOf(directory)).toEqual(before)
 
-  await withDatabase(directory, {}, async (db) => {
+  await withDatabase(directory, options, async (db) => {
     expect(await linesOf(db)).toEqual(expected)
+    await checkRest?.(db)
     await db.put('written by a later version', 'a', { sync: true })
     await db.space('a later space').put('b', 'c')
     await db.compact()
     for (const name of db.spaces()) await db.space(name).compact()
   })
-  expect(await verify(directory)).toMatchObject({ ok: true })
+  expect(await verify(directory, options)).toMatchObject({ ok: true })
 
-  await withDatabase(directory, {}, async (db) => {
+  await withDatabase(directory, options, async (db) => {
     expect(await db.get('written by a later version')).toBe('a')
     expect(await db.space('a later space').get('b')).toBe('c')
     await db.del('written by a later version')
     await db.dropSpace('a later space')
     expect(await linesOf(db)).toEqual(expected)
+    await checkRest?.(db)
   })
 }
 
-async function checkBackup(backups: string, expected: readonly string[]): Promise<void> {
+async function checkBackup(
+  backups: string,
+  expected: readonly string[],
+  { options = {}, checkRest }: Reading = {}
+): Promise<void> {
   expect(await verifyBackup(backups)).toMatchObject({ ok: true })
   const restored = join(scratch(), 'restored')
-  await restore(backups, restored)
-  expect(await withDatabase(restored, {}, linesOf)).toEqual(expected)
-  await withDatabase(restored, {}, (db) => db.backup(backups))
+  await restore(backups, restored, { ...(options.encryptionKey && { storageKey: options.encryptionKey }) })
+  expect(await withDatabase(restored, options, linesOf)).toEqual(expected)
+  await withDatabase(restored, options, async (db) => {
+    await checkRest?.(db)
+    await db.backup(backups)
+  })
 }
 
 describe('a database of the first release', () => {
@@ -139,6 +167,42 @@ describe('a database of format 2', () => {
     await check(join(directory, 'closed'), expected)
   })
   test('restored from a backup', () => checkBackup(join(directory, 'backups'), expected))
+})
+
+const laterFixtures = readdirSync(join(root, 'test', 'fixtures')).filter((name) =>
+  /^format-(?![12]\.)\d.*\.tar\.gz$/.test(name)
+)
+
+describe.each(laterFixtures)('%s', (name) => {
+  const format = Number(/\d+/.exec(name))
+  const release = releases.find((one) => one.format === format)
+  const directory = unpacked(join(root, 'test', 'fixtures', name))
+  const at = (path: string): string => join(directory, path)
+  const options = name.includes('encrypted') ? { encryptionKey: readFileSync(at('key'), 'utf8') } : {}
+  const replies = JSON.parse(readFileSync(at('replies.json'), 'utf8'))
+  const expected = listed(at('entries.jsonl'))
+
+  async function checkRest(db: Database): Promise<void> {
+    const mail = db.space('people', { valueEncoding: 'json' }).index('mail')
+    expect(await mail.verify()).toMatchObject({ ok: true, entries: 2 })
+    await using server = await serve({ db })
+    const client = await server.client()
+    for (const prefix of ['in_tables_', 'in_log_'])
+      expect(await readSamples((args: string[]) => client.call(args), release, prefix)).toEqual(replies)
+  }
+
+  test('has its format', async () => {
+    if (options.encryptionKey) await expect(open(at('closed'))).rejects.toMatchObject({ code: 'VARVE_ENCRYPTION_KEY' })
+    else expect(formatOf({ directory: at('closed') })).toBe(format)
+  })
+  test.each(['closed', 'killed'])('%s', (state) => check(at(state), expected, { options, checkRest }))
+  test('restored from a backup', () => checkBackup(at('backups'), expected, { options, checkRest }))
+  test('restored from its archive', async () => {
+    const url = pathToFileURL(at('archive')).href
+    expect(await verifyBackup(url)).toMatchObject({ ok: true })
+    await restore(url, at('restored'), { ...(options.encryptionKey && { storageKey: options.encryptionKey }) })
+    await check(at('restored'), expected, { options, checkRest })
+  })
 })
 
 const hasLarger = existsSync(larger)

@@ -36,6 +36,8 @@ const samples = {
       'SETBIT ~bitmap 7 1',
       'SETBIT ~bitmap 50000 1',
       'PFADD ~visitors a b c',
+      // The first count is stored in the value.
+      'PFCOUNT ~visitors',
       "FUNCTION LOAD #!lua\tname=~library\nredis.register_function('~answer',function()return(42)end)"
     ],
     reads: [
