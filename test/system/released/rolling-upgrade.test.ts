@@ -22,7 +22,10 @@ async function upgrade(release: Release): Promise<void> {
   const directories = [clusterScratch(), clusterScratch(), clusterScratch()]
   const samples = await ServedSamples.start(release, directories[0] as string)
   const directoryOf = (id: number) => directories[id - 1] as string
-  await using cluster = await ClusterProcesses.start({ ...withoutElections, program: released, directoryOf })
+  // 0.1.0 has no key for the election timeout, and a member of it that has lost its data cannot return.
+  const isFirst = release.version === '0.1.0'
+  const timing = isFirst ? {} : withoutElections
+  await using cluster = await ClusterProcesses.start({ ...timing, program: released, directoryOf })
   const [first, second, third] = cluster.nodes as [Node, Node, Node]
   const [keys, ending] = [[] as string[], new AbortController()]
   const writing = writeKeys(cluster.nodes, keys, ending.signal)
@@ -41,8 +44,7 @@ async function upgrade(release: Release): Promise<void> {
     await samples.write(leader)
     for (const node of cluster.nodes) await expect.poll(() => samples.read(node)).toEqual(samples.expected)
   }
-  // In 0.1.0, a member that has lost its data cannot return.
-  const losesData = release.clusterVersion > 1
+  const losesData = !isFirst
   const isRaised = release.clusterVersion < newestVersion
 
   try {
