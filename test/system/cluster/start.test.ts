@@ -16,7 +16,7 @@ const directory = temporaryDirectory()
 const env = { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
 
 /** Resolves when the script has printed its examples. */
-async function start(name: string, ports: readonly number[], variables = env) {
+async function start(name: string, ports: readonly number[], variables: NodeJS.ProcessEnv = env) {
   const args = [script, `--dir=${join(directory.path, name)}`, `--ports=${ports}`]
   const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env: variables }))
   const closed = once(child, 'close')
