@@ -224,8 +224,11 @@ declare namespace native {
   ): Job<{ table: Table; pinnedBytes: number; properties: TableProperties }>
   /** How many views, scans and jobs use the table. */
   function tableUses(table: Table): number
-  /** The approximate size of the data blocks before the first entry at or after `key` (stored form). */
-  function tableOffset(table: Table, key: Uint8Array): number
+  /**
+   * The approximate size of the data blocks before the first entry at or after `key` (stored form). Unless it `waits`,
+   * it gives a rougher estimate where the index needs the disk, and loads that part on the lane `read` for the next call.
+   */
+  function tableOffset(table: Table, key: Uint8Array, waits?: boolean): number
   /** Lane `read`. Estimates the share of the bytes of tables and value files that readers do not see. */
   function sampleGarbage(engine: Engine, nowMs: number): Job<number>
   /** Lane `compact`. Reads the whole table. */

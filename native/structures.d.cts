@@ -45,6 +45,8 @@ declare namespace structures {
   interface EngineStats {
     cacheCapacityBytes: number
     cacheBytes: number
+    /** The share of `cacheBytes` that holds parts of indexes and filters. */
+    cachePartBytes: number
     cacheBlocks: number
     cacheHits: number
     cacheMisses: number

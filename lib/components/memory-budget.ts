@@ -2,7 +2,7 @@
 //
 // The budget is checked when a small share of it has been written, and shortly after the tables of a database have
 // changed. The largest memtables are then flushed until the rest takes half of the budget, and the block cache gets
-// what memtables, indexes and filters leave.
+// what memtables and open tables leave.
 
 import native from '#native'
 import { checkOptions } from '../base/known-options.ts'

@@ -100,13 +100,15 @@ export interface Stats {
     readonly memtableBytes: number
     /** Number of frozen memtables: those that accept no more writes and are waiting to be flushed. */
     readonly frozen: number
-    /** Size of the indexes and filters of all tables, which stay in memory. */
+    /** What open tables keep outside of the block cache, such as their bounds and range tombstones. */
     readonly pinnedBytes: number
     readonly cacheBytes: number
   }
   readonly reads: {
     readonly cacheCapacityBytes: number
     readonly cacheBytes: number
+    /** The share of `cacheBytes` that holds parts of the indexes and filters of tables. */
+    readonly cachePartBytes: number
     readonly cacheBlocks: number
     readonly cacheHits: number
     readonly cacheMisses: number

@@ -140,7 +140,8 @@ export class RangeReads {
     return this.#entriesOf(snapshot === undefined ? options : { ...options, snapshot }, asBuffers, this.scan)
   }
 
-  approximateSize(range: RangeOptions<unknown>): number {
+  /** Unless it `waits` for the disk, it estimates more roughly where an index is not in memory. */
+  approximateSize(range: RangeOptions<unknown>, waits: boolean): number {
     this.#components.access.checkNotAttached()
     this.#checkReadable()
     const { tree } = this.#components
@@ -148,7 +149,7 @@ export class RangeReads {
     let bytes = 0
     for (const file of tree.openFiles()) {
       const { handle } = tree.table(file.number)
-      bytes += native.tableOffset(handle, last) - native.tableOffset(handle, first)
+      bytes += native.tableOffset(handle, last, waits) - native.tableOffset(handle, first, waits)
     }
     return Math.max(0, bytes)
   }
@@ -159,7 +160,7 @@ export class RangeReads {
     const counts = { entries: 0, expiring: 0 }
     for (const { number, fileBytes, entries, tombstones, expiring } of tree.openTables()) {
       const { handle } = tree.table(number)
-      const share = (native.tableOffset(handle, last) - native.tableOffset(handle, first)) / fileBytes
+      const share = Math.max(0, native.tableOffset(handle, last) - native.tableOffset(handle, first)) / fileBytes
       counts.entries += share * (entries - tombstones)
       counts.expiring += share * expiring
     }

@@ -305,9 +305,17 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     return this.#ranges.estimateCount(range)
   }
 
-  /** Returns the approximate number of bytes that the entries of the range take in table files. */
+  /**
+   * Returns the approximate number of bytes that the entries of the range take in table files. It may read
+   * parts of their indexes from the disk.
+   */
   approximateSize(range: RangeOptions<Input<Key>> = {}): number {
-    return this.#ranges.approximateSize(range)
+    return this.#ranges.approximateSize(range, true)
+  }
+
+  /** `approximateSize` of the whole space, without waiting for the disk. @internal */
+  bytesInTables(): number {
+    return this.#ranges.approximateSize({}, false)
   }
 
   /** Estimates how many entries of this space are in tables, and how many of them expire. @internal */

@@ -100,8 +100,9 @@ export interface OpenOptions<
   /** With durability 'interval': the longest time in milliseconds until the background sync of a write. Default 10. */
   readonly syncIntervalMs?: number
   /**
-   * Memory budget in bytes for the block cache, the memtables, and the indexes and filters of tables. The block cache
-   * shrinks if the others need more. Default: `blockCacheBytes` plus five times `memtableBytes`, at least 256 MiB.
+   * Memory budget in bytes for the memtables and the block cache, which also holds the indexes and filters of tables.
+   * The block cache shrinks if the memtables need more. Default: `blockCacheBytes` plus five times `memtableBytes`, at
+   * least 256 MiB.
    */
   readonly memoryBytes?: number
   /**

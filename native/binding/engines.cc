@@ -48,6 +48,7 @@ napi_value EngineStats(napi_env env, napi_callback_info info) {
   ObjectBuilder stats(env);
   stats.Number("cacheCapacityBytes", cache.capacity_bytes);
   stats.Number("cacheBytes", cache.used_bytes);
+  stats.Number("cachePartBytes", cache.part_bytes);
   stats.Number("cacheBlocks", cache.blocks);
   stats.Number("cacheHits", cache.hits);
   stats.Number("cacheMisses", cache.misses);

@@ -40,6 +40,7 @@ struct ExecutorHandle {
 struct TableHandle {
   std::shared_ptr<TableReader> reader;
   std::shared_ptr<Engine> engine;
+  std::weak_ptr<const void> offset_task;  // lives while a task loads a part for tableOffset
 };
 
 // The scan of a user's iterator. `busy` is true while a job uses the scan.

@@ -83,12 +83,32 @@ napi_value TableUses(napi_env env, napi_callback_info info) {
   return MakeNumber(env, static_cast<double>(table->reader.use_count() - 1));
 }
 
+// One task at a time for each table. While it is queued, it does not keep the file from being removed.
+void LoadOffsetLater(TableHandle* table, Slice key) {
+  if (!table->offset_task.expired()) return;
+  const auto copy = std::make_shared<const std::string>(key);
+  table->offset_task = copy;
+  table->engine->executor()->Submit(Lane::kRead, [weak = std::weak_ptr(table->reader), copy] {
+    uint64_t offset;
+    if (const auto reader = weak.lock()) {
+      static_cast<void>(reader->ApproximateOffset(*copy, ReadTier::kMayBlock, &offset));
+    }
+  });
+}
+
+// An estimate does not fail: damage is reported by the read that needs the part.
 napi_value TableOffset(napi_env env, napi_callback_info info) {
-  Arguments<2> arguments(env, info);
+  Arguments<3> arguments(env, info);
   TableHandle* table = arguments.Handle<TableHandle>(0, "table");
   const Slice key = arguments.Bytes(1, "key");
+  const bool waits = !arguments.IsUndefined(2) && arguments.Boolean(2, "waits");
   if (arguments.failed()) return nullptr;
-  return MakeNumber(env, table->reader->ApproximateOffset(key));
+  const ReadTier tier = waits ? ReadTier::kMayBlock : ReadTier::kNoWait;
+  uint64_t offset = 0;
+  if (table->reader->ApproximateOffset(key, tier, &offset).IsWouldBlock()) {
+    LoadOffsetLater(table, key);
+  }
+  return MakeNumber(env, offset);
 }
 
 struct VerifyTableWork {

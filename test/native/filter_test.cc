@@ -76,7 +76,6 @@ TEST(Filter, NothingToFilterIsAnEmptySectionThatMatchesAll) {
   EXPECT_TRUE(filter.MayContain(1));
   ASSERT_TRUE(Filter::Parse("", &filter).ok());
   EXPECT_TRUE(filter.MayContain(1));
-  filter.Prefetch(1);
 }
 
 TEST(Filter, RefusesMalformedSections) {
@@ -114,7 +113,6 @@ TEST(Filter, DamageNeverCausesReadsOutsideOfTheSection) {
     if (!Filter::Parse(Slice(bytes.get(), size), &filter).ok()) continue;
     for (int n = 0; n < 50; ++n) {
       const uint64_t hash = uint64_t{random()} << 32 | random();
-      filter.Prefetch(hash);
       (void)filter.MayContain(hash);
     }
     (void)filter.MayContain(~uint64_t{0});

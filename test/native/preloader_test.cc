@@ -36,7 +36,7 @@ class PreloaderTest : public ::testing::Test {
   void Open() {
     table_.reset();
     ASSERT_OK(OpenTable(&fs_, cache_, &table_));
-    ASSERT_EQ(table_->index().blocks(), entries_.size());
+    ASSERT_EQ(table_->parts().blocks(), entries_.size());
     table_->set_preloader(preloader_);
   }
   Status Get(size_t i, ReadTier tier = ReadTier::kMayBlock) {
@@ -108,7 +108,10 @@ TEST_F(PreloaderTest, SmallTablesAndValueFilesAreNotLoaded) {
   for (uint32_t block = 0; block < kBlocks; block += 2) {
     BlockPin pin;
     Slice value;
-    ASSERT_OK(table_->ReadValue(block, ReadTier::kMayBlock, CacheFill::kAlways, &pin, &value));
+    IndexPins pins;
+    ASSERT_OK(table_->parts().Enter(block, ReadTier::kMayBlock, CacheFill::kAlways, &pins));
+    ASSERT_OK(table_->ReadValue(*pins.part, block, ReadTier::kMayBlock, CacheFill::kAlways, &pin,
+                                &value));
   }
   EXPECT_EQ(executor_->queued(), 0u);
 }
@@ -147,7 +150,9 @@ TEST_F(PreloaderTest, LeavesDamageToTheReadThatNeedsTheBlock) {
   constexpr uint32_t kDamaged = 301;
   Write();
   std::string bytes = Contents(fs_, kTablePath);
-  bytes[table_->index().block_offset(kDamaged) + 100] ^= 1;
+  IndexPins pins;
+  ASSERT_OK(table_->parts().Enter(kDamaged, ReadTier::kMayBlock, CacheFill::kNever, &pins));
+  bytes[pins.part->block_offset(kDamaged) + 100] ^= 1;
   ASSERT_OK(fs_.Overwrite(kTablePath, bytes));
   GetEvery(kStride);
   EXPECT_GE(CachedAfterSteps(), kDamaged);

@@ -291,7 +291,9 @@ TEST_P(TableTest, AnotherIdentityAndCancelledVerification) {
   EXPECT_EQ(status.file(), kTablePath);
   const std::atomic<bool> cancelled{true};
   EXPECT_EQ(table_->Verify(&cancelled, nullptr).code(), Code::kAborted);
-  EXPECT_LE(table_->ApproximateOffset("zzz"), table_->properties().data_bytes);
+  uint64_t offset = 0;
+  ASSERT_OK(table_->ApproximateOffset("zzz", ReadTier::kCacheOnly, &offset));
+  EXPECT_EQ(offset, table_->properties().data_bytes);
 }
 
 std::string FixturePath() { return VARVE_FIXTURES "/table-v1.sst"; }

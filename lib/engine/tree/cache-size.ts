@@ -4,7 +4,7 @@
 // entries in it, because its blocks are compressed, and a read from it is much faster than one from the disk. So beside
 // files that may not fit into memory, a block cache of the default size grows only while few reads need the disk,
 // and only while it is hit often enough. It is not shrunk again, because the remaining blocks would keep most of
-// the freed memory from returning to the system.
+// the freed memory from returning to the system. Parts of indexes and filters do not count towards that limit.
 
 import native from '#native'
 import { quietPauseMs } from '../../base/rest.ts'
@@ -39,13 +39,13 @@ export class CacheSize {
     this.#settings = settings
   }
 
-  /** `takenBytes`: the memory of memtables, indexes and filters. `fileBytes`: the size of all tables and value files. */
+  /** `takenBytes`: the memory of memtables and open tables. `fileBytes`: the size of all tables and value files. */
   update(takenBytes: number, fileBytes: number): void {
     this.#roomBytes = this.#settings.memoryBytes - takenBytes
     if (fileBytes <= this.#settings.scarceFromBytes) this.#growth = undefined
     else if (this.#growth === undefined) {
       const stats = native.engineStats(this.#engine)
-      this.#growth = { limitBytes: Math.max(this.#bytesOf('start'), stats.cacheBytes), stats }
+      this.#growth = { limitBytes: Math.max(this.#bytesOf('start'), stats.cacheBytes - stats.cachePartBytes), stats }
     }
     this.#apply()
   }
@@ -70,9 +70,16 @@ export class CacheSize {
 
   #apply(): void {
     const { blockCacheBytes } = this.#settings
-    const limitBytes = Math.min(blockCacheBytes, this.#growth?.limitBytes ?? blockCacheBytes)
+    const grownBytes = this.#growth === undefined ? blockCacheBytes : this.#growth.limitBytes + this.#partBytes()
+    const limitBytes = Math.min(blockCacheBytes, grownBytes)
     native.setCacheBytes(this.#engine, Math.max(capacityBytesMin, Math.min(limitBytes, this.#roomBytes)))
     if (limitBytes < blockCacheBytes) this.#alarm.set(this.#pauseMs)
+  }
+
+  /** The parts of indexes and filters in the cache, in whole steps. */
+  #partBytes(): number {
+    const { cachePartBytes } = native.engineStats(this.#engine)
+    return cachePartBytes - (cachePartBytes % Math.max(1, this.#bytesOf('step')))
   }
 
   get #pauseMs(): number {

@@ -267,7 +267,7 @@ export class LsmTree {
     this.onView?.()
   }
 
-  /** Memory for the indexes and filters of all tables. */
+  /** The memory that the open tables keep outside of the block cache. */
   pinnedBytes(): number {
     let sum = 0
     for (const table of this.#tables.values()) sum += table.pinnedBytes

@@ -1,4 +1,4 @@
-// BlockCache: the slots of tables, and the division into shards.
+// BlockCache: the slots of tables, and the division of the capacity among parts and shards.
 #include "core/block/cache.h"
 
 #include <algorithm>
@@ -10,6 +10,12 @@
 
 namespace varve {
 namespace {
+
+// The shards' share changes in steps, because each change locks all of them.
+constexpr size_t kReserveSteps = 256;
+constexpr size_t kReserveStepBytesMax = 256 << 10;
+// A part is evicted for blocks only if it was not used during this many misses for each cached part.
+constexpr uint32_t kDisplacementsPerVisit = 32;
 
 // The last step of SplitMix64: every bit of the input affects every bit of the output.
 uint64_t Mix(uint64_t value) {
@@ -40,8 +46,8 @@ void BlockPin::Release() {
 
 const Block* BlockPin::get() const { return block_ == nullptr ? nullptr : &block_->block; }
 
-BlockSlots::BlockSlots(BlockCache* cache, uint64_t table_number, uint32_t blocks)
-    : cache_(cache), table_hash_(Mix(table_number + 1)), blocks_(blocks) {
+BlockSlots::BlockSlots(BlockCache* cache, uint64_t table_number, uint32_t blocks, uint32_t first)
+    : cache_(cache), table_hash_(Mix(table_number + 1)), first_(first), blocks_(blocks) {
   if (cache_ != nullptr) slots_ = std::make_unique<CacheSlot[]>(blocks);
 }
 
@@ -52,48 +58,48 @@ BlockSlots::~BlockSlots() {
   const uint32_t step = cache_->shard_count_;
   CacheSlot* const end = slots_.get() + blocks_;
   for (uint32_t i = 0; i < std::min(step, blocks_); ++i) {
-    cache_->ShardOf(table_hash_, i)->Drop(slots_.get() + i, end, step);
+    cache_->ShardOf(table_hash_, first_ + i)->Drop(slots_.get() + i, end, step);
   }
 }
 
 BlockPin BlockSlots::Find(uint32_t block) {
-  VARVE_ASSERT(block < blocks_);
   if (cache_ == nullptr) return BlockPin();
-  return cache_->ShardOf(table_hash_, block)->Find(&slots_[block]);
+  return cache_->ShardOf(table_hash_, block)->Find(&SlotOf(block));
 }
 
 bool BlockSlots::Has(uint32_t block) const {
-  VARVE_ASSERT(block < blocks_);
-  return cache_ != nullptr && slots_[block].block.load(std::memory_order_relaxed) != nullptr;
+  return cache_ != nullptr && SlotOf(block).block.load(std::memory_order_relaxed) != nullptr;
 }
 
 void BlockSlots::PrefetchSlots(uint32_t first, uint32_t count) const {
-  if (cache_ != nullptr) PrefetchBytes(slots_.get() + first, count * sizeof(CacheSlot));
+  if (cache_ != nullptr) PrefetchBytes(slots_.get() + (first - first_), count * sizeof(CacheSlot));
 }
 
 bool BlockSlots::PrefetchBlock(uint32_t block) const {
-  VARVE_ASSERT(block < blocks_);
   if (cache_ == nullptr) return false;
   const auto* cached =
-      reinterpret_cast<const char*>(slots_[block].block.load(std::memory_order_relaxed));
+      reinterpret_cast<const char*>(SlotOf(block).block.load(std::memory_order_relaxed));
   if (cached == nullptr) return false;
   // The block may have been freed, so only its address is used.
   __builtin_prefetch(cached, 1);
   __builtin_prefetch(cached + sizeof(CachedBlock) - 1, 1);
-  Block::Prefetch(slots_[block].outline.load(std::memory_order_relaxed));
+  Block::Prefetch(SlotOf(block).outline.load(std::memory_order_relaxed));
   return true;
 }
 
 BlockPin BlockSlots::Insert(uint32_t block, Block contents, CacheFill fill) {
-  VARVE_ASSERT(block < blocks_);
   char* const memory = AllocateBlock(sizeof(CachedBlock), LifeOf(fill)).release();
   CachedBlock* const cached = std::construct_at(reinterpret_cast<CachedBlock*>(memory));
   cached->block = std::move(contents);
   cached->references.store(1, std::memory_order_relaxed);
   BlockPin pin(cached);
   if (cache_ == nullptr) return pin;
-  return cache_->ShardOf(table_hash_, block)
-      ->Insert(&slots_[block], FingerprintOf(table_hash_, block), std::move(pin), cached, fill);
+  bool has_displaced = false;
+  pin = cache_->ShardOf(table_hash_, block)
+            ->Insert(&SlotOf(block), FingerprintOf(table_hash_, block), std::move(pin), cached,
+                     fill, &has_displaced);
+  if (has_displaced) cache_->AgeParts();
+  return pin;
 }
 
 BlockCache::BlockCache(size_t capacity_bytes, int shards)
@@ -103,7 +109,7 @@ BlockCache::BlockCache(size_t capacity_bytes, int shards)
   SetCapacity(capacity_bytes);
 }
 
-BlockCache::~BlockCache() { VARVE_ASSERT(Stats().blocks == 0); }
+BlockCache::~BlockCache() { VARVE_ASSERT(Stats().used_bytes == 0); }
 
 BlockCache::Shard* BlockCache::ShardOf(uint64_t table_hash, uint32_t block) const {
   // table_hash + block is not used: it could overflow, and then neighbouring blocks would not be in
@@ -112,14 +118,77 @@ BlockCache::Shard* BlockCache::ShardOf(uint64_t table_hash, uint32_t block) cons
 }
 
 void BlockCache::SetCapacity(size_t bytes) {
-  const std::lock_guard lock(capacity_mutex_);
+  PartQueue::Removed removed;
+  const std::lock_guard lock(mutex_);
   capacity_.store(bytes, std::memory_order_relaxed);
-  for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].SetCapacity(bytes / shard_count_);
+  parts_.Shrink(PartBytesMax(), &removed);
+  DivideCapacity(true);
+  for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].ResizeGhosts(bytes / shard_count_);
+}
+
+size_t BlockCache::PartBytesMax() const {
+  return capacity_.load(std::memory_order_relaxed) / 8 * 7;
+}
+
+bool BlockCache::IsShortOfParts() const {
+  return part_bytes_.load(std::memory_order_relaxed) >= PartBytesMax() / 8 * 7;
+}
+
+void BlockCache::DivideCapacity(bool has_changed) {
+  const size_t capacity = capacity_.load(std::memory_order_relaxed), used = parts_.bytes();
+  const size_t step = std::clamp<size_t>(capacity / kReserveSteps, 1, kReserveStepBytesMax);
+  if (has_changed || used > reserved_bytes_ || used + 2 * step < reserved_bytes_) {
+    reserved_bytes_ = (used + step - 1) / step * step;
+    const size_t left = capacity - std::min(capacity, reserved_bytes_);
+    for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].SetCapacity(left / shard_count_);
+  }
+  part_bytes_.store(used, std::memory_order_relaxed);
+}
+
+bool BlockCache::InsertPart(PartSlot* slot, PartSlot* parent, CacheFill fill,
+                            std::unique_ptr<CachedPart>* part) {
+  if (fill == CacheFill::kNever) return false;
+  const size_t charge = (*part)->charge();
+  PartQueue::Removed removed;
+  const std::lock_guard lock(mutex_);
+  if (slot->part.load(std::memory_order_relaxed) != nullptr) {
+    slot->state.fetch_add(1, std::memory_order_relaxed);
+    return true;
+  }
+  const size_t limit = PartBytesMax();
+  if (charge > limit) return false;
+  if (fill == CacheFill::kIfRoom &&
+      (parts_.bytes() + charge > limit || Stats().used_bytes + charge > capacity_)) {
+    return false;
+  }
+  const bool fits = parts_.Shrink(limit - charge, &removed);
+  if (fits) parts_.Add(slot, parent, std::move(*part));
+  DivideCapacity(false);
+  return fits;
+}
+
+void BlockCache::AgeParts() {
+  if (displacements_.fetch_add(1, std::memory_order_relaxed) % kDisplacementsPerVisit != 0) return;
+  PartQueue::Removed removed;
+  const std::lock_guard lock(mutex_);
+  parts_.Age(&removed);
+  DivideCapacity(false);
+}
+
+void BlockCache::DropParts(PartSlot* first, size_t count) {
+  PartQueue::Removed removed;
+  const std::lock_guard lock(mutex_);
+  for (size_t i = 0; i < count; ++i) {
+    parts_.Remove(first + i, &removed);
+    VARVE_ASSERT(first[i].state.load(std::memory_order_relaxed) == 0);
+  }
+  DivideCapacity(false);
 }
 
 CacheStats BlockCache::Stats() const {
   CacheStats stats;
   stats.capacity_bytes = capacity_.load(std::memory_order_relaxed);
+  stats.used_bytes = stats.part_bytes = part_bytes_.load(std::memory_order_relaxed);
   for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].AddTo(&stats);
   return stats;
 }

@@ -1,4 +1,5 @@
-// BlockCache: decompressed blocks, shared by all tables of one or several open databases.
+// BlockCache: decompressed blocks, and parts of indexes and filters (part.h), shared by all tables of
+// one or several open databases.
 //
 // Thread safety: any thread. A BlockPin keeps its block readable after the cache has evicted it and
 // after the table is gone.
@@ -10,6 +11,7 @@
 #include <mutex>
 
 #include "core/block/block.h"
+#include "core/block/part.h"
 
 namespace varve {
 
@@ -63,11 +65,12 @@ class BlockPin {
   CachedBlock* block_ = nullptr;
 };
 
-// The cached blocks of one table. The destructor removes them from the cache. REQUIRES: the cache
-// outlives the slots, or is null, and then nothing is cached; all block numbers are below `blocks`.
+// The cached blocks of a table from the number `first` on. The destructor removes them from the
+// cache. REQUIRES: the cache outlives the slots, or is null, and then nothing is cached; all block
+// numbers are in [first, first + blocks).
 class BlockSlots {
  public:
-  BlockSlots(BlockCache* cache, uint64_t table_number, uint32_t blocks);
+  BlockSlots(BlockCache* cache, uint64_t table_number, uint32_t blocks, uint32_t first = 0);
   BlockSlots(const BlockSlots&) = delete;
   BlockSlots& operator=(const BlockSlots&) = delete;
   ~BlockSlots();
@@ -84,9 +87,14 @@ class BlockSlots {
   BlockPin Insert(uint32_t block, Block contents, CacheFill fill);
 
  private:
+  CacheSlot& SlotOf(uint32_t block) const {
+    VARVE_ASSERT(block - first_ < blocks_);
+    return slots_[block - first_];
+  }
+
   BlockCache* cache_;
   uint64_t table_hash_;
-  uint32_t blocks_;
+  uint32_t first_, blocks_;
   // The cache holds one reference to each block in a slot. Slots are only written and dereferenced
   // under the mutex of the block's shard.
   std::unique_ptr<CacheSlot[]> slots_;
@@ -94,29 +102,50 @@ class BlockSlots {
 
 struct CacheStats {
   uint64_t capacity_bytes = 0, used_bytes = 0, blocks = 0, hits = 0, misses = 0, evictions = 0;
+  uint64_t part_bytes = 0;  // used_bytes includes them; the counts are those of blocks only
 };
 
-// There is no hash table: each table has an array with one slot per block, and the cache decides
-// which blocks stay. It is divided into shards by table and block number (cache_shard.h).
+// There is no hash table: each part of an index has an array with one slot per block, and the cache
+// decides which blocks stay. The blocks are divided into shards by table and block number
+// (cache_shard.h). Parts take up to 7/8 of the capacity, and the shards get what they leave.
 class BlockCache {
  public:
   explicit BlockCache(size_t capacity_bytes, int shards = 16);
   BlockCache(const BlockCache&) = delete;
   BlockCache& operator=(const BlockCache&) = delete;
   ~BlockCache();
-  // Evicts blocks at once if necessary. All shards have an equal part of the capacity, and a block
-  // that is larger than this part is not cached.
+  // Evicts at once if necessary, except for pinned parts. All shards have an equal share, and a
+  // block that is larger than this share is not cached.
   void SetCapacity(size_t bytes);
   CacheStats Stats() const;
+
+  // Offers a part that was just read. Returns true if the slot is filled, with this part or by
+  // another thread; the slot has then counted a pin for the caller. Otherwise *part is unchanged.
+  // `parent`: see PartQueue::Add.
+  bool InsertPart(PartSlot* slot, PartSlot* parent, CacheFill fill,
+                  std::unique_ptr<CachedPart>* part);
+  // Empties the slots. REQUIRES: none is pinned.
+  void DropParts(PartSlot* first, size_t count);
+  // Whether parts have nearly all the room that they may take.
+  bool IsShortOfParts() const;
 
  private:
   friend class BlockSlots;
   class Shard;
 
   Shard* ShardOf(uint64_t table_hash, uint32_t block) const;
+  size_t PartBytesMax() const;
+  // Called when a block has displaced others. So the room of unused parts slowly returns to blocks.
+  void AgeParts();
+  // Gives the shards what the parts leave. REQUIRES: mutex_ is held.
+  void DivideCapacity(bool has_changed);
 
-  std::mutex capacity_mutex_;  // allows one SetCapacity at a time
+  std::mutex mutex_;  // for changes of the capacity and the parts; it is locked before a shard's
   std::atomic<uint64_t> capacity_;
+  PartQueue parts_;
+  std::atomic<uint64_t> part_bytes_{0};  // of parts_
+  std::atomic<uint32_t> displacements_{0};
+  size_t reserved_bytes_ = 0;  // taken from the shards
   const uint32_t shard_count_;
   const std::unique_ptr<Shard[]> shards_;
 };

@@ -97,7 +97,7 @@ BlockPin BlockCache::Shard::Find(CacheSlot* slot) {
 }
 
 BlockPin BlockCache::Shard::Insert(CacheSlot* slot, uint64_t fingerprint, BlockPin fresh,
-                                   CachedBlock* block, CacheFill fill) {
+                                   CachedBlock* block, CacheFill fill, bool* has_displaced) {
   VARVE_ASSERT(fresh.get() == &block->block &&
                block->references.load(std::memory_order_relaxed) == 1);
   RemovedBlocks removed;
@@ -110,6 +110,7 @@ BlockPin BlockCache::Shard::Insert(CacheSlot* slot, uint64_t fingerprint, BlockP
   if (fill == CacheFill::kNever || charge > capacity_) return fresh;
   if (fill == CacheFill::kIfRoom && charge > capacity_ - used()) return fresh;
   block->in_main = ghosts_.Contains(fingerprint, small_.blocks() + main_.blocks());
+  *has_displaced = used() > capacity_ - charge;
   Shrink(capacity_ - charge, &removed);
   block->slot = slot;
   block->fingerprint = fingerprint;
@@ -137,7 +138,11 @@ void BlockCache::Shard::SetCapacity(size_t bytes) {
   const std::lock_guard lock(mutex_);
   capacity_ = bytes;
   Shrink(bytes, &removed);
-  ghosts_.Resize(bytes);
+}
+
+void BlockCache::Shard::ResizeGhosts(size_t capacity_bytes) {
+  const std::lock_guard lock(mutex_);
+  ghosts_.Resize(capacity_bytes);
 }
 
 void BlockCache::Shard::AddTo(CacheStats* stats) const {

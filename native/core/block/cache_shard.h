@@ -60,11 +60,12 @@ class BlockQueue {
 class alignas(64) BlockCache::Shard {
  public:
   void SetCapacity(size_t bytes);
+  void ResizeGhosts(size_t capacity_bytes);
   void AddTo(CacheStats* stats) const;
   BlockPin Find(CacheSlot* slot);
   // `fresh` has the only reference to `block`. The result takes it over.
   BlockPin Insert(CacheSlot* slot, uint64_t fingerprint, BlockPin fresh, CachedBlock* block,
-                  CacheFill fill);
+                  CacheFill fill, bool* has_displaced);
   // Removes the blocks of every `step`th slot in [first, end).
   void Drop(CacheSlot* first, CacheSlot* end, size_t step);
 

@@ -17,10 +17,11 @@ class GarbageSampler {
   GarbageSampler(const View& view, Sequence sequence, uint64_t now_ms)
       : view_(view), sequence_(sequence), now_ms_(now_ms) {}
 
-  Status ShareOfBlock(TableReader* table, uint32_t block, double* share) const {
-    const TableIndex& index = table->index();
-    const Slice last_key = index.separator_key(block);
-    const uint64_t last_trailer = index.separator_trailer(block);
+  Status ShareOfBlock(TableReader* table, const IndexPins& pins, uint32_t block,
+                      double* share) const {
+    const IndexPart& part = *pins.part;
+    const Slice last_key = part.separator_key(block);
+    const uint64_t last_trailer = part.separator_trailer(block);
     bool is_visible = false;
     if (table->properties().values > 0) {
       VARVE_TRY(IsVisible(last_key, TrailerSequence(last_trailer), &is_visible));
@@ -31,13 +32,19 @@ class GarbageSampler {
     if (block == 0) {
       cursor->SeekToFirst();
     } else {
-      cursor->Seek(index.separator_key(block - 1), index.separator_trailer(block - 1));
+      const TableIndex& summary = pins.summary->index();
+      const bool is_first = block == part.first();
+      const Slice key =
+          is_first ? summary.separator_key(part.number() - 1) : part.separator_key(block - 1);
+      const uint64_t trailer = is_first ? summary.separator_trailer(part.number() - 1)
+                                        : part.separator_trailer(block - 1);
+      cursor->Seek(key, trailer);
+      // The last entry of the block before may equal that block's separator.
+      if (cursor->valid() && cursor->trailer() == trailer && cursor->key() == key) cursor->Next();
     }
     double bytes = 0, hidden_bytes = 0;
     for (; cursor->valid(); cursor->Next()) {
       if (CompareEntries(cursor->key(), cursor->trailer(), last_key, last_trailer) > 0) break;
-      // The last entry of the block before may equal that block's separator.
-      if (index.Find(cursor->key(), cursor->trailer()) < block) continue;
       VARVE_TRY(IsVisible(cursor->key(), cursor->sequence(), &is_visible));
       const auto size = static_cast<double>(cursor->key().size() + cursor->value().size());
       bytes += size;
@@ -62,10 +69,6 @@ class GarbageSampler {
   const uint64_t now_ms_;
 };
 
-uint64_t BytesBeforeBlock(const TableIndex& index, uint32_t block) {
-  return index.blocks() == 0 ? 0 : index.block_offset(block) - index.block_offset(0);
-}
-
 }  // namespace
 
 Status SampleGarbage(const View& view, Sequence sequence, uint64_t now_ms,
@@ -75,24 +78,36 @@ Status SampleGarbage(const View& view, Sequence sequence, uint64_t now_ms,
     files.insert(files.end(), level.begin(), level.end());
   }
   uint64_t total = 0;
-  for (const auto& file : files) total += BytesBeforeBlock(file->index(), file->index().blocks());
+  for (const auto& file : files) total += file->properties().data_bytes;
   const GarbageSampler sampler(view, sequence, now_ms);
   *share = 0;
   uint64_t taken = 0, start = 0;
+  // The samples up to this offset of the current file. They lie in the middles of equal shares of
+  // all bytes, and a long block may have several.
+  const auto due_at = [&](uint64_t offset) {
+    return ((start + offset - kTableHeaderBytes) * kSampledBlocks + total / 2) / total;
+  };
   for (const auto& file : files) {
-    const TableIndex& index = file->index();
-    for (uint32_t block = 0; block < index.blocks(); ++block) {
-      const uint64_t end = start + BytesBeforeBlock(index, block + 1);
-      // The samples lie in the middles of equal parts. A long block may have several.
-      const uint64_t due = (end * kSampledBlocks + total / 2) / total;
+    const PartReader& parts = file->parts();
+    const uint64_t data_end = kTableHeaderBytes + file->properties().data_bytes;
+    IndexPins pins;
+    for (uint32_t block = 0; block < parts.blocks() && due_at(data_end) > taken; ++block) {
+      VARVE_TRY(parts.PinSummary(ReadTier::kMayBlock, CacheFill::kNever, &pins));
+      const uint32_t next_part = pins.summary->PartOf(block) + 1;
+      if (due_at(pins.summary->index().block_offset(next_part)) == taken) {
+        block = pins.summary->first_block(next_part) - 1;
+        continue;
+      }
+      VARVE_TRY(parts.Enter(block, ReadTier::kMayBlock, CacheFill::kNever, &pins));
+      const uint64_t due = due_at(pins.part->block_offset(block + 1));
       if (due == taken) continue;
       if (cancelled.load(std::memory_order_relaxed)) return Status::Aborted();
       double of_block = 0;
-      VARVE_TRY(sampler.ShareOfBlock(file.get(), block, &of_block));
+      VARVE_TRY(sampler.ShareOfBlock(file.get(), pins, block, &of_block));
       *share += of_block * static_cast<double>(due - taken) / kSampledBlocks;
       taken = due;
     }
-    start += BytesBeforeBlock(index, index.blocks());
+    start += file->properties().data_bytes;
   }
   return Status::Ok();
 }

@@ -67,7 +67,7 @@ class Merge {
     const auto verdict = rules_->Decide(entry.key, newest, cursor_->trailer(), entry.value);
     const bool refers = IsReference(entry.kind) && input_.values != nullptr;
     if (refers && (!verdict.is_kept || verdict.becomes_tombstone || input_.inlines_values)) {
-      CountGarbage(entry);
+      VARVE_TRY(CountGarbage(entry));
     }
     if (!verdict.is_kept) {
       ++result_->entries_dropped;
@@ -119,9 +119,12 @@ class Merge {
     return Status::Ok();
   }
 
-  void CountGarbage(const Entry& entry) {
-    const auto [file, block] = input_.values->Locate(entry.key, entry.sequence);
-    if (file != nullptr) result_->garbage[file->number()] += file->index().block_bytes(block);
+  Status CountGarbage(const Entry& entry) {
+    ValueFiles::Place place;
+    VARVE_TRY(input_.values->Locate(entry.key, entry.sequence, ReadTier::kMayBlock, &place));
+    if (place.file == nullptr) return Status::Ok();
+    result_->garbage[place.file->number()] += place.pins.part->block_bytes(place.block);
+    return Status::Ok();
   }
 
   Status Finish() {

@@ -12,31 +12,54 @@ namespace {
 
 using Tables = std::vector<std::shared_ptr<TableReader>>;
 
-Slice KeyAt(const ValueFiles::Place& place) {
-  return place.file->index().separator_key(place.block);
-}
+Slice KeyAt(const ValueFiles::Place& place) { return place.pins.part->separator_key(place.block); }
 uint64_t TrailerAt(const ValueFiles::Place& place) {
-  return place.file->index().separator_trailer(place.block);
+  return place.pins.part->separator_trailer(place.block);
 }
 int Compare(const ValueFiles::Place& a, const ValueFiles::Place& b) {
   return CompareEntries(KeyAt(a), TrailerAt(a), KeyAt(b), TrailerAt(b));
 }
 
-// All values of the files in entry order, each once.
-std::vector<ValueFiles::Place> ListValues(const Tables& files) {
-  std::vector<ValueFiles::Place> places;
-  for (const auto& file : files) {
-    for (uint32_t block = 0; block < file->index().blocks(); ++block) {
-      places.push_back({file.get(), block});
-    }
+// Visits all values of the files in entry order, each once. It holds one part of each file's index.
+class ValueWalk {
+ public:
+  Status Start(const Tables& files) {
+    for (const auto& file : files) VARVE_TRY(Push({file.get(), 0, {}}));
+    return Status::Ok();
   }
-  std::sort(places.begin(), places.end(), [](auto& a, auto& b) { return Compare(a, b) < 0; });
-  const auto same = [](const ValueFiles::Place& a, const ValueFiles::Place& b) {
-    return Compare(a, b) == 0;
-  };
-  places.erase(std::unique(places.begin(), places.end(), same), places.end());
-  return places;
-}
+  bool valid() const { return !heap_.empty(); }
+  const ValueFiles::Place& place() const { return heap_.front(); }
+  Status Next() {
+    ValueFiles::Place passed = Pop();
+    while (valid() && Compare(place(), passed) == 0) VARVE_TRY(Advance(Pop()));
+    return Advance(std::move(passed));
+  }
+
+ private:
+  static bool IsAfter(const ValueFiles::Place& a, const ValueFiles::Place& b) {
+    return Compare(a, b) > 0;
+  }
+  Status Advance(ValueFiles::Place place) {
+    ++place.block;
+    return Push(std::move(place));
+  }
+  Status Push(ValueFiles::Place place) {
+    const PartReader& parts = place.file->parts();
+    if (place.block == parts.blocks()) return Status::Ok();
+    VARVE_TRY(parts.Enter(place.block, ReadTier::kMayBlock, CacheFill::kNever, &place.pins));
+    heap_.push_back(std::move(place));
+    std::push_heap(heap_.begin(), heap_.end(), IsAfter);
+    return Status::Ok();
+  }
+  ValueFiles::Place Pop() {
+    std::pop_heap(heap_.begin(), heap_.end(), IsAfter);
+    ValueFiles::Place place = std::move(heap_.back());
+    heap_.pop_back();
+    return place;
+  }
+
+  std::vector<ValueFiles::Place> heap_;
+};
 
 // Searches one run of tables for references. Its cursor keeps the last block, so that searches in
 // key order read no block twice.
@@ -49,7 +72,9 @@ class References {
   Status Find(const LookupKey& key, bool* is_found) {
     VARVE_ASSERT(at_ == 0 || EndsBefore(run_[at_ - 1]->properties(), key.key));
     while (at_ < run_.size() && EndsBefore(run_[at_]->properties(), key.key)) ++at_;
-    if (at_ == run_.size() || !run_[at_]->MayReferTo(key)) return Status::Ok();
+    bool may_refer = false;
+    if (at_ < run_.size()) VARVE_TRY(run_[at_]->MayReferTo(key, &may_refer));
+    if (!may_refer) return Status::Ok();
     cursor_->Seek(key.key, SeekTrailer(key.sequence));
     *is_found = cursor_->valid() && cursor_->sequence() == key.sequence &&
                 IsReference(cursor_->kind()) && cursor_->key() == key.key;
@@ -77,10 +102,10 @@ Status CopyIfReferred(const ValueFiles::Place& place, std::vector<References>* r
   }
   BlockPin pin;
   Slice value;
-  VARVE_TRY(
-      place.file->ReadValue(place.block, ReadTier::kMayBlock, CacheFill::kNever, &pin, &value));
+  VARVE_TRY(place.file->ReadValue(*place.pins.part, place.block, ReadTier::kMayBlock,
+                                  CacheFill::kNever, &pin, &value));
   VARVE_TRY(outputs->Add(key.key, true, TrailerAt(place), value, 0));
-  result->bytes_in += place.file->index().block_bytes(place.block);
+  result->bytes_in += place.pins.part->block_bytes(place.block);
   *bytes = value.size();
   return Status::Ok();
 }
@@ -88,13 +113,14 @@ Status CopyIfReferred(const ValueFiles::Place& place, std::vector<References>* r
 Status CopyReferred(const ValueGcJob& job, JobOutputs* outputs, JobProgress* progress,
                     JobResult* result) {
   std::vector<References> runs(job.runs.begin(), job.runs.end());
-  const auto places = ListValues(job.files);
-  size_t next = 0;
+  ValueWalk values;
+  VARVE_TRY(values.Start(job.files));
   JobPace pace(progress);
   return pace.Run([&](bool* is_last) -> Status {
-    while (next < places.size()) {
+    while (values.valid()) {
       size_t bytes = 0;
-      VARVE_TRY(CopyIfReferred(places[next++], &runs, outputs, result, &bytes));
+      VARVE_TRY(CopyIfReferred(values.place(), &runs, outputs, result, &bytes));
+      VARVE_TRY(values.Next());
       if (pace.Count(bytes)) return Status::Ok();
     }
     *is_last = true;

@@ -48,7 +48,9 @@ class TableSalvager {
     BlockWalker walker;
     walker.Attach(&block);
     for (walker.SeekToFirst(); walker.valid(); walker.Next()) {
-      if (HasLostValue(walker)) {
+      bool is_lost = false;
+      VARVE_TRY(HasLostValue(walker, &is_lost));
+      if (is_lost) {
         const std::string key(walker.key());
         AddLoss({part.offset, 0, true, true, true, key, key});
         continue;
@@ -59,9 +61,13 @@ class TableSalvager {
     return Status::Ok();
   }
 
-  bool HasLostValue(const BlockWalker& entry) const {
-    return request_.values && IsReference(TrailerKind(entry.trailer())) &&
-           request_.values->Locate(entry.key(), TrailerSequence(entry.trailer())).file == nullptr;
+  Status HasLostValue(const BlockWalker& entry, bool* is_lost) const {
+    if (!request_.values || !IsReference(TrailerKind(entry.trailer()))) return Status::Ok();
+    ValueFiles::Place place;
+    VARVE_TRY(request_.values->Locate(entry.key(), TrailerSequence(entry.trailer()),
+                                      ReadTier::kMayBlock, &place));
+    *is_lost = place.file == nullptr;
+    return Status::Ok();
   }
 
   // Checks the whole block before any entry is taken from it.

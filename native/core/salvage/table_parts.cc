@@ -138,7 +138,7 @@ void TableParts::ReadSections() {
   AlignedBytes bytes;
   const auto read = [&](const char* name, int* number) {
     *number = layout_.Find(name);
-    return *number >= 0 && ReadTableSection(*file_, seed_, layout_, *number, 0, &bytes).ok();
+    return *number >= 0 && ReadTableSection(*file_, seed_, layout_, *number, &bytes).ok();
   };
   const auto contents = [&](int number) {
     return bytes.bytes(layout_.sections[static_cast<size_t>(number)].size);
@@ -157,7 +157,7 @@ void TableParts::ReadIndex(int number) {
   const TableSection& section = layout_.sections[static_cast<size_t>(number)];
   AlignedBytes bytes;
   TableIndex index;
-  if (!ReadTableSection(*file_, seed_, layout_, number, 0, &bytes).ok() ||
+  if (!ReadTableSection(*file_, seed_, layout_, number, &bytes).ok() ||
       !TableIndex::Parse(bytes.bytes(section.size), kTableHeaderBytes, layout_.data_end(), &index)
            .ok() ||
       !index.Check().ok()) {
@@ -214,7 +214,7 @@ bool TableParts::IsIndex(uint64_t offset) const {
   while (FindEnd(KindOf(TablePart::kSection), offset, file_bytes_, &end)) {
     const auto size = static_cast<size_t>(end - offset);
     AlignedBytes bytes;
-    bytes.Allocate(size, 0);
+    bytes.Allocate(size);
     TableIndex index;
     if (ReadBytes(offset, size, bytes.data()) &&
         TableIndex::Parse(bytes.bytes(size), kTableHeaderBytes, offset, &index).ok()) {
@@ -277,8 +277,8 @@ Status TableParts::ScanBlocks(uint64_t limit, bool stops_at_sections, uint64_t* 
   return Status::Ok();
 }
 
-// Finds the sections without a directory: index, filter (if there are blocks), maybe refers, heads
-// and ranges, props.
+// Finds the sections without a directory: index, filter (if there are blocks), maybe parts,
+// summary, refers, heads and ranges, props.
 void TableParts::ScanSections(uint64_t offset) {
   ranges_lost_ = true;
   if (offset == 0) return;

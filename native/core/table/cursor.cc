@@ -29,7 +29,7 @@ TableCursor::TableCursor(std::shared_ptr<TableReader> table,
 
 void TableCursor::SeekToFirst() {
   status_ = Status::Ok();
-  if (index().blocks() == 0) return Clear();
+  if (blocks() == 0) return Clear();
   if (!EnterBlock(0)) return;
   walker_.SeekToFirst();
   FindForward();
@@ -37,16 +37,17 @@ void TableCursor::SeekToFirst() {
 
 void TableCursor::SeekToLast() {
   status_ = Status::Ok();
-  if (index().blocks() == 0) return Clear();
-  if (!EnterBlock(index().blocks() - 1)) return;
+  if (blocks() == 0) return Clear();
+  if (!EnterBlock(blocks() - 1)) return;
   walker_.SeekToLast();
   FindBackward();
 }
 
 void TableCursor::Seek(Slice key, uint64_t trailer) {
   status_ = Status::Ok();
-  const uint32_t block = table_->FindBlock(key, trailer);
-  if (block == index().blocks()) return Clear();
+  uint32_t block;
+  if (!FindBlock(key, trailer, &block)) return;
+  if (block == blocks()) return Clear();
   if (!EnterBlock(block)) return;
   walker_.Seek(key, trailer);
   FindForward();
@@ -54,8 +55,9 @@ void TableCursor::Seek(Slice key, uint64_t trailer) {
 
 void TableCursor::SeekBefore(Slice key) {
   status_ = Status::Ok();
-  const uint32_t block = table_->FindBlock(key, kTrailerFirst);
-  if (block == index().blocks()) return SeekToLast();
+  uint32_t block;
+  if (!FindBlock(key, kTrailerFirst, &block)) return;
+  if (block == blocks()) return SeekToLast();
   if (!EnterBlock(block)) return;
   walker_.SeekBefore(key);
   FindBackward();
@@ -76,7 +78,7 @@ void TableCursor::Prev() {
 void TableCursor::FindForward() {
   while (!CopyEntry()) {
     if (!status_.ok()) return;
-    if (block_ + 1 >= index().blocks()) return Clear();
+    if (block_ + 1 >= blocks()) return Clear();
     if (!EnterBlock(block_ + 1)) return;
     walker_.SeekToFirst();
   }
@@ -94,7 +96,7 @@ void TableCursor::FindBackward() {
 // Copies the walker's entry. Returns false at the end of the block, or if the block is damaged.
 bool TableCursor::CopyEntry() {
   if (!walker_.valid()) {
-    if (walker_.damaged()) Fail(table_->DamagedBlock(block_));
+    if (walker_.damaged()) Fail(table_->DamagedBlock(part().block_offset(block_)));
     return false;
   }
   valid_ = true;
@@ -109,6 +111,16 @@ void TableCursor::Clear() {
   walker_.Detach();
   pin_.Release();
   block_ = kNoBlock;
+}
+
+inline bool TableCursor::FindBlock(Slice key, uint64_t trailer, uint32_t* block) {
+  const CacheFill fill = options_.fill_cache ? CacheFill::kAlways : CacheFill::kNever;
+  Status status = table_->parts_.Seek(key, trailer, options_.tier, fill, &pins_, block);
+  if (status.ok()) return true;
+  // The part of the current block may be gone.
+  Clear();
+  Fail(std::move(status));
+  return false;
 }
 
 bool TableCursor::EnterBlock(uint32_t block) {
@@ -135,7 +147,7 @@ bool TableCursor::EnterBlock(uint32_t block) {
 // A large block is not read ahead: it is read directly to its final place, which saves a copy.
 bool TableCursor::ReadsAhead(uint32_t block) const {
   if (options_.readahead_bytes == 0 || consecutive_blocks_ < kBlocksBeforeReadahead) return false;
-  if (index().block_bytes(block) >= kLongBlockBytes) return false;
+  if (part().block_bytes(block) >= kLongBlockBytes) return false;
   return options_.tier == ReadTier::kMayBlock ||
          (options_.tier == ReadTier::kNoWait && !readahead_blocked_);
 }
@@ -145,8 +157,8 @@ bool TableCursor::ReadsAhead(uint32_t block) const {
 uint32_t TableCursor::BlocksWanted() const {
   const uint64_t entries = table_->properties_.entries;
   if (options_.entries_wanted == 0 || options_.entries_wanted >= entries) return UINT32_MAX;
-  const auto left = static_cast<int64_t>(options_.entries_wanted * index().blocks() / entries) -
-                    consecutive_blocks_;
+  const auto left =
+      static_cast<int64_t>(options_.entries_wanted * blocks() / entries) - consecutive_blocks_;
   return left < -kShortScanBlocks ? UINT32_MAX : static_cast<uint32_t>(std::max<int64_t>(left, 1));
 }
 
@@ -159,17 +171,18 @@ CacheFill TableCursor::Fill() const {
 // Returns true, and subtracts nothing, if the block is larger.
 bool TableCursor::ExceedsNoWaitLimit(uint32_t block) {
   if (options_.tier != ReadTier::kNoWait) return false;
-  const size_t size = index().block_bytes(block);
+  const size_t size = part().block_bytes(block);
   if (size > no_wait_bytes_left_) return true;
   no_wait_bytes_left_ -= size;
   return false;
 }
 
 Status TableCursor::Load(uint32_t block) {
+  VARVE_TRY(table_->parts_.Enter(block, options_.tier, Fill(), &pins_));
   // Before the first block the subtraction wraps around.
   const uint32_t next = options_.reverse ? block - 1 : block + 1;
-  if (next < index().blocks()) table_->slots_->PrefetchBlock(next);
-  pin_ = table_->slots_->Find(block);
+  if (part().Has(next)) part().slots().PrefetchBlock(next);
+  pin_ = part().slots().Find(block);
   if (pin_) return Status::Ok();
   if (ExceedsNoWaitLimit(block)) {
     table_->counters_->would_block.fetch_add(1, std::memory_order_relaxed);
@@ -180,17 +193,18 @@ Status TableCursor::Load(uint32_t block) {
     // Some of the larger range is not in the page cache, but this block may be.
     if (!status.IsWouldBlock()) return status;
   }
-  return table_->FetchBlock(block, options_.tier, Fill(), &pin_);
+  return table_->FetchBlock(part(), block, options_.tier, Fill(), &pin_);
 }
 
 Status TableCursor::LoadAhead(uint32_t block) {
   if (!IsAhead(block)) VARVE_TRY(ReadAhead(block));
   VARVE_ASSERT(IsAhead(block));
-  const char* const bytes =
-      ahead_.get() + (index().block_offset(block) - index().block_offset(ahead_first_));
+  const uint64_t offset = part().block_offset(block);
+  const Slice bytes(ahead_.get() + (offset - part().block_offset(ahead_first_)),
+                    part().block_bytes(block));
   Block parsed;
-  VARVE_TRY(table_->AdoptBlock(block, bytes, nullptr, options_.tier, Fill(), &parsed));
-  pin_ = table_->slots_->Insert(block, std::move(parsed), Fill());
+  VARVE_TRY(table_->AdoptBlock(offset, bytes, nullptr, options_.tier, Fill(), &parsed));
+  pin_ = part().slots().Insert(block, std::move(parsed), Fill());
   table_->CountMiss(block, Fill());
   return Status::Ok();
 }
@@ -205,10 +219,10 @@ Status TableCursor::ReadAhead(uint32_t block) {
                  options_.readahead_bytes);
   uint32_t first = block, end = block + 1;
   const auto bytes = [this](uint32_t from, uint32_t to) {
-    return static_cast<size_t>(index().block_offset(to) - index().block_offset(from));
+    return static_cast<size_t>(part().block_offset(to) - part().block_offset(from));
   };
-  while (options_.reverse && first > 0 && bytes(first - 1, end) <= window_) --first;
-  while (!options_.reverse && end < index().blocks() && bytes(first, end + 1) <= window_) ++end;
+  while (options_.reverse && first > part().first() && bytes(first - 1, end) <= window_) --first;
+  while (!options_.reverse && end < part().end() && bytes(first, end + 1) <= window_) ++end;
   if (const uint32_t most = BlocksWanted(); end - first > most) {
     if (options_.reverse) first = end - most;
     end = first + most;
@@ -220,7 +234,7 @@ Status TableCursor::ReadAhead(uint32_t block) {
     ahead_capacity_ = size;
   }
   const bool waits = options_.tier == ReadTier::kMayBlock;
-  Status status = table_->ReadRange(index().block_offset(first), size, options_.tier, ahead_.get());
+  Status status = table_->ReadRange(part().block_offset(first), size, options_.tier, ahead_.get());
   if (!status.ok()) {
     // The end of the last range is kept, so that the next attempt continues from there.
     ahead_first_ = ahead_end_ = options_.reverse ? block + 1 : block;
@@ -241,13 +255,11 @@ Status TableCursor::ReadAhead(uint32_t block) {
 // Asks the system to start reading the next range.
 void TableCursor::AdviseNext() const {
   const uint64_t size = std::min(window_ * 2, options_.readahead_bytes);
-  const uint64_t data = index().block_offset(0);
-  const uint64_t start = index().block_offset(ahead_first_), end = index().block_offset(ahead_end_);
-  if (!options_.reverse && ahead_end_ < index().blocks()) {
-    const uint64_t left = index().block_offset(index().blocks()) - end;
-    table_->file_->AdviseSequential(end, std::min(size, left));
+  const uint64_t start = part().block_offset(ahead_first_), end = part().block_offset(ahead_end_);
+  if (!options_.reverse && ahead_end_ < blocks()) {
+    table_->file_->AdviseSequential(end, std::min(size, table_->layout_.data_end() - end));
   } else if (options_.reverse && ahead_first_ > 0) {
-    const uint64_t length = std::min(size, start - data);
+    const uint64_t length = std::min(size, start - kTableHeaderBytes);
     table_->file_->AdviseSequential(start - length, length);
   }
 }

@@ -25,7 +25,11 @@ class TableCursor final : public Cursor {
  private:
   static constexpr uint32_t kNoBlock = UINT32_MAX;
 
-  const TableIndex& index() const { return table_->index_; }
+  uint32_t blocks() const { return table_->parts_.blocks(); }
+  // The part of the index that has the current block.
+  const IndexPart& part() const { return *pins_.part; }
+  // Sets *block as PartReader::Seek does. Returns false after an error.
+  bool FindBlock(Slice key, uint64_t trailer, uint32_t* block);
   // Attaches the walker to a block. Returns false after an error.
   bool EnterBlock(uint32_t block);
   Status Load(uint32_t block);
@@ -46,6 +50,7 @@ class TableCursor final : public Cursor {
   const std::shared_ptr<TableReader> table_;
   TableReader::CursorOptions options_;
   uint32_t block_ = kNoBlock;
+  IndexPins pins_;
   BlockPin pin_;
   BlockWalker walker_;
   // The last loaded block, and the number of consecutive blocks before it. They are kept after a
@@ -57,7 +62,7 @@ class TableCursor final : public Cursor {
   bool readahead_blocked_ = false;  // the last attempt to read ahead has failed
   // How many bytes may still be read with kNoWait, until the tier is set again.
   size_t no_wait_bytes_left_ = TableReader::kNoWaitBytesMax;
-  // Blocks [ahead_first_, ahead_end_) as they are in the file.
+  // Blocks [ahead_first_, ahead_end_) as they are in the file. One part of the index has them all.
   uint32_t ahead_first_ = 0, ahead_end_ = 0;
   std::unique_ptr<char[]> ahead_;
   size_t ahead_capacity_ = 0;

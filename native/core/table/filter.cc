@@ -5,27 +5,23 @@
 #include <cmath>
 
 #include "core/util/coding.h"
-#include "core/util/prefetch.h"
 
 namespace varve {
 namespace {
 
-constexpr size_t kHeaderBytes = 8;
-constexpr size_t kLineBytes = 64;
-constexpr uint32_t kProbesMax = 16;
 constexpr double kBitsPerKeyMax = 64;
 // How many lines ahead of the current one are loaded during construction.
 constexpr size_t kAhead = 16;
 constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
 
-inline size_t LineOf(uint64_t hash, uint32_t lines) {
-  return static_cast<size_t>(((hash >> 32) * lines) >> 32) * kLineBytes;
+inline size_t LineOffset(uint64_t hash, uint32_t lines) {
+  return Filter::LineOf(hash, lines) * Filter::kLineBytes;
 }
 
 // Fewer than the usual bits × ln 2, because lines fill unevenly and more probes make full ones
 // worse.
 uint32_t ProbesFor(double bits_per_key) {
-  return std::clamp(static_cast<uint32_t>(std::lround(bits_per_key * 0.6)), 1u, kProbesMax);
+  return std::clamp(static_cast<uint32_t>(std::lround(bits_per_key * 0.6)), 1u, Filter::kProbesMax);
 }
 
 void SetBits(char* line, uint64_t hash, uint32_t probes) {
@@ -49,18 +45,19 @@ std::string FilterBuilder::Finish() {
   std::string section;
   if (hashes_.empty()) return section;
   const double bits = std::ceil(static_cast<double>(hashes_.size()) * bits_per_key_);
-  const double lines_wanted = std::min(std::ceil(bits / (kLineBytes * 8)), double{UINT32_MAX});
+  const double lines_wanted =
+      std::min(std::ceil(bits / (Filter::kLineBytes * 8)), double{UINT32_MAX});
   const auto lines = static_cast<uint32_t>(lines_wanted);
   const uint32_t probes = ProbesFor(bits_per_key_);
   PutFixed32(&section, lines);
   PutFixed32(&section, probes);
-  section.resize(kHeaderBytes + size_t{lines} * kLineBytes);
-  char* const first = section.data() + kHeaderBytes;
+  section.resize(Filter::kHeaderBytes + size_t{lines} * Filter::kLineBytes);
+  char* const first = section.data() + Filter::kHeaderBytes;
   for (size_t i = 0; i < hashes_.size(); ++i) {
     if (i + kAhead < hashes_.size()) {
-      __builtin_prefetch(first + LineOf(hashes_[i + kAhead], lines), 1);
+      __builtin_prefetch(first + LineOffset(hashes_[i + kAhead], lines), 1);
     }
-    SetBits(first + LineOf(hashes_[i], lines), hashes_[i], probes);
+    SetBits(first + LineOffset(hashes_[i], lines), hashes_[i], probes);
   }
   hashes_.clear();
   return section;
@@ -87,20 +84,17 @@ Status Filter::Parse(Slice section, Filter* filter) {
 }
 
 bool Filter::MayContain(uint64_t hash) const {
-  if (line_count_ == 0) return true;
-  const char* line = lines_ + LineOf(hash, line_count_);
+  return line_count_ == 0 || LineMayContain(lines_ + LineOffset(hash, line_count_), hash, probes_);
+}
+
+bool Filter::LineMayContain(const char* line, uint64_t hash, uint32_t probes) {
   // All probes are made, because leaving at the first zero costs more by mispredicted branches.
   int all = 1;
-  for (uint32_t i = 0; i < probes_; ++i) {
+  for (uint32_t i = 0; i < probes; ++i) {
     hash *= kGoldenRatio;
     all &= line[hash >> 58] >> (hash >> 55 & 7);
   }
   return (all & 1) != 0;
-}
-
-void Filter::Prefetch(uint64_t hash) const {
-  if (line_count_ == 0) return;
-  PrefetchBytes(lines_ + LineOf(hash, line_count_), kLineBytes);
 }
 
 }  // namespace varve

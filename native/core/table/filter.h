@@ -30,10 +30,20 @@ class FilterBuilder {
 // Reads a section, whose bytes must outlive it. An empty section matches every key.
 class Filter {
  public:
+  static constexpr size_t kHeaderBytes = 8;
+  static constexpr size_t kLineBytes = 64;
+  static constexpr uint32_t kProbesMax = 16;
+
+  // MayContain in two steps, for a reader that has only some of the lines.
+  static uint32_t LineOf(uint64_t hash, uint32_t lines) {
+    return static_cast<uint32_t>(((hash >> 32) * lines) >> 32);
+  }
+  static bool LineMayContain(const char* line, uint64_t hash, uint32_t probes);
+
   Filter() = default;
   static Status Parse(Slice section, Filter* filter);
   bool MayContain(uint64_t hash) const;
-  void Prefetch(uint64_t hash) const;  // starts loading the key's line
+  uint32_t probes() const { return probes_; }
 
  private:
   const char* lines_ = nullptr;

@@ -20,6 +20,8 @@
 // optional section is ignored.
 //   "index"   required               see below
 //   "filter"  optional               filter.h
+//   "parts"   optional               parts.h: the index once more, in parts that take one read each
+//   "summary" optional               parts.h
 //   "refers"  required when present  one byte, 1: the table has references (table/entry.h)
 //   "heads"   required when present  one byte, 1: the table has heads of collections
 //   "ranges"  required when present  range_tombstones.h
@@ -29,8 +31,7 @@
 // padding to a multiple of 8 bytes · n × fixed64 KeyPrefix(separator key, common prefix) ·
 // (n+1) × fixed64 block offset (the last one is the end of the last block) ·
 // (n+1) × fixed32 offset into the following bytes · separators (key, then fixed64 trailer).
-// Separator i is >= the last entry of block i and < the first entry of block i + 1. The index is
-// used as it is stored, so that loading it takes one read and one checksum.
+// Separator i is >= the last entry of block i and < the first entry of block i + 1.
 #pragma once
 
 #include <cstdint>
@@ -53,6 +54,7 @@ enum class TablePart : uint8_t {
   kBlock = 2,
   kDirectory = 3,
   kFooter = 4,
+  kPart = 5,
   kSection = 16
 };
 

@@ -164,8 +164,19 @@ uint32_t TableIndex::Find(Near group, Slice key, uint64_t trailer) const {
   uint32_t low = group.first;
   low += static_cast<uint32_t>(
       CountBelow(prefixes_ + low, std::min(kGroupBlocks, blocks_ - low), group.prefix));
-  const Run* run = RunAt(low, group.prefix);
-  uint32_t high = run ? run->high : RunEnd(prefixes_, group.prefix, low, blocks_);
+  return FindFrom(low, group.prefix, key, trailer);
+}
+
+uint32_t TableIndex::FindInShort(Slice key, uint64_t trailer) const {
+  const uint64_t prefix = KeyPrefix(key, common_);
+  const auto low = static_cast<uint32_t>(CountBelow(prefixes_, blocks_, prefix));
+  return FindFrom(low, prefix, key, trailer);
+}
+
+uint32_t TableIndex::FindAmongEqual(uint32_t low, uint64_t prefix, Slice key,
+                                    uint64_t trailer) const {
+  const Run* run = RunAt(low, prefix);
+  uint32_t high = run ? run->high : RunEnd(prefixes_, prefix, low, blocks_);
   if (run) {
     const uint64_t word = KeyPrefix(key, Slice(separator_key(low).data(), run->common_bytes));
     low += static_cast<uint32_t>(CountBelow(inner_.data() + low, high - low, word));

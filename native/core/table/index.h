@@ -1,5 +1,5 @@
-// TableIndex: finds the block that may contain a key. table/format.h specifies its bytes, which are
-// used as they are stored.
+// TableIndex: finds the block that may contain a key. table/format.h specifies its bytes. A reader
+// has one for each part of a table's index, and one for their summary (table/parts.h).
 //
 // Thread safety: a TableIndex never changes after Parse; any thread may use it.
 #pragma once
@@ -24,8 +24,7 @@ class TableIndexBuilder {
   // Returns kTooLarge if the separators exceed the limits of the format.
   Status Finish(uint64_t data_end, std::string* section);
   size_t SizeEstimate() const;
-
- private:
+  // Whether this block may be added next.
   bool Follows(uint64_t offset, Slice key, uint64_t trailer) const {
     if (offsets_.empty()) return true;
     const size_t start = ends_.size() == 1 ? 0 : ends_[ends_.size() - 2];
@@ -35,6 +34,7 @@ class TableIndexBuilder {
            CompareEntries(last_key, DecodeFixed64(separators_.data() + end), key, trailer) < 0;
   }
 
+ private:
   std::vector<uint64_t> offsets_;
   std::vector<size_t> ends_;  // the end of each separator in separators_
   std::string separators_;
@@ -62,8 +62,12 @@ class TableIndex {
     return Slice(separators_ + start, ends_[block + 1] - start - sizeof(uint64_t));
   }
   uint64_t separator_trailer(uint32_t block) const;
+  // The offset of the separator among all separators. For blocks() it is their size.
+  uint32_t separator_offset(uint32_t block) const { return ends_[block]; }
   // The first block whose separator is >= (key, trailer), or blocks() if there is none.
   uint32_t Find(Slice key, uint64_t trailer) const { return Find(Approach(key), key, trailer); }
+  // Find for an index whose prefixes are in the processor's cache.
+  uint32_t FindInShort(Slice key, uint64_t trailer) const;
 
   // Find in two steps, between which the caller can do other work. Approach reads a summary that is
   // small enough for the processor's cache, and starts loading the part of the index that follows.
@@ -88,6 +92,12 @@ class TableIndex {
     uint32_t low, high, common_bytes;
   };
 
+  // The rest of a search. `low` is the first block whose prefix is not below that of the key.
+  uint32_t FindFrom(uint32_t low, uint64_t prefix, Slice key, uint64_t trailer) const {
+    if (low == blocks_ || prefixes_[low] != prefix) return low;
+    return FindAmongEqual(low, prefix, key, trailer);
+  }
+  uint32_t FindAmongEqual(uint32_t low, uint64_t prefix, Slice key, uint64_t trailer) const;
   void IndexRuns();
   // The long run that begins at this block and has this prefix, or null.
   const Run* RunAt(uint32_t low, uint64_t prefix) const;

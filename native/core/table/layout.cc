@@ -14,10 +14,7 @@ constexpr size_t kFooterVersionAt = 40;
 constexpr size_t kFooterChecksumAt = kTableFooterBytes - kTableMagicBytes - kTableChecksumBytes;
 
 Status ReadExactly(const File& file, uint64_t offset, size_t size, char* to) {
-  size_t read = 0;
-  Status status = file.ReadAt(offset, size, to, &read);
-  if (status.ok() && read != size) status = Status::Corruption("the table is cut short");
-  return status.At(file.path(), offset);
+  return ReadTableBytes(file, offset, size, true, to);
 }
 
 // Verifies `bytes`, which its checksum follows, with the file id that the structure itself
@@ -119,11 +116,13 @@ int TableLayout::Find(Slice name) const {
   return -1;
 }
 
-void AlignedBytes::Allocate(size_t size, size_t lead) {
-  constexpr size_t kBorder = 64;
-  memory_ = std::make_unique_for_overwrite<char[]>(size + kBorder);
-  const auto start = reinterpret_cast<uintptr_t>(memory_.get()) + lead;
-  skip_ = (kBorder - start % kBorder) % kBorder;
+Status ReadTableBytes(const File& file, uint64_t offset, size_t size, bool may_wait, char* to) {
+  size_t read = 0;
+  Status status =
+      may_wait ? file.ReadAt(offset, size, to, &read) : file.ReadAtNoWait(offset, size, to, &read);
+  if (status.IsWouldBlock()) return status;
+  if (status.ok() && read != size) status = Status::Corruption("the table is cut short");
+  return status.At(file.path(), offset);
 }
 
 void PutTableChecksum(const crc32c::Seed& seed, uint8_t kind, uint64_t offset, std::string* to) {
@@ -176,7 +175,7 @@ Status ReadTableLayout(const File& file, const FileId& id, TableLayout* layout) 
   const size_t size = layout->directory_size;
   const uint64_t offset = layout->directory_offset;
   AlignedBytes bytes;
-  bytes.Allocate(size + kTableChecksumBytes, 0);
+  bytes.Allocate(size + kTableChecksumBytes);
   VARVE_TRY(ReadExactly(file, offset, size + kTableChecksumBytes, bytes.data()));
   const uint8_t kind = KindOf(TablePart::kDirectory);
   if (crc32c::Seed(id).Of(kind, offset, bytes.data(), size) != DecodeFixed32(bytes.data() + size)) {
@@ -186,14 +185,19 @@ Status ReadTableLayout(const File& file, const FileId& id, TableLayout* layout) 
 }
 
 Status ReadTableSection(const File& file, const crc32c::Seed& seed, const TableLayout& layout,
-                        int number, size_t lead, AlignedBytes* bytes) {
+                        int number, AlignedBytes* bytes) {
   const TableSection& section = layout.sections[static_cast<size_t>(number)];
-  bytes->Allocate(section.size + kTableChecksumBytes, lead);
+  bytes->Allocate(section.size + kTableChecksumBytes);
   PopulatePages(bytes->data(), section.size);
   VARVE_TRY(ReadExactly(file, section.offset, section.size + kTableChecksumBytes, bytes->data()));
+  return CheckTableSection(file, seed, layout, number, bytes->data());
+}
+
+Status CheckTableSection(const File& file, const crc32c::Seed& seed, const TableLayout& layout,
+                         int number, const char* bytes) {
+  const TableSection& section = layout.sections[static_cast<size_t>(number)];
   const auto kind = static_cast<uint8_t>(KindOf(TablePart::kSection) + number);
-  if (seed.Of(kind, section.offset, bytes->data(), section.size) !=
-      DecodeFixed32(bytes->data() + section.size)) {
+  if (seed.Of(kind, section.offset, bytes, section.size) != DecodeFixed32(bytes + section.size)) {
     return Status::Corruption("bad checksum of section \"" + section.name + "\"")
         .At(file.path(), section.offset);
   }

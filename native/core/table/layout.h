@@ -42,16 +42,15 @@ struct TableLayout {
   int Find(Slice name) const;
 };
 
-// Memory for `size` bytes, of which the byte at offset `lead` is aligned to 64 bytes.
+// Memory that is aligned to 8 bytes.
 class AlignedBytes {
  public:
-  void Allocate(size_t size, size_t lead);
-  char* data() { return memory_.get() + skip_; }
-  Slice bytes(size_t size) const { return Slice(memory_.get() + skip_, size); }
+  void Allocate(size_t size) { memory_ = std::make_unique_for_overwrite<char[]>(size); }
+  char* data() { return memory_.get(); }
+  Slice bytes(size_t size) const { return Slice(memory_.get(), size); }
 
  private:
   std::unique_ptr<char[]> memory_;
-  size_t skip_ = 0;
 };
 
 std::string EncodeTableHeader(const FileId& id);
@@ -62,6 +61,11 @@ void PutTableChecksum(const crc32c::Seed& seed, uint8_t kind, uint64_t offset, s
 // Reads and verifies header, footer and directory. Every error names its place.
 Status ReadTableLayout(const File& file, const FileId& id, TableLayout* layout);
 Status ReadTableSection(const File& file, const crc32c::Seed& seed, const TableLayout& layout,
-                        int number, size_t lead, AlignedBytes* bytes);
+                        int number, AlignedBytes* bytes);
+// Verifies a section that was read with its checksum.
+Status CheckTableSection(const File& file, const crc32c::Seed& seed, const TableLayout& layout,
+                         int number, const char* bytes);
+// Reads exactly `size` bytes, without verifying them. kWouldBlock: it may not wait, but would have to.
+Status ReadTableBytes(const File& file, uint64_t offset, size_t size, bool may_wait, char* to);
 
 }  // namespace varve

@@ -11,25 +11,39 @@ void TableProbes::Add(const TableReader* table, const LookupKey* key, LookupResu
                       bool* blocked) {
   VARVE_ASSERT(count_ < kMax);
   table->Prefetch(key->hash);
-  probes_[count_++] = {table, key, result, blocked, {}, 0, BlockPin()};
+  Probe& probe = probes_[count_++];
+  probe.table = table;
+  probe.key = key;
+  probe.result = result;
+  probe.blocked = blocked;
 }
 
 // Keeps the lookups whose keys may be in their table according to the filter.
 void TableProbes::FindBlocks() {
   size_t left = 0;
   for (size_t i = 0; i < count_; ++i) {
-    const Probe& probe = probes_[i];
-    const TableReader& table = *probe.table;
-    if (!table.MayHold(*probe.key, probe.result)) continue;
-    const TableIndex::Near group = table.index_.Approach(probe.key->key);
-    probes_[left++] = {probe.table, probe.key, probe.result, probe.blocked, group, 0, BlockPin()};
+    const Probe& added = probes_[i];
+    const PartReader::Match match = added.table->MayHold(*added.key, added.result);
+    if (match == PartReader::Match::kNo) continue;
+    Probe& probe = probes_[left++];
+    probe.table = added.table;
+    probe.key = added.key;
+    probe.result = added.result;
+    probe.blocked = added.blocked;
+    probe.match = match;
+    const LookupKey& key = *probe.key;
+    if (match == PartReader::Match::kMaybe &&
+        probe.table->parts_.PinCached(key.key, SeekTrailer(key.sequence), &probe.pins)) {
+      probe.group = probe.pins.part->Approach(key.key);
+    }
   }
   count_ = left;
   for (size_t i = 0; i < count_; ++i) {
     Probe& probe = probes_[i];
-    const TableReader& table = *probe.table;
-    probe.block = table.index_.Find(probe.group, probe.key->key, SeekTrailer(probe.key->sequence));
-    table.slots_->PrefetchSlots(probe.block, 1);
+    if (!probe.pins.part) continue;
+    const IndexPart& part = *probe.pins.part;
+    probe.block = part.Find(probe.group, probe.key->key, SeekTrailer(probe.key->sequence));
+    part.slots().PrefetchSlots(probe.block, 1);
   }
 }
 
@@ -37,14 +51,28 @@ void TableProbes::FindBlocks() {
 void TableProbes::PinBlocks() {
   std::array<bool, kMax> cached;
   for (size_t i = 0; i < count_; ++i) {
-    const TableReader& table = *probes_[i].table;
-    cached[i] =
-        probes_[i].block < table.index_.blocks() && table.slots_->PrefetchBlock(probes_[i].block);
+    const Probe& probe = probes_[i];
+    const PartPin<IndexPart>& part = probe.pins.part;
+    cached[i] = part && part->Has(probe.block) && part->slots().PrefetchBlock(probe.block);
   }
   for (size_t i = 0; i < count_; ++i) {
     Probe& probe = probes_[i];
-    if (cached[i]) probe.pin = probe.table->slots_->Find(probe.block);
+    if (cached[i]) probe.pin = probe.pins.part->slots().Find(probe.block);
   }
+}
+
+inline Status TableProbes::Finish(Probe* probe, ReadTier tier) {
+  const TableReader& table = *probe->table;
+  const bool has_filter = table.parts_.has_filter();
+  if (probe->pins.part) {
+    return table.GetFrom(&probe->pins, probe->block, std::move(probe->pin), *probe->key, has_filter,
+                         tier, probe->result);
+  }
+  // Get, because an earlier lookup of this run may have loaded the filter part.
+  if (probe->match == PartReader::Match::kNotCached) {
+    return table.Get(*probe->key, tier, probe->result);
+  }
+  return table.Search(*probe->key, has_filter, tier, probe->result);
 }
 
 Status TableProbes::Run(ReadTier tier) {
@@ -57,14 +85,14 @@ Status TableProbes::Run(ReadTier tier) {
   Status status;
   for (size_t i = 0; i < count_; ++i) {
     Probe& probe = probes_[i];
-    if (!status.ok()) {
+    if (status.ok()) {
+      Status found = Finish(&probe, tier);
+      *probe.blocked = found.IsWouldBlock();
+      if (!*probe.blocked && !found.ok()) status = std::move(found);
+    } else {
       probe.pin.Release();
-      continue;
     }
-    Status found =
-        probe.table->GetFrom(probe.block, std::move(probe.pin), *probe.key, tier, probe.result);
-    *probe.blocked = found.IsWouldBlock();
-    if (!*probe.blocked) status = std::move(found);
+    probe.pins.Release();
   }
   count_ = 0;
   return status;

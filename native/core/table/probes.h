@@ -29,6 +29,8 @@ class TableProbes {
     const LookupKey* key;
     LookupResult* result;
     bool* blocked;
+    PartReader::Match match;
+    IndexPins pins;  // without a part, the lookup takes no further step before Finish
     TableIndex::Near group;
     uint32_t block;
     BlockPin pin;
@@ -36,6 +38,7 @@ class TableProbes {
 
   void FindBlocks();
   void PinBlocks();
+  static Status Finish(Probe* probe, ReadTier tier);
 
   std::array<Probe, kMax> probes_;
   size_t count_ = 0;

@@ -11,8 +11,10 @@
 namespace varve {
 namespace {
 
-constexpr size_t kFilterLead = 8;  // aligns the filter's lines to cache lines
 constexpr size_t kStackBlockBytesMax = 16 << 10;
+// With these steps the score stays high only if over four in five keys are found. Then a filter
+// part costs more reads than it saves.
+constexpr int kScoreOfFound = 1, kScoreOfAbsent = -4, kScoreToSkipFilter = 8, kScoreMax = 32;
 
 void Increment(std::atomic<uint64_t>* counter, uint64_t by = 1) {
   counter->fetch_add(by, std::memory_order_relaxed);
@@ -21,6 +23,16 @@ void Increment(std::atomic<uint64_t>* counter, uint64_t by = 1) {
 bool IsKnownSection(Slice name) {
   return name == "index" || name == "filter" || name == "refers" || name == "heads" ||
          name == "ranges" || name == "props";
+}
+
+// The place of the key between the bounds, from 0 to 1, if keys were spread evenly.
+double ShareBefore(const TableProperties& table, Slice key) {
+  const Slice common = CommonStart(table.key_first, table.key_last);
+  const uint64_t first = KeyPrefix(table.key_first, common);
+  const uint64_t last = KeyPrefix(table.key_last, common);
+  if (first >= last) return 0;
+  const uint64_t at = std::clamp(KeyPrefix(key, common), first, last);
+  return static_cast<double>(at - first) / static_cast<double>(last - first);
 }
 
 }  // namespace
@@ -59,124 +71,145 @@ Status TableReader::Load(std::shared_ptr<BlockCache> cache) {
     return Status::Unsupported("a table needs section \"" + section.name + "\"")
         .At(path_, layout_.directory_offset);
   }
-  VARVE_TRY(LoadSections());
-  cache_ = std::move(cache);
-  // Databases that share the cache have tables with the same numbers.
-  const uint64_t identity = number_ ^ DecodeFixed64(reinterpret_cast<const char*>(id_.data()));
-  slots_ = std::make_unique<BlockSlots>(cache_.get(), identity, index_.blocks());
-  return Status::Ok();
-}
-
-Status TableReader::LoadSections() {
-  const int index = layout_.Find("index"), properties = layout_.Find("props");
-  if (index < 0 || properties < 0) {
+  const int properties = layout_.Find("props");
+  if (layout_.Find("index") < 0 || properties < 0) {
     return Status::Corruption("a table without index or properties")
         .At(path_, layout_.directory_offset);
   }
-  const auto section = [this](int number) -> const TableSection& {
-    return layout_.sections[static_cast<size_t>(number)];
-  };
-  VARVE_TRY(ReadTableSection(*file_, seed_, layout_, index, 0, &index_bytes_));
-  VARVE_TRY(TableIndex::Parse(index_bytes_.bytes(section(index).size), kTableHeaderBytes,
-                              layout_.data_end(), &index_)
-                .At(path_, section(index).offset));
-  AlignedBytes bytes;
-  VARVE_TRY(ReadTableSection(*file_, seed_, layout_, properties, 0, &bytes));
-  VARVE_TRY(DecodeProperties(bytes.bytes(section(properties).size), &properties_)
-                .At(path_, section(properties).offset));
+  VARVE_TRY(LoadProperties(properties));
   if (const int ranges = layout_.Find("ranges"); ranges >= 0) VARVE_TRY(LoadRanges(ranges));
-  if (const int filter = layout_.Find("filter"); filter >= 0) VARVE_TRY(LoadFilter(filter));
-  return Status::Ok();
+  cache_ = std::move(cache);
+  // Databases that share the cache have tables with the same numbers.
+  const uint64_t identity = number_ ^ DecodeFixed64(reinterpret_cast<const char*>(id_.data()));
+  return parts_.Open(
+      {file_.get(), &seed_, &layout_, cache_.get(), identity, &counters_->would_block},
+      properties_.blocks);
 }
 
-Status TableReader::LoadFilter(int number) {
+Status TableReader::LoadProperties(int number) {
   const TableSection& section = layout_.sections[static_cast<size_t>(number)];
-  VARVE_TRY(ReadTableSection(*file_, seed_, layout_, number, kFilterLead, &filter_bytes_));
-  has_filter_ = section.size > 0;
-  return Filter::Parse(filter_bytes_.bytes(section.size), &filter_).At(path_, section.offset);
+  AlignedBytes bytes;
+  VARVE_TRY(ReadTableSection(*file_, seed_, layout_, number, &bytes));
+  return DecodeProperties(bytes.bytes(section.size), &properties_).At(path_, section.offset);
 }
 
 Status TableReader::LoadRanges(int number) {
   const TableSection& section = layout_.sections[static_cast<size_t>(number)];
   AlignedBytes bytes;
-  VARVE_TRY(ReadTableSection(*file_, seed_, layout_, number, 0, &bytes));
+  VARVE_TRY(ReadTableSection(*file_, seed_, layout_, number, &bytes));
   return RangeTombstones::Decode(bytes.bytes(section.size), &range_tombstones_)
       .At(path_, section.offset);
 }
 
-bool TableReader::MayHold(const LookupKey& key, LookupResult* result) const {
+inline void TableReader::CountFilterCheck(bool may_contain) const {
+  Increment(&counters_->filter_checks);
+  if (!may_contain) Increment(&counters_->filter_negatives);
+}
+
+PartReader::Match TableReader::MayHold(const LookupKey& key, LookupResult* result) const {
+  using enum PartReader::Match;
   if (!range_tombstones_.empty()) {
     result->covering =
         std::max(result->covering, range_tombstones_.Covering(key.key, key.sequence));
   }
-  if (!has_filter_) return true;
-  Increment(&counters_->filter_checks);
-  if (filter_.MayContain(key.hash)) return true;
-  Increment(&counters_->filter_negatives);
-  return false;
-}
-
-uint32_t TableReader::FindBlock(Slice key, uint64_t trailer) const {
-  const TableIndex::Near group = index_.Approach(key);
-  slots_->PrefetchSlots(group.first, TableIndex::kGroupBlocks);
-  const uint32_t block = index_.Find(group, key, trailer);
-  if (block < index_.blocks()) slots_->PrefetchBlock(block);
-  return block;
+  if (!parts_.has_filter()) return kMaybe;
+  const PartReader::Match match = parts_.MatchCached(key.hash);
+  if (match != kNotCached) CountFilterCheck(match == kMaybe);
+  return match;
 }
 
 Status TableReader::Get(const LookupKey& key, ReadTier tier, LookupResult* result) const {
-  if (!MayHold(key, result)) return Status::Ok();
-  const uint32_t block = FindBlock(key.key, SeekTrailer(key.sequence));
-  return GetFrom(block, BlockPin(), key, tier, result);
+  const PartReader::Match match = MayHold(key, result);
+  if (match == PartReader::Match::kNo) return Status::Ok();
+  if (match == PartReader::Match::kNotCached) return GetWithoutCachedFilter(key, tier, result);
+  return Search(key, parts_.has_filter(), tier, result);
 }
 
-Status TableReader::GetFrom(uint32_t block, BlockPin pin, const LookupKey& key, ReadTier tier,
-                            LookupResult* result) const {
+Status TableReader::GetWithoutCachedFilter(const LookupKey& key, ReadTier tier,
+                                           LookupResult* result) const {
+  const bool skips_filter = found_score_.load(std::memory_order_relaxed) >= kScoreToSkipFilter &&
+                            cache_ != nullptr && cache_->IsShortOfParts();
+  bool may_contain = true;
+  if (!skips_filter) {
+    VARVE_TRY(parts_.LoadAndMatch(key.hash, tier, &may_contain));
+    CountFilterCheck(may_contain);
+  }
+  if (may_contain) VARVE_TRY(Search(key, !skips_filter, tier, result));
+  // A step that another thread overwrites does no harm.
+  const int score = found_score_.load(std::memory_order_relaxed) +
+                    (result->decided() ? kScoreOfFound : kScoreOfAbsent);
+  found_score_.store(std::clamp(score, 0, kScoreMax), std::memory_order_relaxed);
+  return Status::Ok();
+}
+
+Status TableReader::Search(const LookupKey& key, bool is_matched, ReadTier tier,
+                           LookupResult* result) const {
+  IndexPins pins;
+  uint32_t block;
+  VARVE_TRY(
+      parts_.Seek(key.key, SeekTrailer(key.sequence), tier, CacheFill::kAlways, &pins, &block));
+  return GetFrom(&pins, block, BlockPin(), key, is_matched, tier, result);
+}
+
+Status TableReader::GetFrom(IndexPins* pins, uint32_t block, BlockPin pin, const LookupKey& key,
+                            bool is_matched, ReadTier tier, LookupResult* result) const {
   const uint64_t seek = SeekTrailer(key.sequence);
-  for (uint32_t at = block; at < index_.blocks(); ++at, pin.Release()) {
-    if (!pin) VARVE_TRY(ReadBlock(at, tier, CacheFill::kAlways, &pin));
+  for (uint32_t at = block; at < parts_.blocks(); ++at, pin.Release()) {
+    if (at != block) VARVE_TRY(parts_.Enter(at, tier, CacheFill::kAlways, pins));
+    const IndexPart& part = *pins->part;
+    if (!pin) VARVE_TRY(ReadBlock(part, at, tier, CacheFill::kAlways, &pin));
     uint64_t trailer;
     Slice value;
     const Block::Found found = pin.get()->Get(key.key, key.hash, seek, &trailer, &value);
-    if (found == Block::Found::kDamaged) return DamagedBlock(at);
+    if (found == Block::Found::kDamaged) return DamagedBlock(part.block_offset(at));
     if (found == Block::Found::kFound) {
       result->Decide(trailer, value);
       result->pin = std::move(pin);
       return Status::Ok();
     }
     // The versions of a key continue in the next block only if the separator has this key too.
-    if (found == Block::Found::kAbsent || index_.separator_key(at) != key.key) break;
+    if (found == Block::Found::kAbsent || part.separator_key(at) != key.key) break;
   }
-  if (has_filter_) Increment(&counters_->filter_false_positives);
+  if (is_matched) Increment(&counters_->filter_false_positives);
   return Status::Ok();
 }
 
-bool TableReader::MayReferTo(const LookupKey& key) const {
-  return properties_.referred_bytes > 0 && key.sequence >= properties_.sequence_first &&
-         key.sequence <= properties_.sequence_last &&
-         (!has_filter_ || filter_.MayContain(key.hash));
+Status TableReader::MayReferTo(const LookupKey& key, bool* may_refer) const {
+  *may_refer = properties_.referred_bytes > 0 && key.sequence >= properties_.sequence_first &&
+               key.sequence <= properties_.sequence_last;
+  if (!*may_refer || !parts_.has_filter()) return Status::Ok();
+  const PartReader::Match match = parts_.MatchCached(key.hash);
+  *may_refer = match != PartReader::Match::kNo;
+  // Keys come in order, so that neighbours share a block, but hardly ever a part of the filter.
+  if (match != PartReader::Match::kNotCached || cache_ == nullptr || cache_->IsShortOfParts()) {
+    return Status::Ok();
+  }
+  return parts_.LoadAndMatch(key.hash, ReadTier::kMayBlock, may_refer);
 }
 
-Status TableReader::ReadValue(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin,
-                              Slice* value) const {
-  VARVE_TRY(ReadBlock(block, tier, fill, pin));
+Status TableReader::ReadValue(const IndexPart& part, uint32_t block, ReadTier tier, CacheFill fill,
+                              BlockPin* pin, Slice* value) const {
+  VARVE_TRY(ReadBlock(part, block, tier, fill, pin));
   const char* const start = pin->get()->contents().data();
   BlockEntry entry;
   if (DecodeEntry(start, start + pin->get()->entries_end(), &entry) == nullptr ||
-      entry.trailer != index_.separator_trailer(block)) {
-    return DamagedBlock(block);
+      entry.trailer != part.separator_trailer(block)) {
+    return DamagedBlock(part.block_offset(block));
   }
   *value = entry.value;
   return Status::Ok();
 }
 
-Status TableReader::ReadBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const {
-  *pin = slots_->Find(block);
-  return *pin ? Status::Ok() : FetchBlock(block, tier, fill, pin);
+inline Status TableReader::ReadBlock(const IndexPart& part, uint32_t block, ReadTier tier,
+                                     CacheFill fill, BlockPin* pin) const {
+  *pin = part.slots().Find(block);
+  return *pin ? Status::Ok() : FetchBlock(part, block, tier, fill, pin);
 }
 
-Status TableReader::FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const {
-  const size_t size = index_.block_bytes(block);
+Status TableReader::FetchBlock(const IndexPart& part, uint32_t block, ReadTier tier, CacheFill fill,
+                               BlockPin* pin) const {
+  const uint64_t offset = part.block_offset(block);
+  const size_t size = part.block_bytes(block);
   if (tier == ReadTier::kCacheOnly || (tier == ReadTier::kNoWait && size > kNoWaitBytesMax)) {
     Increment(&counters_->would_block);
     return Status::WouldBlock();
@@ -188,12 +221,12 @@ Status TableReader::FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, Bl
     owner = AllocateBlock(size, LifeOf(fill));
   }
   char* const bytes = owner ? owner.get() : stack;
-  VARVE_TRY(ReadRange(index_.block_offset(block), size, tier, bytes));
+  VARVE_TRY(ReadRange(offset, size, tier, bytes));
   Increment(tier == ReadTier::kNoWait ? &counters_->blocks_from_page_cache
                                       : &counters_->blocks_from_disk);
   Block parsed;
-  VARVE_TRY(AdoptBlock(block, bytes, std::move(owner), tier, fill, &parsed));
-  *pin = slots_->Insert(block, std::move(parsed), fill);
+  VARVE_TRY(AdoptBlock(offset, Slice(bytes, size), std::move(owner), tier, fill, &parsed));
+  *pin = part.slots().Insert(block, std::move(parsed), fill);
   CountMiss(block, fill);
   return Status::Ok();
 }
@@ -201,7 +234,7 @@ Status TableReader::FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, Bl
 // A value file is not preloaded: its blocks serve one key each, and many of them may be garbage.
 void TableReader::CountMiss(uint32_t block, CacheFill fill) const {
   if (fill != CacheFill::kAlways || !preloader_ || properties_.values > 0) return;
-  if (!misses_.Add(block, index_.blocks())) return;
+  if (!misses_.Add(block, parts_.blocks())) return;
   const CacheStats cache = cache_->Stats();
   const uint64_t bytes =
       std::max(properties_.data_bytes, properties_.key_bytes + properties_.value_bytes);
@@ -210,50 +243,46 @@ void TableReader::CountMiss(uint32_t block, CacheFill fill) const {
 
 bool TableReader::Preload(uint32_t* next, char* buffer, size_t buffer_bytes) const {
   const uint32_t first = *next;
-  const uint64_t start = index_.block_offset(first);
+  IndexPins pins;
+  if (!parts_.Enter(first, ReadTier::kNoWait, CacheFill::kIfRoom, &pins).ok()) return false;
+  const IndexPart& part = *pins.part;
+  const uint64_t start = part.block_offset(first);
   uint32_t end = first;
-  while (end < index_.blocks() && index_.block_offset(end + 1) - start <= buffer_bytes) ++end;
+  while (end < part.end() && part.block_offset(end + 1) - start <= buffer_bytes) ++end;
   *next = std::max(end, first + 1);  // skips a block that is larger than the buffer
-  if (!ReadRange(start, index_.block_offset(end) - start, ReadTier::kNoWait, buffer).ok()) {
+  if (!ReadRange(start, part.block_offset(end) - start, ReadTier::kNoWait, buffer).ok()) {
     return false;
   }
   for (uint32_t block = first; block < end; ++block) {
-    if (slots_->Has(block)) continue;
-    const char* const bytes = buffer + (index_.block_offset(block) - start);
+    if (part.slots().Has(block)) continue;
+    const uint64_t offset = part.block_offset(block);
+    const Slice bytes(buffer + (offset - start), part.block_bytes(block));
     Block parsed;
-    if (!AdoptBlock(block, bytes, nullptr, ReadTier::kNoWait, CacheFill::kIfRoom, &parsed).ok()) {
+    if (!AdoptBlock(offset, bytes, nullptr, ReadTier::kNoWait, CacheFill::kIfRoom, &parsed).ok()) {
       return false;
     }
     Increment(&counters_->blocks_from_page_cache);
-    slots_->Insert(block, std::move(parsed), CacheFill::kIfRoom);
-    if (!slots_->Has(block)) return false;
+    part.slots().Insert(block, std::move(parsed), CacheFill::kIfRoom);
+    if (!part.slots().Has(block)) return false;
   }
-  return *next < index_.blocks();
+  return *next < parts_.blocks();
 }
 
 Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const {
-  size_t read = 0;
-  Status status = tier == ReadTier::kNoWait ? file_->ReadAtNoWait(offset, size, to, &read)
-                                            : file_->ReadAt(offset, size, to, &read);
-  if (status.IsWouldBlock()) {
-    Increment(&counters_->would_block);
-    return status;
-  }
-  if (status.ok() && read != size) status = Status::Corruption("the table is cut short");
-  if (!status.ok()) return status.At(path_, offset);
-  Increment(&counters_->block_bytes_read, size);
+  Status status = ReadTableBytes(*file_, offset, size, tier != ReadTier::kNoWait, to);
+  if (status.IsWouldBlock()) Increment(&counters_->would_block);
+  if (status.ok()) Increment(&counters_->block_bytes_read, size);
   return status;
 }
 
-Status TableReader::AdoptBlock(uint32_t block, const char* bytes, BlockMemory owner, ReadTier tier,
+Status TableReader::AdoptBlock(uint64_t offset, Slice bytes, BlockMemory owner, ReadTier tier,
                                CacheFill fill, Block* parsed) const {
-  const uint64_t offset = index_.block_offset(block);
-  const size_t size = index_.block_bytes(block) - kTableChecksumBytes;
-  const uint32_t checksum = seed_.Of(static_cast<uint8_t>(TablePart::kBlock), offset, bytes, size);
-  if (checksum != DecodeFixed32(bytes + size)) {
+  const Slice stored = bytes.substr(0, bytes.size() - kTableChecksumBytes);
+  const uint32_t checksum =
+      seed_.Of(KindOf(TablePart::kBlock), offset, stored.data(), stored.size());
+  if (checksum != DecodeFixed32(bytes.data() + stored.size())) {
     return Status::Corruption("bad checksum of a block").At(path_, offset);
   }
-  const Slice stored(bytes, size);
   if (tier == ReadTier::kNoWait && ContentsBytes(stored) > kNoWaitBytesMax) {
     Increment(&counters_->would_block);
     return Status::WouldBlock();
@@ -261,17 +290,36 @@ Status TableReader::AdoptBlock(uint32_t block, const char* bytes, BlockMemory ow
   return ParseTableBlock(stored, std::move(owner), LifeOf(fill), parsed).At(path_, offset);
 }
 
-Status TableReader::DamagedBlock(uint32_t block) const {
-  return Status::Corruption("a block is malformed").At(path_, index_.block_offset(block));
+Status TableReader::DamagedBlock(uint64_t offset) const {
+  return Status::Corruption("a block is malformed").At(path_, offset);
 }
 
 size_t TableReader::pinned_bytes() const {
-  return properties_.index_bytes + index_.own_bytes() + properties_.filter_bytes +
-         range_tombstones_.bytes() + (cache_ == nullptr ? 0 : index_.blocks() * sizeof(CacheSlot));
+  return sizeof(TableReader) + layout_.sections.size() * sizeof(TableSection) +
+         properties_.key_first.size() + properties_.key_last.size() + range_tombstones_.bytes() +
+         parts_.pinned_bytes();
 }
 
-uint64_t TableReader::ApproximateOffset(Slice key) const {
-  return index_.block_offset(index_.Find(key, kTrailerFirst)) - kTableHeaderBytes;
+Status TableReader::ApproximateOffset(Slice key, ReadTier tier, uint64_t* offset) const {
+  const uint64_t data_bytes = layout_.data_end() - kTableHeaderBytes;
+  *offset = key > properties_.key_last ? data_bytes : 0;
+  if (data_bytes == 0 || key <= properties_.key_first || key > properties_.key_last) {
+    return Status::Ok();
+  }
+  IndexPins pins;
+  uint32_t block;
+  Status status = parts_.Seek(key, kTrailerFirst, tier, CacheFill::kAlways, &pins, &block);
+  if (status.ok()) {
+    *offset = pins.part->block_offset(block) - kTableHeaderBytes;
+  } else if (pins.summary) {
+    const TableIndex& index = pins.summary->index();
+    const uint32_t part = pins.summary->PartFor(key, kTrailerFirst);
+    *offset = index.block_offset(part) + index.block_bytes(part) / 2 - kTableHeaderBytes;
+  } else {
+    *offset =
+        static_cast<uint64_t>(ShareBefore(properties_, key) * static_cast<double>(data_bytes));
+  }
+  return status;
 }
 
 }  // namespace varve

@@ -1,4 +1,4 @@
-// TableReader: one open table. The index and the filter stay in memory. Blocks come from the cache,
+// TableReader: one open table. Blocks, and the parts of the index and the filter, come from the cache,
 // the page cache or the disk, as the tier allows.
 //
 // Thread safety: any thread. The file is closed when the last shared_ptr to the reader is gone.
@@ -13,10 +13,9 @@
 #include "core/entry/cursor.h"
 #include "core/entry/range_tombstones.h"
 #include "core/file/file.h"
-#include "core/table/filter.h"
 #include "core/table/format.h"
-#include "core/table/index.h"
 #include "core/table/layout.h"
+#include "core/table/part_reader.h"
 #include "core/table/preloader.h"
 #include "core/util/assertion.h"
 
@@ -57,23 +56,21 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   static constexpr size_t kNoWaitBytesMax = 512 << 10;
 
   // Searches range tombstones, filter, index and block. Decides *result if the table has the key;
-  // otherwise only result->covering may change. kWouldBlock: `tier` does not allow to read the
-  // block.
+  // otherwise only result->covering may change. kWouldBlock: `tier` does not allow to read a
+  // part or the block.
   Status Get(const LookupKey& key, ReadTier tier, LookupResult* result) const;
 
   // Starts loading the memory that Get reads first for a key with this hash.
   void Prefetch(uint64_t hash) const {
-    if (has_filter_) filter_.Prefetch(hash);
+    if (parts_.has_filter()) parts_.PrefetchLine(hash);
   }
 
-  // index().Find, which also starts loading the block if it is cached.
-  uint32_t FindBlock(Slice key, uint64_t trailer) const;
-
-  // False if the table has no reference with this key and exactly this sequence.
-  bool MayReferTo(const LookupKey& key) const;
+  // Sets *may_refer to false if the table has no reference with this key and exactly this sequence.
+  // It may wait for the disk.
+  Status MayReferTo(const LookupKey& key, bool* may_refer) const;
   // Reads the only entry of a block of a value file. *pin keeps *value readable.
-  Status ReadValue(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin,
-                   Slice* value) const;
+  Status ReadValue(const IndexPart& part, uint32_t block, ReadTier tier, CacheFill fill,
+                   BlockPin* pin, Slice* value) const;
 
   struct CursorOptions {
     ReadTier tier = ReadTier::kMayBlock;
@@ -87,13 +84,14 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   std::unique_ptr<Cursor> NewCursor(const CursorOptions& options);
 
   const TableProperties& properties() const { return properties_; }
-  const TableIndex& index() const { return index_; }
+  const PartReader& parts() const { return parts_; }
   const RangeTombstones& range_tombstones() const { return range_tombstones_; }
   uint64_t number() const { return number_; }
   const std::string& path() const { return path_; }
-  size_t pinned_bytes() const;  // memory for index, filter, range tombstones and slots
-  // The number of bytes in data blocks before the first entry >= key.
-  uint64_t ApproximateOffset(Slice key) const;
+  size_t pinned_bytes() const;  // the memory outside of the cache
+  // Sets *offset to the number of bytes in data blocks before the first entry >= key. After an
+  // error, also kWouldBlock, it is a rougher estimate.
+  Status ApproximateOffset(Slice key, ReadTier tier, uint64_t* offset) const;
 
   // Reads the whole file and verifies checksums, the order of entries, bounds, counts, the filter,
   // which must match every key, and the properties. *bytes_done is the progress.
@@ -106,19 +104,24 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   friend class TableVerifier;
 
   Status Load(std::shared_ptr<BlockCache> cache);
-  Status LoadSections();
-  Status LoadFilter(int number);
+  Status LoadProperties(int number);
   Status LoadRanges(int number);
-  // Checks the range tombstones and the filter. Returns whether the table may contain the key
-  // itself.
-  bool MayHold(const LookupKey& key, LookupResult* result) const;
-  // The rest of Get, beginning with the key's block. `pin` has this block or is empty.
-  Status GetFrom(uint32_t block, BlockPin pin, const LookupKey& key, ReadTier tier,
-                 LookupResult* result) const;
+  // Checks the range tombstones, and the filter if the key's part of it is cached.
+  PartReader::Match MayHold(const LookupKey& key, LookupResult* result) const;
+  void CountFilterCheck(bool may_contain) const;
+  // The rest of Get after Match::kNotCached.
+  Status GetWithoutCachedFilter(const LookupKey& key, ReadTier tier, LookupResult* result) const;
+  // The rest of Get after the filter. `is_matched`: a filter has said that the key may be there.
+  Status Search(const LookupKey& key, bool is_matched, ReadTier tier, LookupResult* result) const;
+  // The rest of Search, beginning with the key's block. `pin` has this block or is empty.
+  Status GetFrom(IndexPins* pins, uint32_t block, BlockPin pin, const LookupKey& key,
+                 bool is_matched, ReadTier tier, LookupResult* result) const;
   // Returns the block from the cache, or reads it as the tier allows.
-  Status ReadBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const;
+  Status ReadBlock(const IndexPart& part, uint32_t block, ReadTier tier, CacheFill fill,
+                   BlockPin* pin) const;
   // Reads a block that is not in the cache, as the tier allows, and caches it as `fill` says.
-  Status FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const;
+  Status FetchBlock(const IndexPart& part, uint32_t block, ReadTier tier, CacheFill fill,
+                    BlockPin* pin) const;
   // Has the table preloaded after enough misses of point reads and short scans.
   void CountMiss(uint32_t block, CacheFill fill) const;
   // Caches the blocks from *next on that fit into the buffer, and advances *next. Returns false at
@@ -127,9 +130,9 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   Status ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const;
   // Verifies and parses a block that was just read with its trailer. `owner`: see ParseTableBlock.
   // kWouldBlock: it decompresses to more than the tier allows.
-  Status AdoptBlock(uint32_t block, const char* bytes, BlockMemory owner, ReadTier tier,
-                    CacheFill fill, Block* parsed) const;
-  Status DamagedBlock(uint32_t block) const;
+  Status AdoptBlock(uint64_t offset, Slice bytes, BlockMemory owner, ReadTier tier, CacheFill fill,
+                    Block* parsed) const;
+  Status DamagedBlock(uint64_t offset) const;
 
   std::string path_;
   uint64_t number_ = 0;
@@ -137,17 +140,15 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   crc32c::Seed seed_;
   std::unique_ptr<File> file_;
   TableLayout layout_;
-  AlignedBytes index_bytes_, filter_bytes_;
-  TableIndex index_;
-  Filter filter_;
-  bool has_filter_ = false;
   std::shared_ptr<BlockCache> cache_;  // may be null
-  std::unique_ptr<BlockSlots> slots_;  // destroyed before the cache
   std::shared_ptr<ReadCounters> counters_;
+  PartReader parts_;  // destroyed before the cache
   TableProperties properties_;
   RangeTombstones range_tombstones_;
   std::shared_ptr<Preloader> preloader_;  // may be null
   mutable MissCount misses_;
+  // Rises while lookups whose filter part is not cached find their keys, and falls when they do not.
+  mutable std::atomic<int> found_score_{0};
 };
 
 }  // namespace varve

@@ -17,32 +17,36 @@ ValueFiles::ValueFiles(std::vector<std::shared_ptr<TableReader>> files) : files_
   }
 }
 
-ValueFiles::Place ValueFiles::Locate(Slice key, Sequence sequence) const {
+Status ValueFiles::Locate(Slice key, Sequence sequence, ReadTier tier, Place* place) const {
   const uint64_t trailer = PackTrailer(sequence, Kind::kValue);
   auto end = static_cast<size_t>(std::upper_bound(first_.begin(), first_.end(), sequence) -
                                  first_.begin());
   for (; end > 0 && reach_[end - 1] >= sequence; --end) {
-    const TableIndex& index = files_[end - 1]->index();
-    const uint32_t block = files_[end - 1]->FindBlock(key, trailer);
-    if (block < index.blocks() && index.separator_trailer(block) == trailer &&
-        index.separator_key(block) == key) {
-      return {files_[end - 1].get(), block};
+    const TableReader& file = *files_[end - 1];
+    uint32_t& block = place->block;
+    VARVE_TRY(file.parts().Seek(key, trailer, tier, CacheFill::kAlways, &place->pins, &block));
+    if (block < file.parts().blocks() && place->pins.part->separator_trailer(block) == trailer &&
+        place->pins.part->separator_key(block) == key) {
+      place->file = &file;
+      return Status::Ok();
     }
+    place->pins.Release();
   }
-  return {};
+  return Status::Ok();
 }
 
 Status ValueFiles::Read(Slice key, Sequence sequence, size_t size, ReadTier tier, CacheFill fill,
                         BlockPin* pin, Slice* value) const {
-  const Place place = Locate(key, sequence);
+  Place place;
+  VARVE_TRY(Locate(key, sequence, tier, &place));
   if (place.file == nullptr) {
     return Status::Corruption("no value file has the value of sequence " +
                               std::to_string(sequence));
   }
-  VARVE_TRY(place.file->ReadValue(place.block, tier, fill, pin, value));
+  VARVE_TRY(place.file->ReadValue(*place.pins.part, place.block, tier, fill, pin, value));
   if (value->size() == size) return Status::Ok();
   return Status::Corruption("the size of a value does not match its reference")
-      .At(place.file->path(), place.file->index().block_offset(place.block));
+      .At(place.file->path(), place.pins.part->block_offset(place.block));
 }
 
 }  // namespace varve

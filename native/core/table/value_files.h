@@ -23,14 +23,16 @@ class ValueFiles {
   struct Place {
     const TableReader* file = nullptr;  // nullptr: no file has the value
     uint32_t block = 0;
+    IndexPins pins;  // with the part of the block
   };
 
   ValueFiles() = default;
   explicit ValueFiles(std::vector<std::shared_ptr<TableReader>> files);
 
   const std::vector<std::shared_ptr<TableReader>>& files() const { return files_; }
-  // Reads only indexes, which are in memory.
-  Place Locate(Slice key, Sequence sequence) const;
+  // Reads only parts of indexes. It caches them whoever asks, because neighbouring keys need the
+  // same parts of many files. REQUIRES: *place is new.
+  Status Locate(Slice key, Sequence sequence, ReadTier tier, Place* place) const;
   // Reads the value of a reference that states `size` bytes. *pin keeps *value readable.
   // kCorruption: the value is missing or damaged.
   Status Read(Slice key, Sequence sequence, size_t size, ReadTier tier, CacheFill fill,

@@ -13,7 +13,7 @@ class TableVerifier {
  public:
   TableVerifier(const TableReader& table, const std::atomic<bool>* cancelled,
                 std::atomic<uint64_t>* bytes_done)
-      : table_(table), index_(table.index_), cancelled_(cancelled), bytes_done_(bytes_done) {}
+      : table_(table), cancelled_(cancelled), bytes_done_(bytes_done) {}
 
   Status Run() {
     VARVE_TRY(CheckOuter());
@@ -51,19 +51,21 @@ class TableVerifier {
     return Status::Ok();
   }
 
-  // The sections in memory were verified when the table was opened, so they are read from disk
-  // again.
+  // Nothing is taken from the cache.
   Status CheckSections() {
+    if (IsCancelled()) return Status::Aborted();
+    VARVE_TRY(table_.parts_.ReadWhole(ReadTier::kMayBlock, &whole_));
     for (size_t i = 0; i < table_.layout_.sections.size(); ++i) {
       if (IsCancelled()) return Status::Aborted();
-      AlignedBytes bytes;
-      VARVE_TRY(ReadTableSection(*table_.file_, table_.seed_, table_.layout_, static_cast<int>(i),
-                                 0, &bytes));
-      Done(table_.layout_.sections[i].size + kTableChecksumBytes);
+      const TableSection& section = table_.layout_.sections[i];
+      if (section.name != "index" && section.name != "filter") {
+        AlignedBytes bytes;
+        VARVE_TRY(ReadTableSection(*table_.file_, table_.seed_, table_.layout_, static_cast<int>(i),
+                                   &bytes));
+      }
+      Done(section.size + kTableChecksumBytes);
     }
-    const int index = table_.layout_.Find("index");
-    return index_.Check().At(table_.path_,
-                             table_.layout_.sections[static_cast<size_t>(index)].offset);
+    return table_.parts_.Verify(whole_);
   }
 
   Status ReadBatch(uint32_t first, uint32_t* end) {
@@ -85,7 +87,8 @@ class TableVerifier {
 
   Status CheckBlock(uint32_t number) {
     const size_t size = index_.block_bytes(number);
-    const char* const bytes = batch_.get() + (index_.block_offset(number) - batch_offset_);
+    const uint64_t offset = index_.block_offset(number);
+    const Slice bytes(batch_.get() + (offset - batch_offset_), size);
     if (bytes[size - kBlockTrailerBytes] != 0) ++seen_.compressed_blocks;
     // A block that fills the buffer takes it over, so that a long value is not in memory twice.
     BlockMemory owner;
@@ -94,7 +97,7 @@ class TableVerifier {
       owner = std::move(batch_);
     }
     Block block;
-    VARVE_TRY(table_.AdoptBlock(number, bytes, std::move(owner), ReadTier::kMayBlock,
+    VARVE_TRY(table_.AdoptBlock(offset, bytes, std::move(owner), ReadTier::kMayBlock,
                                 CacheFill::kNever, &block));
     BlockWalker walker;
     walker.Attach(&block);
@@ -109,7 +112,7 @@ class TableVerifier {
       VARVE_TRY(CheckEntry(walker));
       VARVE_TRY(CheckHashIndex(block, walker));
     }
-    if (walker.damaged() || first) return table_.DamagedBlock(number);
+    if (walker.damaged() || first) return table_.DamagedBlock(offset);
     const int order = CompareEntries(last_key_, last_trailer_, index_.separator_key(number),
                                      index_.separator_trailer(number));
     if (order > 0) return Status::Corruption("a block's last entry is above its separator");
@@ -128,7 +131,7 @@ class TableVerifier {
     if (!IsTableKind(kind)) {
       return Status::Corruption("an entry is of no known kind");
     }
-    if (!table_.filter_.MayContain(Hash64(entry.key()))) {
+    if (!whole_.filter.MayContain(Hash64(entry.key()))) {
       return Status::Corruption("the filter lacks a key of the table");
     }
     if (!IsWellFormed(kind, entry.value())) {
@@ -187,7 +190,8 @@ class TableVerifier {
   }
 
   const TableReader& table_;
-  const TableIndex& index_;
+  LoadedSections whole_;
+  const TableIndex& index_ = whole_.index;
   const std::atomic<bool>* const cancelled_;
   std::atomic<uint64_t>* const bytes_done_;
   uint64_t batch_offset_ = 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/table/entry.h"
+#include "core/table/parts.h"
 #include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/hash.h"
@@ -172,20 +173,14 @@ Status TableWriter::Finish() {
   SetBounds();
   const uint64_t data_end = written_ + buffer_.size();
   properties_.data_bytes = data_end - kTableHeaderBytes;
-  std::string index;
-  status_ = index_.Finish(data_end, &index);
+  if (Status added = AddIndexAndFilter(data_end); !added.ok()) status_ = std::move(added);
   if (!status_.ok()) return status_;
-  properties_.index_bytes = index.size();
-  AddSection("index", kSectionRequired, std::move(index));
-  std::string filter = filter_.Finish();
-  properties_.filter_bytes = filter.size();
-  if (!filter.empty()) AddSection("filter", 0, std::move(filter));
   if (properties_.referred_bytes > 0) AddSection("refers", kSectionRequired, "\x01");
   if (properties_.heads > 0) AddSection("heads", kSectionRequired, "\x01");
   if (!ranges_.empty()) {
     std::string ranges;
     ranges_.EncodeTo(&ranges);
-    AddSection("ranges", kSectionRequired, std::move(ranges));
+    AddSection("ranges", kSectionRequired, ranges);
   }
   AddProperties();
   FinishFile();
@@ -197,13 +192,40 @@ Status TableWriter::Finish() {
   return Status::Ok();
 }
 
-void TableWriter::AddSection(const char* name, uint8_t flags, std::string bytes) {
+Status TableWriter::AddIndexAndFilter(uint64_t data_end) {
+  VARVE_TRY(status_);
+  std::string index;
+  VARVE_TRY(index_.Finish(data_end, &index));
+  const std::string filter = filter_.Finish();
+  properties_.index_bytes = index.size();
+  properties_.filter_bytes = filter.size();
+  WholeSections whole;
+  whole.index_bytes = index;
+  whole.filter_bytes = filter;
+  AddSection("index", kSectionRequired, index);
+  if (!filter.empty()) {
+    AddSection("filter", 0, filter);
+    whole.filter_section = layout_.sections.back();
+  }
+  VARVE_TRY(status_);
+  VARVE_TRY(whole.Parse(data_end));
+  if (!HasSeveralParts(whole.index)) return Status::Ok();
+  std::string parts, summary;
+  VARVE_TRY(EncodeSummary(whole, seed_, written_ + buffer_.size(), &parts, &summary));
+  AddSection("parts", 0, parts);
+  AddSection("summary", 0, summary);
+  return Status::Ok();
+}
+
+void TableWriter::AddSection(const char* name, uint8_t flags, Slice bytes) {
   const auto kind =
       static_cast<uint8_t>(static_cast<size_t>(TablePart::kSection) + layout_.sections.size());
   const uint64_t offset = written_ + buffer_.size();
   layout_.sections.push_back({name, flags, offset, bytes.size()});
-  PutTableChecksum(seed_, kind, offset, &bytes);
+  char checksum[kTableChecksumBytes];
+  EncodeFixed32(checksum, seed_.Of(kind, offset, bytes.data(), bytes.size()));
   Write(bytes);
+  Write(Slice(checksum, sizeof(checksum)));
 }
 
 void TableWriter::AddProperties() {
@@ -218,7 +240,7 @@ void TableWriter::AddProperties() {
     properties_.file_bytes = around + encoded.size();
     encoded = EncodeProperties(properties_);
   } while (properties_.file_bytes != around + encoded.size());
-  AddSection("props", kSectionRequired, std::move(encoded));
+  AddSection("props", kSectionRequired, encoded);
 }
 
 void TableWriter::FinishFile() {

@@ -61,7 +61,8 @@ class TableWriter {
   void ChooseCompression(Slice key);
   Compression Compress(Slice* contents);
   void AddSeparator(Slice key);
-  void AddSection(const char* name, uint8_t flags, std::string bytes);
+  Status AddIndexAndFilter(uint64_t data_end);
+  void AddSection(const char* name, uint8_t flags, Slice bytes);
   void AddProperties();
   void FinishFile();
   void Write(Slice bytes);

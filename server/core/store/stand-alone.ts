@@ -55,7 +55,7 @@ export interface DatabaseStoreOptions {
   readonly readThreads?: number
 }
 
-// The engine's default memory budget without its block cache: memtables, pinned indexes and filters.
+// The engine's default memory budget without its block cache: memtables and open tables.
 const memoryBesideCacheBytes = 192 * 2 ** 20
 
 /** The options of `open`, without the encodings. */

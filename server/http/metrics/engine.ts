@@ -89,7 +89,7 @@ function exposeShape(to: Exposition, { levels, values, memory, snapshots, iterat
   to.gauge('varve_value_garbage_bytes', 'Bytes of value files that can be reclaimed.', values.garbageBytes)
   to.gauge('varve_memtable_bytes', 'Bytes of the memtable that is written to.', memory.memtableBytes)
   to.gauge('varve_frozen_memtables', 'Memtables that wait for their flush.', memory.frozen)
-  to.gauge('varve_pinned_bytes', 'Bytes of indexes and filters in memory.', memory.pinnedBytes)
+  to.gauge('varve_pinned_bytes', 'Bytes that open tables keep outside of the block cache.', memory.pinnedBytes)
   to.gauge('varve_spaces', 'Named spaces.', spaces)
   const open = [
     { labels: { kind: 'snapshot' }, value: snapshots.count },

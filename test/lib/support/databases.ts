@@ -1,9 +1,10 @@
 // Databases for tests, in temporary directories or on an in-memory file system that can fail and crash.
 
 import native from '#native'
+import type { SharedBudget } from '../../../lib/components/memory-budget.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
-import { open, VarveError } from '../../../lib/index.ts'
+import { createMemoryBudget, open, VarveError } from '../../../lib/index.ts'
 import type { OpenOptions } from '../../../lib/options/options.ts'
 import { scratch } from '../../support/directory.ts'
 
@@ -14,6 +15,20 @@ export function openMemory(fs: native.FileSystem, options: OpenOptions = {}): Pr
     executor: native.threadExecutor(2, 1),
     random: (bytes) => crypto.getRandomValues(new Uint8Array(bytes))
   }))
+}
+
+/**
+ * Replaces the cache of the options by one of `cacheBytes`. No option gives less than 1 MiB, which holds all indexes and
+ * filters of a small database. The budget sets the capacity only when its own figure changes, which it never does here.
+ */
+export function withTinyCache(options: OpenOptions, cacheBytes: number): OpenOptions {
+  const memoryBudget = createMemoryBudget({ blockCacheBytes: 0 })
+  const { cache } = memoryBudget as SharedBudget
+  const engine = native.createEngine(native.steppedExecutor(0), native.memoryFileSystem(), 0, cache)
+  native.setCacheBytes(engine, cacheBytes)
+  native.release(engine)
+  const { blockCacheBytes: _cache, memoryBytes: _memory, ...others } = options
+  return { ...others, memoryBudget }
 }
 
 /** Returns the VarveError that the call throws or rejects with. */

@@ -90,7 +90,7 @@ export class Counts {
   }
 
   async #count(database: Database<Buffer, Buffer>, space: KeySpace): Promise<Count & { tableBytes: number }> {
-    const [estimate, tableBytes] = [space.estimateCount({ collections: true }), space.approximateSize()]
+    const [estimate, tableBytes] = [space.estimateCount({ collections: true }), space.bytesInTables()]
     if (estimate < fewKeys || estimate > scannedKeysMax)
       return { keys: estimate, isExact: estimate < fewKeys, tableBytes }
     const source = database.source({ idOf: () => space.storedId, snapshot: database.snapshot() })

@@ -8,6 +8,7 @@ import { openIn } from '../../../../lib/database/open.ts'
 import { settleJobs } from '../../../../lib/disk/jobs.ts'
 import type { Environment, OpenOptions } from '../../../../lib/options/options.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
+import { withTinyCache } from '../databases.ts'
 import type { Tally } from '../tally.ts'
 import { type OptionSet, optionSets } from './options.ts'
 
@@ -111,7 +112,8 @@ export class World {
     // A database stores these options, so a set that does not name them would inherit them from the set before.
     const defaults = { compression: 'lz4', largeValueBytes: 4096, tableBytes: 32 << 20 } as const
     const options = { ...defaults, ...set.options, ...more, clock: this.#clock }
-    return openIn<Bytes, Bytes>(directory, options, () => this.#environment(set))
+    const sized = set.cacheBytes === undefined ? options : withTinyCache(options, set.cacheBytes)
+    return openIn<Bytes, Bytes>(directory, sized, () => this.#environment(set))
   }
 
   #environment({ stepped }: OptionSet): Environment {

@@ -9,6 +9,8 @@ export interface OptionSet {
   readonly stepped?: number
   /** The page cache is empty, so everything outside the block cache is read on a thread. */
   readonly isCold?: boolean
+  /** The size of a block cache that is too small for the indexes and filters. */
+  readonly cacheBytes?: number
 }
 
 const KiB = 1024
@@ -20,11 +22,11 @@ const sets: readonly OptionSet[] = [
   { name: 'defaults', options: {} },
   { name: 'tiny, stepped at random', options: tiny, stepped: 1_234_567 },
   { name: 'tiny without cache', options: { ...tiny, durability: 'interval', syncIntervalMs: 1, blockCacheBytes: 0 } },
-  { name: 'tiny and cold', options: { ...tiny, blockCacheBytes: 0 }, isCold: true },
+  { name: 'tiny and cold', options: { ...tiny, blockCacheBytes: 0 }, isCold: true, cacheBytes: 0 },
   { name: 'tiny and synced', options: { ...tiny, tableBytes: 64 * KiB, durability: 'sync' } },
   { name: 'small with little memory', options: { memtableBytes: 32 * KiB, memoryBytes: 1024 * KiB } },
   { name: 'large tables', options: { ...tiny, tableBytes: 1024 * KiB, blockCacheBytes: 64 * KiB } },
-  { name: 'tiny with a small cache', options: { ...tiny, blockCacheBytes: 16 * KiB } },
+  { name: 'tiny with a small cache', options: { ...tiny, blockCacheBytes: 16 * KiB }, cacheBytes: 4 * KiB },
   { name: 'tiny, in bytes', options: { ...tiny, ...bytes, blockCacheBytes: 32 * KiB } },
   { name: 'small, stepped in order', options: { ...tiny, memtableBytes: 48 * KiB }, stepped: 0 },
   { name: 'middling', options: { memtableBytes: 256 * KiB, tableBytes: 64 * KiB } },
@@ -49,7 +51,8 @@ const sets: readonly OptionSet[] = [
   {
     name: 'small without cache, stepped at random',
     options: { ...tiny, memtableBytes: 32 * KiB, blockCacheBytes: 0, durability: 'interval', syncIntervalMs: 5 },
-    stepped: 31
+    stepped: 31,
+    cacheBytes: 2 * KiB
   }
 ]
 

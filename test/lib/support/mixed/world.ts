@@ -1,11 +1,12 @@
 // World: a database, its model and its mirrors, through restarts and crashes. It keeps each state since the last one
 // that is certainly on disk, because a crash may go back to any of them.
+
 import native from '#native'
 import type { Components } from '../../../../lib/components/components.ts'
 import { openIn } from '../../../../lib/database/open.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
-import { idsOf } from '../databases.ts'
+import { idsOf, withTinyCache } from '../databases.ts'
 import { fieldsIn, hashSpace } from './hashes.ts'
 import { Host } from './host.ts'
 import { asText, type Db, Mirror, type MirrorPlan, spaceOf } from './mirror.ts'
@@ -167,9 +168,10 @@ export class World {
     }
     if (Object.keys(given).length === 0 && this.below(5) === 0) await this.#crashInOpen(options)
     this.tell(`open ${this.path} ${JSON.stringify({ ...options, events: undefined, encryptionKey: undefined })}`)
+    const sized = options.blockCacheBytes === 0 ? withTinyCache(options, 4 * KiB) : options
     const opening = openIn<string, unknown>(
       this.path,
-      { ...options, valueEncoding: 'json', logger: this.logger },
+      { ...sized, valueEncoding: 'json', logger: this.logger },
       this.host.machine.environment
     )
     this.#db = await this.host.run(opening)

@@ -7,6 +7,7 @@ import type { Database } from '../../../../lib/database/database.ts'
 import { parseName } from '../../../../lib/disk/files.ts'
 import { VarveError } from '../../../../lib/index.ts'
 import type { OpenOptions } from '../../../../lib/options/options.ts'
+import { withTinyCache } from '../../../lib/support/databases.ts'
 import {
   directory,
   type Files,
@@ -125,7 +126,9 @@ async function refusal(machine: Machine, readOnly: boolean): Promise<VarveError 
   let db: Database | undefined
   let refused: unknown
   try {
-    db = await machine.run(machine.open({ ...options, readOnly }))
+    // Every second case has a cache that is too small for the indexes.
+    const sized = counts.flips % 2 === 0 ? options : withTinyCache(options, 2 << 10)
+    db = await machine.run(machine.open({ ...sized, readOnly }))
     const { entries, missing: absent } = await machine.run(readAll(db))
     expect(entries).toEqual(sorted())
     expect(absent).toEqual([])

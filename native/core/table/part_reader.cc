@@ -1,0 +1,276 @@
+// PartReader: finds parts in the cache, or reads, verifies and caches them.
+#include "core/table/part_reader.h"
+
+#include <string>
+#include <utility>
+
+#include "core/util/coding.h"
+
+namespace varve {
+namespace {
+
+// Ranges that lie within so many bytes are read together.
+constexpr uint64_t kJoinedReadBytes = 16 << 10;
+
+Status BadPartChecksum(const char* of) {
+  return Status::Corruption(std::string("bad checksum of a part of the table's ") + of);
+}
+
+// Pins the part, and caches it if `fill` and the room allow. If another thread has cached this part
+// in the meantime, that copy is pinned instead.
+template <class Part>
+void OfferPart(BlockCache* cache, PartSlot* slot, PartSlot* parent, CacheFill fill,
+               std::unique_ptr<Part>* part, PartPin<Part>* pin) {
+  std::unique_ptr<CachedPart> offered = std::move(*part);
+  if (cache != nullptr && cache->InsertPart(slot, parent, fill, &offered)) return pin->Adopt(slot);
+  part->reset(static_cast<Part*>(offered.release()));
+}
+
+}  // namespace
+
+Status PartReader::Open(const Table& table, uint64_t blocks) {
+  table_ = table;
+  const TableLayout& layout = *table.layout;
+  index_at_ = layout.Find("index");
+  filter_at_ = layout.Find("filter");
+  parts_at_ = layout.Find("parts");
+  summary_at_ = parts_at_ < 0 ? -1 : layout.Find("summary");
+  const bool has_data = layout.data_end() > kTableHeaderBytes;
+  if (blocks >= UINT32_MAX || (blocks > 0) != has_data) {
+    return Status::Corruption("the table's number of blocks is impossible")
+        .At(table.file->path(), layout.directory_offset);
+  }
+  blocks_ = static_cast<uint32_t>(blocks);
+  if (filter_at_ < 0 || section(filter_at_).size == 0 || blocks == 0) return Status::Ok();
+  const FilterShape shape(section(filter_at_));
+  const uint64_t bytes = Filter::kHeaderBytes + uint64_t{shape.lines} * Filter::kLineBytes;
+  if (shape.lines == 0 || bytes != section(filter_at_).size) {
+    return Status::Corruption("the filter's size is impossible")
+        .At(table.file->path(), section(filter_at_).offset);
+  }
+  filter_ = shape;
+  filter_slots_ = std::make_unique<PartSlot[]>(filter_.parts());
+  return Status::Ok();
+}
+
+PartReader::~PartReader() {
+  if (table_.cache == nullptr) return;
+  table_.cache->DropParts(filter_slots_.get(), filter_.parts());
+  if (PartPin<TableSummary> summary; summary.Find(&summary_)) {
+    table_.cache->DropParts(summary->slot(0), summary->parts());
+  }
+  table_.cache->DropParts(&summary_, 1);
+}
+
+Status PartReader::Seek(Slice key, uint64_t trailer, ReadTier tier, CacheFill fill, IndexPins* pins,
+                        uint32_t* block) const {
+  *block = blocks_;
+  if (blocks_ == 0) return Status::Ok();
+  VARVE_TRY(PinSummary(tier, fill, pins));
+  VARVE_TRY(PinPart(pins->summary->PartFor(key, trailer), tier, fill, pins));
+  const IndexPart& part = *pins->part;
+  const TableIndex::Near group = part.Approach(key);
+  part.slots().PrefetchSlots(part.first() + group.first, TableIndex::kGroupBlocks);
+  *block = part.Find(group, key, trailer);
+  VARVE_ASSERT(part.Has(*block) || *block == blocks_);
+  if (*block < blocks_) part.slots().PrefetchBlock(*block);
+  return Status::Ok();
+}
+
+Status PartReader::EnterAnother(uint32_t block, ReadTier tier, CacheFill fill,
+                                IndexPins* pins) const {
+  VARVE_TRY(PinSummary(tier, fill, pins));
+  return PinPart(pins->summary->PartOf(block), tier, fill, pins);
+}
+
+inline Status PartReader::PinPart(uint32_t number, ReadTier tier, CacheFill fill,
+                                  IndexPins* pins) const {
+  if (pins->part) {
+    if (pins->part->number() == number) return Status::Ok();
+    pins->part.Release();
+  }
+  if (pins->part.Find(pins->summary->slot(number))) return Status::Ok();
+  return LoadPart(number, tier, fill, pins);
+}
+
+Status PartReader::LoadSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const {
+  // Concurrent readers share one load, unless it would not be cached.
+  std::unique_lock lock(summary_mutex_, std::defer_lock);
+  if (tier == ReadTier::kMayBlock && fill == CacheFill::kAlways) {
+    lock.lock();
+    if (pins->summary.Find(&summary_)) return Status::Ok();
+  }
+  std::unique_ptr<TableSummary> summary;
+  VARVE_TRY(ReadSummary(tier, LifeOf(fill), &summary));
+  if (summary_at_ < 0 && summary->parts() > 1) summary->MarkCostly();
+  OfferPart(table_.cache, &summary_, nullptr, fill, &summary, &pins->summary);
+  if (summary) pins->summary = PartPin(std::move(summary));
+  return Status::Ok();
+}
+
+Status PartReader::LoadPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const {
+  std::unique_ptr<IndexPart> part;
+  VARVE_TRY(ReadPart({&*pins->summary, number, LifeOf(fill)}, tier, &part));
+  if (fill != CacheFill::kNever && pins->summary.is_cached()) {
+    part->AddSlots(table_.cache, table_.identity);
+    OfferPart(table_.cache, pins->summary->slot(number), &summary_, fill, &part, &pins->part);
+    if (!part) return Status::Ok();
+    part->RemoveSlots();
+  }
+  pins->part = PartPin(std::move(part));
+  return Status::Ok();
+}
+
+Status PartReader::LoadAndMatch(uint64_t hash, ReadTier tier, bool* may_contain) const {
+  const uint32_t line = Filter::LineOf(hash, filter_.lines);
+  const uint32_t number = line >> filter_.shift;
+  const FileRange range = filter_.RangeOf(number);
+  VARVE_TRY(Allow(range.size, tier));
+  IndexPins pins;
+  VARVE_TRY(PinSummary(tier, CacheFill::kAlways, &pins));
+  std::unique_ptr<FilterPart> part = FilterPart::New(range.size);
+  VARVE_TRY(Read(range, tier, part->lines()));
+  if (PartChecksum(*table_.seed, range.offset, Slice(part->lines(), range.size)) !=
+      pins.summary->filter_checksum(number)) {
+    return BadPartChecksum("filter").At(table_.file->path(), range.offset);
+  }
+  probes_.store(pins.summary->probes(), std::memory_order_relaxed);
+  *may_contain = Matches(*part, line, hash);
+  PartPin<FilterPart> pin;
+  OfferPart(table_.cache, &filter_slots_[number], nullptr, CacheFill::kAlways, &part, &pin);
+  return Status::Ok();
+}
+
+Status PartReader::ReadWhole(ReadTier tier, LoadedSections* whole) const {
+  whole->index_section = section(index_at_);
+  if (filter_at_ >= 0) whole->filter_section = section(filter_at_);
+  VARVE_TRY(Allow(whole->index_section.size + whole->filter_section.size, tier));
+  VARVE_TRY(ReadSection(index_at_, tier, &whole->index_memory));
+  whole->index_bytes = whole->index_memory.bytes(whole->index_section.size);
+  if (filter_at_ >= 0) {
+    VARVE_TRY(ReadSection(filter_at_, tier, &whole->filter_memory));
+    whole->filter_bytes = whole->filter_memory.bytes(whole->filter_section.size);
+  }
+  return whole->Parse(table_.layout->data_end())
+      .At(table_.file->path(), whole->index_section.offset);
+}
+
+Status PartReader::ReadSummary(ReadTier tier, BlockLife life,
+                               std::unique_ptr<TableSummary>* summary) const {
+  const auto parse = [&](Slice bytes, int from) {
+    return Status(TableSummary::Parse(bytes, blocks_, table_.layout->data_end(), filter_.parts(),
+                                      life, summary)
+                      .At(table_.file->path(), section(from).offset));
+  };
+  if (summary_at_ < 0) {
+    LoadedSections whole;
+    VARVE_TRY(ReadWhole(tier, &whole));
+    std::string derived;
+    VARVE_TRY(EncodeSummary(whole, *table_.seed, 0, nullptr, &derived));
+    return parse(derived, index_at_);
+  }
+  AlignedBytes bytes;
+  VARVE_TRY(Allow(section(summary_at_).size, tier));
+  VARVE_TRY(ReadSection(summary_at_, tier, &bytes));
+  VARVE_TRY(parse(bytes.bytes(section(summary_at_).size), summary_at_));
+  if ((*summary)->offset((*summary)->parts()) == section(parts_at_).size) return Status::Ok();
+  return Status::Corruption("the table's summary does not fit its parts")
+      .At(table_.file->path(), section(summary_at_).offset);
+}
+
+Status PartReader::ReadPart(const IndexPart::Source& source, ReadTier tier,
+                            std::unique_ptr<IndexPart>* part) const {
+  if (summary_at_ < 0) {
+    return ReadPlainPart(source, tier, part).At(table_.file->path(), section(index_at_).offset);
+  }
+  const uint64_t start = source.summary->offset(source.number);
+  const FileRange range{section(parts_at_).offset + start,
+                        source.summary->offset(source.number + 1) - start};
+  VARVE_TRY(Allow(range.size, tier));
+  const auto memory = std::make_unique_for_overwrite<char[]>(range.size);
+  VARVE_TRY(Read(range, tier, memory.get()));
+  const Slice bytes(memory.get(), range.size);
+  if (PartChecksum(*table_.seed, range.offset, bytes) != source.summary->checksum(source.number)) {
+    return BadPartChecksum("index").At(table_.file->path(), range.offset);
+  }
+  return IndexPart::Decode(source, bytes, part).At(table_.file->path(), range.offset);
+}
+
+Status PartReader::ReadPlainPart(const IndexPart::Source& source, ReadTier tier,
+                                 std::unique_ptr<IndexPart>* part) const {
+  const auto ranges = source.summary->PlainRanges(section(index_at_), source.number);
+  const FileRange all{ranges[0].offset, ranges[2].offset + ranges[2].size - ranges[0].offset};
+  const bool is_joined = all.size <= kJoinedReadBytes;
+  const uint64_t size = is_joined ? all.size : ranges[0].size + ranges[1].size + ranges[2].size;
+  VARVE_TRY(Allow(size, tier));
+  const auto memory = std::make_unique_for_overwrite<char[]>(size);
+  if (is_joined) VARVE_TRY(Read(all, tier, memory.get()));
+  std::array<Slice, 3> bytes;
+  uint32_t checksum = PartChecksum(*table_.seed, all.offset, Slice());
+  for (size_t i = 0, used = 0; i < ranges.size(); used += ranges[i++].size) {
+    char* const to = memory.get() + (is_joined ? ranges[i].offset - all.offset : used);
+    if (!is_joined) VARVE_TRY(Read(ranges[i], tier, to));
+    bytes[i] = Slice(to, ranges[i].size);
+    checksum = crc32c::Extend(checksum, to, ranges[i].size);
+  }
+  if (checksum != source.summary->checksum(source.number)) return BadPartChecksum("index");
+  return IndexPart::DecodePlain(source, bytes, part);
+}
+
+Status PartReader::Verify(const WholeSections& whole) const {
+  if (summary_at_ < 0) return Status::Ok();
+  const auto differs = [this] {
+    return Status(Status::Corruption("the table's parts do not match its index and filter")
+                      .At(table_.file->path(), section(parts_at_).offset));
+  };
+  std::unique_ptr<TableSummary> summary;
+  VARVE_TRY(ReadSummary(ReadTier::kMayBlock, BlockLife::kShort, &summary));
+  const TableIndex& index = whole.index;
+  if (index.blocks() != blocks_ || summary->probes() != whole.filter.probes()) return differs();
+  for (uint32_t number = 0; number < summary->parts(); ++number) {
+    std::unique_ptr<IndexPart> part;
+    VARVE_TRY(ReadPart({summary.get(), number, BlockLife::kShort}, ReadTier::kMayBlock, &part));
+    for (uint32_t block = part->first(); block < part->end(); ++block) {
+      if (part->block_offset(block) != index.block_offset(block) ||
+          part->separator_key(block) != index.separator_key(block) ||
+          part->separator_trailer(block) != index.separator_trailer(block)) {
+        return differs();
+      }
+    }
+  }
+  for (uint32_t number = 0; number < filter_.parts(); ++number) {
+    const auto [offset, size] = filter_.RangeOf(number);
+    const Slice lines = whole.filter_bytes.substr(offset - whole.filter_section.offset, size);
+    if (PartChecksum(*table_.seed, offset, lines) != summary->filter_checksum(number)) {
+      return differs();
+    }
+  }
+  return Status::Ok();
+}
+
+Status PartReader::ReadSection(int number, ReadTier tier, AlignedBytes* bytes) const {
+  if (tier == ReadTier::kMayBlock) {
+    return ReadTableSection(*table_.file, *table_.seed, *table_.layout, number, bytes);
+  }
+  const FileRange range{section(number).offset, section(number).size + kTableChecksumBytes};
+  bytes->Allocate(range.size);
+  VARVE_TRY(Read(range, tier, bytes->data()));
+  return CheckTableSection(*table_.file, *table_.seed, *table_.layout, number, bytes->data());
+}
+
+Status PartReader::Allow(uint64_t bytes, ReadTier tier) const {
+  if (tier == ReadTier::kMayBlock || (tier == ReadTier::kNoWait && bytes <= kNoWaitBytesMax)) {
+    return Status::Ok();
+  }
+  table_.would_block->fetch_add(1, std::memory_order_relaxed);
+  return Status::WouldBlock();
+}
+
+Status PartReader::Read(FileRange range, ReadTier tier, char* to) const {
+  Status status =
+      ReadTableBytes(*table_.file, range.offset, range.size, tier == ReadTier::kMayBlock, to);
+  if (status.IsWouldBlock()) table_.would_block->fetch_add(1, std::memory_order_relaxed);
+  return status;
+}
+
+}  // namespace varve

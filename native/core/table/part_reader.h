@@ -1,0 +1,139 @@
+// PartReader: provides the parts of one table's index and filter (table/parts.h). They come from the
+// cache, the page cache or the disk, as the tier allows.
+//
+// Thread safety: any thread, after Open. It must outlive the pins that it has filled.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+
+#include "core/block/cache.h"
+#include "core/entry/cursor.h"
+#include "core/file/file.h"
+#include "core/table/parts.h"
+#include "core/util/prefetch.h"
+
+namespace varve {
+
+// What a reader holds of the index of one table. While the next block is in the same part, nothing
+// is looked up or read again.
+struct IndexPins {
+  void Release() {
+    part.Release();
+    summary.Release();
+  }
+
+  PartPin<TableSummary> summary;
+  PartPin<IndexPart> part;
+};
+
+// WholeSections with their memory.
+struct LoadedSections : WholeSections {
+  AlignedBytes index_memory, filter_memory;
+};
+
+class PartReader {
+ public:
+  // The limit for one read with kNoWait. It is lower than that for a block, because a lookup may
+  // need parts of many tables.
+  static constexpr size_t kNoWaitBytesMax = 128 << 10;
+
+  // Everything must outlive the reader. `cache` may be null.
+  struct Table {
+    const File* file;
+    const crc32c::Seed* seed;
+    const TableLayout* layout;
+    BlockCache* cache;
+    uint64_t identity;  // differs among the tables of the cache
+    std::atomic<uint64_t>* would_block;
+  };
+
+  PartReader() = default;
+  PartReader(const PartReader&) = delete;
+  PartReader& operator=(const PartReader&) = delete;
+  ~PartReader();  // removes the parts from the cache
+  // Reads nothing. REQUIRES: the layout has the section "index".
+  Status Open(const Table& table, uint64_t blocks);
+
+  uint32_t blocks() const { return blocks_; }
+  size_t pinned_bytes() const { return filter_.parts() * sizeof(PartSlot); }
+
+  // Sets *block to the first block whose separator is >= (key, trailer) and pins its part, or sets
+  // it to blocks(). Starts loading the block if it is cached.
+  Status Seek(Slice key, uint64_t trailer, ReadTier tier, CacheFill fill, IndexPins* pins,
+              uint32_t* block) const;
+  // Pins the part of the block. REQUIRES: block < blocks().
+  Status Enter(uint32_t block, ReadTier tier, CacheFill fill, IndexPins* pins) const {
+    if (pins->part && pins->part->Has(block)) return Status::Ok();
+    return EnterAnother(block, tier, fill, pins);
+  }
+  // Pins the part in which Seek would search, if it is cached. REQUIRES: `pins` is empty.
+  bool PinCached(Slice key, uint64_t trailer, IndexPins* pins) const {
+    return pins->summary.Find(&summary_) &&
+           pins->part.Find(pins->summary->slot(pins->summary->PartFor(key, trailer)));
+  }
+  // REQUIRES: blocks() > 0.
+  Status PinSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const {
+    if (pins->summary || pins->summary.Find(&summary_)) return Status::Ok();
+    return LoadSummary(tier, fill, pins);
+  }
+
+  bool has_filter() const { return filter_.lines != 0; }
+  enum class Match : uint8_t { kNo, kMaybe, kNotCached };
+  // The next three REQUIRE has_filter().
+  Match MatchCached(uint64_t hash) const {
+    const uint32_t line = Filter::LineOf(hash, filter_.lines);
+    PartPin<FilterPart> part;
+    if (!part.Find(&filter_slots_[line >> filter_.shift])) return Match::kNotCached;
+    return Matches(*part, line, hash) ? Match::kMaybe : Match::kNo;
+  }
+  // Reads and caches the filter part. It is called after kNotCached.
+  Status LoadAndMatch(uint64_t hash, ReadTier tier, bool* may_contain) const;
+  // Starts loading the key's line, if its part is cached.
+  void PrefetchLine(uint64_t hash) const {
+    const uint32_t line = Filter::LineOf(hash, filter_.lines);
+    const PartSlot& slot = filter_slots_[line >> filter_.shift];
+    PrefetchAddress(FilterPart::LinesOf(slot.part.load(std::memory_order_relaxed)) +
+                    filter_.OffsetOf(line));
+  }
+
+  // Reads, verifies and parses the sections "index" and "filter".
+  Status ReadWhole(ReadTier tier, LoadedSections* whole) const;
+  // Checks that the stored parts, as they are on disk, say the same as `whole`.
+  Status Verify(const WholeSections& whole) const;
+
+ private:
+  const TableSection& section(int number) const {
+    return table_.layout->sections[static_cast<size_t>(number)];
+  }
+  bool Matches(const FilterPart& part, uint32_t line, uint64_t hash) const {
+    return Filter::LineMayContain(part.lines() + filter_.OffsetOf(line), hash,
+                                  probes_.load(std::memory_order_relaxed));
+  }
+  Status EnterAnother(uint32_t block, ReadTier tier, CacheFill fill, IndexPins* pins) const;
+  Status PinPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const;
+  Status LoadSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const;
+  Status LoadPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const;
+  Status ReadSummary(ReadTier tier, BlockLife life, std::unique_ptr<TableSummary>* summary) const;
+  Status ReadPart(const IndexPart::Source& source, ReadTier tier,
+                  std::unique_ptr<IndexPart>* part) const;
+  Status ReadPlainPart(const IndexPart::Source& source, ReadTier tier,
+                       std::unique_ptr<IndexPart>* part) const;
+  Status ReadSection(int number, ReadTier tier, AlignedBytes* bytes) const;
+  // kWouldBlock if the tier does not allow to read so many bytes. Called before they are allocated.
+  Status Allow(uint64_t bytes, ReadTier tier) const;
+  Status Read(FileRange range, ReadTier tier, char* to) const;
+
+  FilterShape filter_;
+  std::unique_ptr<PartSlot[]> filter_slots_;
+  mutable std::atomic<uint32_t> probes_{0};  // set before the first filter part is cached
+  uint32_t blocks_ = 0;
+  mutable PartSlot summary_;
+  mutable std::mutex summary_mutex_;  // lets one waiting reader at a time load the summary
+  Table table_{};
+  // The numbers of the sections, or -1.
+  int index_at_ = -1, filter_at_ = -1, parts_at_ = -1, summary_at_ = -1;
+};
+
+}  // namespace varve

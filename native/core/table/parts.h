@@ -1,0 +1,172 @@
+// The parts in which the index and the filter of a table are read, and their formats.
+//
+// Section "parts": for each block of each index part, in order:
+//   varint32 bytes shared with the previous separator of the part · length-prefixed rest of the key ·
+//   varint64 trailer · varint32 size of the block
+//
+// Section "summary":
+//   fixed32 number of index parts n · fixed32 probes of the filter (0 without one) ·
+//   (n+1) × (fixed64 offset in "parts" · fixed32 first block · fixed32 checksum of the part) ·
+//   fixed32 checksum of each filter part · padding to a multiple of 8 bytes ·
+//   an index (table/format.h) with the offset of each part's first block and its last separator.
+//   Entry n has the size of "parts" and the number of blocks.
+//
+// The lines of the section "filter" are cut into parts of 64 lines. If there would be more than 256
+// parts, that number of lines is doubled as often as necessary. The checksum of a part has the kind
+// kPart and the part's offset in the file.
+//
+// For a table without these sections, the same summary is derived in memory. Its offsets then count
+// from the first separator of the section "index", and a checksum covers the part's PlainRanges.
+//
+// Thread safety: a part never changes after it was made; any thread may use it.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "core/block/cache.h"
+#include "core/block/part.h"
+#include "core/table/filter.h"
+#include "core/table/index.h"
+#include "core/table/layout.h"
+
+namespace varve {
+
+struct FileRange {
+  uint64_t offset = 0, size = 0;
+};
+
+// How a filter is cut into parts.
+struct FilterShape {
+  FilterShape() = default;
+  explicit FilterShape(const TableSection& filter);
+
+  uint32_t parts() const { return lines == 0 ? 0 : ((lines - 1) >> shift) + 1; }
+  FileRange RangeOf(uint32_t part) const;
+  // The offset of a line in its part.
+  size_t OffsetOf(uint32_t line) const { return size_t{line & mask} * Filter::kLineBytes; }
+
+  uint64_t offset = 0;  // of the first line in the file
+  uint32_t lines = 0;
+  uint32_t shift = 0, mask = 0;  // a part has 1 << shift lines
+};
+
+uint32_t PartChecksum(const crc32c::Seed& seed, uint64_t offset, Slice bytes);
+
+// The sections "index" and "filter" of a table, whole.
+struct WholeSections {
+  Status Parse(uint64_t data_end);
+
+  TableSection index_section, filter_section;  // without a filter, its size is 0
+  Slice index_bytes, filter_bytes;             // index_bytes is aligned to 8 bytes
+  TableIndex index;
+  Filter filter;
+};
+
+// Whether the index has several parts. Only then does a table store "parts" and "summary".
+bool HasSeveralParts(const TableIndex& index);
+// Sets *parts to the section "parts", which is to be written at `parts_offset`. If `parts` is null,
+// the summary refers to the section "index" instead.
+Status EncodeSummary(const WholeSections& whole, const crc32c::Seed& seed, uint64_t parts_offset,
+                     std::string* parts, std::string* summary);
+
+class TableSummary final : public CachedPart {
+ public:
+  static Status Parse(Slice bytes, uint32_t blocks, uint64_t data_end, uint32_t filter_parts,
+                      BlockLife life, std::unique_ptr<TableSummary>* summary);
+
+  void MarkCostly() { is_costly_ = true; }
+
+  uint32_t parts() const { return index_.blocks(); }
+  // Has an entry for each index part.
+  const TableIndex& index() const { return index_; }
+  // The part that has the first separator >= (key, trailer), or the last one. REQUIRES: parts() > 0.
+  uint32_t PartFor(Slice key, uint64_t trailer) const {
+    return parts() == 1 ? 0 : std::min(index_.FindInShort(key, trailer), parts() - 1);
+  }
+  uint32_t PartOf(uint32_t block) const;
+  // These two also accept parts().
+  uint32_t first_block(uint32_t part) const { return places_[part].first_block; }
+  uint64_t offset(uint32_t part) const { return places_[part].offset; }
+  uint32_t checksum(uint32_t part) const { return places_[part].checksum; }
+  // Where the section "index" has the part's block offsets, separator offsets and separators.
+  // REQUIRES: the summary was derived.
+  std::array<FileRange, 3> PlainRanges(const TableSection& index, uint32_t part) const;
+  uint32_t probes() const { return probes_; }
+  uint32_t filter_checksum(uint32_t part) const { return filter_checksums_[part]; }
+  PartSlot* slot(uint32_t part) const { return slots_.get() + part; }
+
+ private:
+  struct Place {
+    uint64_t offset;
+    uint32_t first_block, checksum;
+  };
+
+  TableIndex index_;
+  const Place* places_ = nullptr;
+  std::unique_ptr<PartSlot[]> slots_;
+  const uint32_t* filter_checksums_ = nullptr;
+  uint32_t probes_ = 0;
+};
+
+// The index of consecutive blocks, and their slots in the cache. Block numbers are those of the table.
+class IndexPart final : public CachedPart {
+ public:
+  struct Source {
+    const TableSummary* summary;
+    uint32_t number;
+    BlockLife life;
+  };
+  // From verified bytes of the section "parts", or of the part's PlainRanges.
+  static Status Decode(const Source& source, Slice bytes, std::unique_ptr<IndexPart>* part);
+  static Status DecodePlain(const Source& source, const std::array<Slice, 3>& ranges,
+                            std::unique_ptr<IndexPart>* part);
+  // Lets the blocks be cached. REQUIRES: no other thread knows the part.
+  void AddSlots(BlockCache* cache, uint64_t table_identity);
+  void RemoveSlots();
+
+  uint32_t number() const { return number_; }
+  uint32_t first() const { return first_; }
+  uint32_t end() const { return first_ + index_.blocks(); }
+  bool Has(uint32_t block) const { return block - first_ < index_.blocks(); }
+  // Also accepts end().
+  uint64_t block_offset(uint32_t block) const { return index_.block_offset(block - first_); }
+  size_t block_bytes(uint32_t block) const { return index_.block_bytes(block - first_); }
+  Slice separator_key(uint32_t block) const { return index_.separator_key(block - first_); }
+  uint64_t separator_trailer(uint32_t block) const {
+    return index_.separator_trailer(block - first_);
+  }
+  // As in TableIndex. Find returns end() if all separators are lower.
+  TableIndex::Near Approach(Slice key) const { return index_.Approach(key); }
+  uint32_t Find(TableIndex::Near group, Slice key, uint64_t trailer) const {
+    return first_ + index_.Find(group, key, trailer);
+  }
+  BlockSlots& slots() const { return *slots_; }
+
+ private:
+  static Status Build(const Source& source, TableIndexBuilder* builder, uint64_t data_end,
+                      std::unique_ptr<IndexPart>* part);
+
+  uint32_t number_ = 0, first_ = 0;
+  TableIndex index_;
+  mutable std::optional<BlockSlots> slots_;
+};
+
+class FilterPart final : public CachedPart {
+ public:
+  // The caller fills the lines.
+  static std::unique_ptr<FilterPart> New(size_t bytes);
+
+  // The lines are aligned to cache lines. Their address follows from that of the part, which may
+  // even be gone.
+  static uintptr_t LinesOf(const CachedPart* part) {
+    constexpr uintptr_t kMask = Filter::kLineBytes - 1;
+    return (reinterpret_cast<uintptr_t>(part) + sizeof(FilterPart) + kMask) & ~kMask;
+  }
+  char* lines() const { return reinterpret_cast<char*>(LinesOf(this)); }
+};
+
+}  // namespace varve
