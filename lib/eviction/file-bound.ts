@@ -173,14 +173,20 @@ export class FileBound implements SpaceLimit {
   }
 }
 
+/** The share of a file's blocks that lies in a range which overlaps it. Its index and filter count in proportion. */
+function shareOf({ keyFirst, keyLast }: TableFile, handle: native.Table, start: Buffer, end: Buffer): number {
+  if (keyFirst.compare(start) >= 0 && keyLast.compare(end) < 0) return 1
+  const blockBytes = native.tableOffset(handle, Buffer.concat([keyLast, Buffer.of(0)]))
+  return Math.max(0, native.tableOffset(handle, end) - native.tableOffset(handle, start)) / Math.max(1, blockBytes)
+}
+
 function fileBytesOf(tree: LsmTree, spans: readonly { start: Buffer; end: Buffer }[]): number {
   let bytes = 0
   for (const file of tree.openFiles()) {
     const { handle } = tree.table(file.number)
     for (const { start, end } of spans) {
       if (!overlaps(file, start, end, true)) continue
-      const endOffset = file.keyLast.compare(end) < 0 ? file.fileBytes : native.tableOffset(handle, end)
-      bytes += endOffset - (file.keyFirst.compare(start) >= 0 ? 0 : native.tableOffset(handle, start))
+      bytes += Math.round(file.fileBytes * shareOf(file, handle, start, end))
     }
   }
   return bytes
