@@ -26,6 +26,14 @@ uint64_t Mix(uint64_t value) {
 
 uint64_t FingerprintOf(uint64_t table_hash, uint32_t block) { return Mix(table_hash + block); }
 
+// Not inlined, so that the release of an empty pin is.
+[[gnu::noinline]] void Unreference(CachedBlock* block) {
+  VARVE_ASSERT(block->references.load(std::memory_order_relaxed) > 0);
+  if (block->references.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+  const BlockMemory memory(reinterpret_cast<char*>(block));
+  std::destroy_at(block);
+}
+
 }  // namespace
 
 BlockPin& BlockPin::operator=(BlockPin&& other) noexcept {
@@ -37,11 +45,7 @@ BlockPin& BlockPin::operator=(BlockPin&& other) noexcept {
 }
 
 void BlockPin::Release() {
-  CachedBlock* const block = std::exchange(block_, nullptr);
-  VARVE_ASSERT(block == nullptr || block->references.load(std::memory_order_relaxed) > 0);
-  if (block == nullptr || block->references.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  const BlockMemory memory(reinterpret_cast<char*>(block));
-  std::destroy_at(block);
+  if (block_ != nullptr) Unreference(std::exchange(block_, nullptr));
 }
 
 const Block* BlockPin::get() const { return block_ == nullptr ? nullptr : &block_->block; }

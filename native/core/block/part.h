@@ -97,8 +97,8 @@ class PartPin {
   void Release() {
     if (slot_ != nullptr) {
       slot_->state.fetch_sub(1, std::memory_order_release);
-    } else {
-      delete part_;
+    } else if (part_ != nullptr) {
+      const std::unique_ptr<Part> uncached(part_);
     }
     part_ = nullptr;
     slot_ = nullptr;

@@ -103,6 +103,10 @@ inline uint64_t KeyPrefix(Slice key, Slice common) {
   const size_t shared = key.size() < common.size() ? key.size() : common.size();
   size_t at = 0;
   while (at + 8 <= shared && std::memcmp(key.data() + at, common.data() + at, 8) == 0) at += 8;
+  if (at > 0 && at + 8 > shared &&
+      std::memcmp(key.data() + shared - 8, common.data() + shared - 8, 8) == 0) {
+    at = shared;
+  }
   while (at < shared && key[at] == common[at]) ++at;
   if (at < common.size()) {
     if (at == key.size()) return 0;

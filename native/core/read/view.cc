@@ -95,8 +95,12 @@ void View::FindCandidates(const LookupKey& key, Candidates* candidates) const {
     table.Prefetch(key.hash);
     candidates->tables[candidates->count++] = &table;
   };
-  for (size_t& at = candidates->level0_at; at < levels_[0].size() && !candidates->is_full(); ++at) {
-    if (IsWithin(at, key.key)) add(*levels_[0][at]);
+  if (size_t& at = candidates->level0_at; at < levels_[0].size()) {
+    const uint64_t prefix = KeyPrefix(key.key, bounds_.front().common);
+    for (; at < levels_[0].size() && !candidates->is_full(); ++at) {
+      if (BeginsAfter(0, at, key.key, prefix) || EndsBeforeKey(0, at, key.key, prefix)) continue;
+      add(*levels_[0][at]);
+    }
   }
   for (size_t& level = candidates->level; level < levels_.size() && !candidates->is_full();
        ++level) {

@@ -9,6 +9,7 @@
 namespace varve {
 namespace {
 
+constexpr uint32_t kUsualProbes = 6;
 constexpr double kBitsPerKeyMax = 64;
 // How many lines ahead of the current one are loaded during construction.
 constexpr size_t kAhead = 16;
@@ -29,6 +30,16 @@ void SetBits(char* line, uint64_t hash, uint32_t probes) {
     hash *= kGoldenRatio;
     line[hash >> 58] |= static_cast<char>(1 << (hash >> 55 & 7));
   }
+}
+
+// All probes are made, because leaving at the first zero costs more by mispredicted branches.
+inline bool HasBits(const char* line, uint64_t hash, uint32_t probes) {
+  uint64_t all = 1;
+  for (uint32_t i = 0; i < probes; ++i) {
+    hash *= kGoldenRatio;
+    all &= DecodeFixed64(line + (hash >> 61) * sizeof(uint64_t)) >> (hash >> 55 & 63);
+  }
+  return (all & 1) != 0;
 }
 
 }  // namespace
@@ -88,13 +99,8 @@ bool Filter::MayContain(uint64_t hash) const {
 }
 
 bool Filter::LineMayContain(const char* line, uint64_t hash, uint32_t probes) {
-  // All probes are made, because leaving at the first zero costs more by mispredicted branches.
-  int all = 1;
-  for (uint32_t i = 0; i < probes; ++i) {
-    hash *= kGoldenRatio;
-    all &= line[hash >> 58] >> (hash >> 55 & 7);
-  }
-  return (all & 1) != 0;
+  // With a constant, the compiler unrolls the loop.
+  return probes == kUsualProbes ? HasBits(line, hash, kUsualProbes) : HasBits(line, hash, probes);
 }
 
 }  // namespace varve

@@ -32,6 +32,15 @@ uint32_t RunEnd(const uint64_t* words, uint64_t word, uint32_t low, uint32_t hig
                    CountBelow(words + low, std::min<size_t>(step - 1, high - low), word + 1));
 }
 
+// CountBelow for a whole group whose last word is not below `word`. The compiler unrolls it.
+inline size_t CountBelowInGroup(const uint64_t* words, uint64_t word) {
+  size_t count = 0;
+  for (size_t half = TableIndex::kGroupBlocks / 2; half > 0; half /= 2) {
+    count += half * static_cast<size_t>(words[count + half - 1] < word);
+  }
+  return count;
+}
+
 }  // namespace
 
 std::string ShortestSeparator(Slice last, Slice next) {
@@ -162,8 +171,9 @@ TableIndex::Near TableIndex::Approach(Slice key) const {
 
 uint32_t TableIndex::Find(Near group, Slice key, uint64_t trailer) const {
   uint32_t low = group.first;
-  low += static_cast<uint32_t>(
-      CountBelow(prefixes_ + low, std::min(kGroupBlocks, blocks_ - low), group.prefix));
+  low += static_cast<uint32_t>(blocks_ - low >= kGroupBlocks
+                                   ? CountBelowInGroup(prefixes_ + low, group.prefix)
+                                   : CountBelow(prefixes_ + low, blocks_ - low, group.prefix));
   return FindFrom(low, group.prefix, key, trailer);
 }
 
