@@ -1,5 +1,5 @@
 // Checks the names of a call's options. Most calls refuse an unknown one. The writes of keys have always accepted any, so
-// they only warn.
+// they only warn. selection.ts has the rules for the calls that select entries.
 
 import { invalid } from './errors.ts'
 import { nearest } from './nearest.ts'
@@ -20,7 +20,7 @@ export function suggestion(name: string, names: readonly string[]): string {
 }
 
 /** For each call, the options that were reported. */
-const warned = new Map<string, Set<string>>()
+export const warned = new Map<string, Set<string>>()
 /** A program may pass its data as options, with ever new names. */
 const warningsPerCallMax = 16
 
@@ -32,39 +32,17 @@ export function warnOfOption(call: string, option: string, rest: () => string): 
   process.emitWarning(`varve: ${call} ignores ${rest()}.`, 'IgnoredOptionWarning')
 }
 
-function warnOfName(call: string, name: string, names: readonly string[]): void {
+export function warnOfName(call: string, name: string, names: readonly string[]): void {
   warnOfOption(call, name, () => `the option '${name}'${suggestion(name, names)}. Options: ${names.join(', ')}`)
 }
 
-function warnOfType(call: string, type: string, names: readonly string[]): void {
-  warnOfOption(call, '', () => `a ${type} in place of its options. Pass an object with some of: ${names.join(', ')}`)
+export function warnOfType(call: string, kind: string, names: readonly string[]): void {
+  warnOfOption(call, '', () => `${kind} in place of its options. Pass an object with some of: ${names.join(', ')}`)
 }
 
 export function warnOfIgnored(call: string, options: unknown, names: readonly string[]): void {
   if (typeof options === 'object') {
     for (const name in options)
       if (!names.includes(name) && options[name as keyof object] !== undefined) warnOfName(call, name, names)
-  } else if (options !== undefined) warnOfType(call, typeof options, names)
-}
-
-export const rangeNames: readonly string[] = ['gt', 'gte', 'lt', 'lte', 'prefix']
-
-/** The options of each type of operation. */
-export type OperationOptions = Readonly<Record<string, readonly string[]>>
-
-/** `warnOfIgnored` for an operation of a batch. One without options costs only the comparisons of its three names. */
-export function warnOfIgnoredIn(operation: { readonly type: string }, known: OperationOptions): void {
-  for (const name in operation) {
-    if (name === 'type' || name === 'key' || name === 'value') continue
-    const given: unknown = operation[name as keyof object]
-    const names = known[operation.type]
-    // The caller refuses an unknown type.
-    if (given === undefined || !Array.isArray(names) || names.includes(name)) continue
-    if (name === 'range' && operation.type === 'deleteRange') warnOfIgnoredBounds(given)
-    else warnOfName(`the operation '${operation.type}' of a batch`, name, names)
-  }
-}
-
-export function warnOfIgnoredBounds(range: unknown): void {
-  warnOfIgnored('the range of deleteRange', range, rangeNames)
+  } else if (options !== undefined) warnOfType(call, `a ${typeof options}`, names)
 }

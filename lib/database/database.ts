@@ -9,6 +9,7 @@ import type { DataFormat } from '../base/data-format.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
 import { checkOptions, warnOfIgnored } from '../base/known-options.ts'
+import { readSelection } from '../base/selection.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType } from '../bytes/codec.ts'
 import {
@@ -32,8 +33,9 @@ import { type SourceOptions, StoredSource } from '../engine/write/workspace/stor
 import { compressionOf } from '../options/options.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
+import { ofSpace } from './parameters.ts'
 import { Space } from './space.ts'
-import { batchOptions, type SpaceOptions } from './space-options.ts'
+import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
 
 /**
@@ -235,9 +237,9 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Removes a space and all of its entries in one atomic write. Does nothing if the space does not exist. Existing
    * `Space` objects for it refuse all calls with VARVE_CLOSED afterwards. Open iterators still return its entries.
    */
-  async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
+  async dropSpace(name: string, options?: { readonly sync?: boolean }, ...further: []): Promise<void> {
     this.components.checkWritable()
-    warnOfIgnored('dropSpace', options, batchOptions)
+    readSelection(ofSpace.dropSpace, options, further)
     const dropped = this.components.admin.dropSpace(name, options?.sync === true)
     this.components.usedCaches?.noteDrop(name, dropped)
     await dropped

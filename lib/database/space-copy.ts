@@ -4,9 +4,10 @@
 
 import { checkSignal } from '../base/abort.ts'
 import { invalid } from '../base/errors.ts'
-import { checkOptions } from '../base/known-options.ts'
+import { checkOptions, warnOfOption } from '../base/known-options.ts'
 import type { Entry, PageRange, Steps } from '../base/source.ts'
-import { encodingsOf } from '../bytes/encodings.ts'
+import type { Encoding } from '../bytes/codec.ts'
+import { type Encodings, encodingsOf } from '../bytes/encodings.ts'
 import { finish } from '../collections/calls/running.ts'
 import { LocalStore, sourceOf } from '../collections/calls/store.ts'
 import { type AnyCollection, collectionOf, unsavedCopyOf } from '../collections/structures/any.ts'
@@ -25,6 +26,7 @@ import type { LoadEntry, LoadOptions } from './space-options.ts'
 interface Place {
   readonly components: Components
   readonly space: KnownSpace
+  readonly encodings: Encodings
 }
 
 const pageLimits = { entriesMax: 256, bytesMax: 128 << 10 } as const
@@ -34,6 +36,7 @@ export async function loadSpace(from: Place, to: Place, options: Pick<LoadOption
   checkOptions('The load of a space', options, ['signal'])
   if (from.components.directory === to.components.directory && from.space.name === to.space.name)
     throw invalid('A space cannot be loaded into itself.')
+  warnOfEncodings(from.encodings, to.encodings)
   const bytes = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, to.components.settings)
   const load = new EntryLoad(to.components, to.space, bytes, options)
   const copy = new SpaceCopy(from, to, options.signal)
@@ -44,6 +47,16 @@ export async function loadSpace(from: Place, to: Place, options: Pick<LoadOption
     // An aborted load does not wait for its source, but this one writes. It ends at its next check.
     await entries.return(undefined)
     copy.close()
+  }
+}
+
+function warnOfEncodings(from: Encodings, to: Encodings): void {
+  const formatOf = ({ kind, name }: Encoding): string => (kind === 'view' ? 'buffer' : name)
+  for (const option of ['keyEncoding', 'valueEncoding'] as const) {
+    if (formatOf(from[option]) === formatOf(to[option])) continue
+    const difference = `that the ${option} is '${from[option].name}' in the source and '${to[option].name}' in the target`
+    const cure = 'It copies the stored bytes. To convert them, call load(source.iterator())'
+    warnOfOption('load', difference, () => `${difference}. ${cure}`)
   }
 }
 

@@ -1,6 +1,5 @@
 // Option and result types of the calls of a space, and the names of the options of its writes.
 
-import { type OperationOptions, rangeNames } from '../base/known-options.ts'
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import type { Input } from '../bytes/input.ts'
 import type { RangeOptions } from '../engine/read/bounds.ts'
@@ -139,11 +138,3 @@ export const batchOptions: readonly string[] = ['sync']
 export const writeOptions: readonly string[] = ['sync', ...encodingOptions]
 /** @internal */
 export const putOptions: readonly string[] = ['sync', ...entryOptions]
-/** @internal */
-export const clearOptions: readonly string[] = [...rangeNames, 'limit', 'reverse', ...writeOptions]
-/** @internal */
-export const operationOptions: OperationOptions = {
-  put: ['space', ...entryOptions],
-  del: ['space', ...encodingOptions],
-  deleteRange: ['space', ...encodingOptions]
-}

@@ -1,9 +1,11 @@
 // Space: the public API of one key space. It encodes writes itself, and passes reads to PointReads, RangeReads and the
 // queries of indexes/.
 
+import { checkedDecision } from '../base/callbacks.ts'
 import { noBytes } from '../base/empty.ts'
 import { invalid, VarveError } from '../base/errors.ts'
-import { warnOfIgnored, warnOfIgnoredBounds, warnOfIgnoredIn } from '../base/known-options.ts'
+import { warnOfIgnored } from '../base/known-options.ts'
+import { readBatchOptions, readFurther, readOperation, readQuery, readSelection } from '../base/selection.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
@@ -65,6 +67,7 @@ import type {
 import type { AnyQuery } from '../indexes/query/options.ts'
 import { limits } from '../options/options.ts'
 import { EntryLoad } from './load.ts'
+import { ofOperation, ofSpace } from './parameters.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
 import { loadSpace } from './space-copy.ts'
@@ -73,13 +76,11 @@ import {
   type ClearOptions,
   type Condition,
   type CountIn,
-  clearOptions,
   type Decided,
   type Entry,
   type FirstOptions,
   type LoadEntries,
   type LoadOptions,
-  operationOptions,
   type PutOptions,
   putOptions,
   type QueryIn,
@@ -142,6 +143,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, AskedValue>
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.get(key, options)
   }
 
@@ -150,6 +152,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, AskedValue>
   ): ValueOf<AskedValue, Value> | undefined {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.getSync(key, options)
   }
 
@@ -168,6 +171,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     target: Uint8Array,
     options?: ReadIntoOptions<AskedKey>
   ): Promise<number | undefined> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.getInto(key, target, options)
   }
 
@@ -177,6 +181,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     target: Uint8Array,
     options?: ReadIntoOptions<AskedKey>
   ): number | undefined {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.getIntoSync(key, target, options)
   }
 
@@ -188,6 +193,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
     options?: ReadOptions<AskedKey, AskedValue>
   ): Promise<(ValueOf<AskedValue, Value> | undefined)[]> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.getMany(keys, options)
   }
 
@@ -196,6 +202,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<boolean> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.has(key, options)
   }
 
@@ -204,6 +211,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<boolean[]> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     return this.#points.hasMany(keys, options)
   }
 
@@ -212,6 +220,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, AskedValue>
   ): Promise<Entry<ValueOf<AskedValue, Value>> | undefined> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
     const keyed = encodeKey(keyEncoding, key)
     this.#points.noteUse(keyed)
@@ -227,6 +236,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<number | undefined> {
+    if (options !== undefined) readSelection(ofSpace.get, options)
     const { keyEncoding } = encodingsOf(options, this.encodings)
     const entry = await this.#points.storedEntry(encodeKey(keyEncoding, key), options?.snapshot, 'head')
     if (entry === undefined) return undefined
@@ -253,36 +263,46 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * the given snapshot. Later writes do not change its results.
    */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, [KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
+    readSelection(ofSpace.iterator, options, further)
     return this.#ranges.iterate(options, 'entry', this.iterator)
   }
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
+    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
+    ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, KeyOf<AskedKey, Key>> {
+    readSelection(ofSpace.keys, options, further)
     return this.#ranges.iterate(without(options, 'values'), 'key', this.keys)
   }
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, ValueOf<AskedValue, Value>> {
+    readSelection(ofSpace.values, options, further)
     return this.#ranges.iterate(without(options, 'keys'), 'value', this.values)
   }
 
   /** Resolves to the first entry of the range, or to undefined if the range is empty. */
   first<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
+    readSelection(ofSpace.first, options, further)
     return this.#ranges.first(options, false, this.first)
   }
 
   /** Resolves to the last entry of the range, or to undefined if the range is empty. */
   last<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
+    readSelection(ofSpace.last, options, further)
     return this.#ranges.first(options, true, this.last)
   }
 
@@ -291,22 +311,30 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * conditions this reads all of them; `estimateCount` is faster.
    */
   async count<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {}
+    options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {},
+    ...further: []
   ): Promise<number> {
     const query = options as AnyQuery
-    return hasConditions(query) ? countMatches(this.scope, query) : this.#ranges.count(options)
+    if (!hasConditions(query)) {
+      readSelection(ofSpace.count, options, further)
+      return this.#ranges.count(options)
+    }
+    readQuery('count', query, further)
+    return countMatches(this.scope, query)
   }
 
   /**
    * Returns the approximate number of entries in the range. Up to 1 000 entries are counted exactly, unless that needs
    * the disk. Larger numbers are estimated from the sizes of the tables.
    */
-  estimateCount(range: RangeOptions<Input<Key>> & CollectionsOption = {}): number {
+  estimateCount(range: RangeOptions<Input<Key>> & CollectionsOption = {}, ...further: []): number {
+    readSelection(ofSpace.estimateCount, range, further)
     return this.#ranges.estimateCount(range)
   }
 
   /** Returns the approximate number of bytes that the entries of the range take in table files. */
-  approximateSize(range: RangeOptions<Input<Key>> = {}): number {
+  approximateSize(range: RangeOptions<Input<Key>> = {}, ...further: []): number {
+    readSelection(ofSpace.approximateSize, range, further)
     return this.#ranges.approximateSize(range)
   }
 
@@ -345,7 +373,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     options?: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
   ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
-  changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
+  changes(
+    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
+    ...further: []
+  ): ChangeFeed<unknown, unknown, unknown> {
+    readFurther('changes', further)
     const { settings, recovered } = this.components
     this.#points.checkReadable()
     if (recovered.version.member !== undefined) {
@@ -446,7 +478,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]>
-  async query(query: object): Promise<unknown> {
+  async query(query: object, ...further: []): Promise<unknown> {
+    readQuery('query', query, further)
     return await queryEntries(this.scope, query as AnyQuery)
   }
 
@@ -464,14 +497,17 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
-  async page(query: object): Promise<unknown> {
+  async page(query: object, ...further: []): Promise<unknown> {
+    readQuery('page', query, further)
     return await queryPage(this.scope, query as AnyQuery)
   }
 
   /** Runs a query, and resolves to the plan that was chosen, the reason, and the cost. */
   async explain<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>,
+    ...further: []
   ): Promise<Explanation> {
+    readQuery('explain', query, further)
     return explainQuery(this.scope, query as AnyQuery)
   }
 
@@ -552,11 +588,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   /** Removes a key. Does nothing if the key is missing. */
   del<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: WriteOptions<AskedKey, ValueEncoding>
+    options?: WriteOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<void> {
     try {
       this.components.checkWritable()
-      if (options !== undefined) warnOfIgnored('del', options, writeOptions)
+      if (options !== undefined) readSelection(ofSpace.del, options, further)
       const keyed = encodeKey(encodingsOf(options, this.encodings).keyEncoding, key)
       const sync = options?.sync === true
       const { id } = this.knownSpace
@@ -570,11 +607,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   /** The same as `del`, but synchronous like `putSync`. */
   delSync<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: WriteOptions<AskedKey, ValueEncoding>
+    options?: WriteOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): void {
     const { components, knownSpace } = this
     components.checkWritable()
-    warnOfIgnored('delSync', options, writeOptions)
+    readSelection(ofSpace.delSync, options, further)
     const keyed = encodeKey(encodingsOf(options, this.encodings).keyEncoding, key)
     components.spaces.writeSync((batch, into) => {
       into(knownSpace)
@@ -612,10 +650,14 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   }
 
   /** Checks the arguments of a batch, and returns the function that encodes its operations. */
-  #fillerOf(method: string, operations: unknown, options: WriteOptions | undefined): Parameters<Spaces['write']>[0] {
-    warnOfIgnored(method, options, batchOptions)
+  #fillerOf(
+    method: 'batch' | 'batchSync',
+    operations: unknown,
+    options: WriteOptions | undefined
+  ): Parameters<Spaces['write']>[0] {
     if (!Array.isArray(operations))
       throw invalid(`${method} takes an array of operations, not ${describeType(operations)}.`)
+    readBatchOptions(ofSpace[method], options, operations)
     return (batch, into) => {
       let left = operations.length
       for (const operation of operations as readonly AnyOperation[]) {
@@ -643,14 +685,14 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
       operation.space === undefined ? this : this.#ownSpace(operation.space)
     const { keyEncoding, valueEncoding } = encodingsOf(operation, space.encodings)
     const { id } = space.knownSpace
-    warnOfIgnoredIn(operation, operationOptions)
+    readOperation(operation, ofOperation, space)
     into(space.knownSpace)
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
       batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.components.time.now))
     } else if (operation.type === 'del') batch.del(id, encodeKey(keyEncoding, operation.key))
     else if (operation.type === 'deleteRange') {
-      const { start, end } = boundsOfSome(operation.range, keyEncoding)
+      const { start, end } = boundsOf(operation.range, keyEncoding)
       batch.deleteRange(id, start ?? noBytes, end)
     } else {
       const { type } = operation as { type: unknown }
@@ -681,35 +723,42 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: LoadOptions<AskedKey, AskedValue> = {}
   ): Promise<number> {
     const { components, knownSpace: space } = this
-    if (entries instanceof Space)
-      return loadSpace({ components: entries.components, space: entries.knownSpace }, { components, space }, options)
+    if (entries instanceof Space) {
+      const from = { components: entries.components, space: entries.knownSpace, encodings: entries.encodings }
+      return loadSpace(from, { components, space, encodings: this.encodings }, options)
+    }
     return new EntryLoad(components, space, this.encodings, options).run(entries as Iterable<unknown>)
   }
 
   /** Removes all keys of a range with one small write, however many keys there are. At least one bound is required. */
   async deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
     range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
-    options?: WriteOptions<AskedKey, ValueEncoding>
+    options?: WriteOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<void> {
     this.components.checkWritable()
-    warnOfIgnored('deleteRange', options, writeOptions)
-    const { start, end } = boundsOfSome(range, encodingsOf(options, this.encodings).keyEncoding)
-    warnOfIgnoredBounds(range)
+    readSelection(ofSpace.range, range, undefined, this)
+    readSelection(ofSpace.deleteRange, options, further, this)
+    const { start, end } = boundsOf(range, encodingsOf(options, this.encodings).keyEncoding)
     return this.#write((batch) => batch.deleteRange(this.knownSpace.id, start ?? noBytes, end), options?.sync === true)
   }
 
   /**
    * Removes all keys of a range, or of the whole space if there are no bounds. With `limit` it removes only the first
    * keys of the range, or the last ones if `reverse` is set. A large number of them is removed in several writes.
+   * Any other condition, such as `where` or `start`, is refused.
    */
   async clear<AskedKey extends KeyEncoding = KeyEncoding>(
-    options: ClearOptions<Input<KeyOf<AskedKey, Key>>, AskedKey> = {}
+    options: ClearOptions<Input<KeyOf<AskedKey, Key>>, AskedKey> = {},
+    ...further: []
   ): Promise<void> {
-    const { limit, reverse, sync, ...range } = options
     this.components.checkWritable()
-    warnOfIgnored('clear', options, clearOptions)
+    readSelection(ofSpace.clear, options, further, this)
+    const { limit, reverse, sync } = options
+    if (limit !== undefined && reverse && reverse !== true)
+      throw invalid(`reverse must be true or false, not ${describeType(reverse)}.`)
     const { keyEncoding } = encodingsOf(options, this.encodings)
-    const { start, end } = boundsOf(range, keyEncoding)
+    const { start, end } = boundsOf(options, keyEncoding)
     const { id } = this.knownSpace
     if (limitOf(limit) === Number.MAX_SAFE_INTEGER) {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
@@ -763,7 +812,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, AskedValue>
   ): Promise<boolean> {
     this.components.checkWritable()
-    warnOfIgnored('delIf', options, writeOptions)
+    readSelection(ofSpace.delIf, options)
     const encodings = encodingsOf(options, this.encodings)
     return writeIf(condition, encodings, (expected) =>
       this.components.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
@@ -849,7 +898,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
         const entries = stored.map(
           (entry, i) => entry && toEntry<Value>((keyed[i] as SpaceKey).key, entry, valueEncoding)
         )
-        const { operations, result } = decide(entries, nowMs)
+        const { operations, result } = checkedDecision(decide(entries, nowMs), invalid)
         if (operations === undefined || operations.length === 0) return { result, writeTo: undefined }
         return {
           result,
@@ -885,7 +934,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces,
    * collections and indexes, and leaves nothing that is expired, deleted or dropped unless a snapshot or the history needs it.
    */
-  async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
+  async compact(range?: RangeOptions<Input<Key>>, ...further: []): Promise<void> {
+    readSelection(ofSpace.compact, range, further)
     this.components.checkOwner()
     checkNotDropped(this.knownSpace)
     await this.components.admin.flush()
@@ -898,16 +948,6 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
 /** So few operations give only a rough estimate of the size of a batch. */
 const firstSample = { operations: 16, bytesMax: 32 << 20 } as const
-
-// Requires at least one bound, so that a forgotten bound cannot delete everything.
-function boundsOfSome(range: RangeOptions<unknown>, keyEncoding: Encodings['keyEncoding']): Bounds {
-  if (typeof range !== 'object' || range === null)
-    throw invalid(`A range must be an object, not ${describeType(range)}.`)
-  if ([range.gt, range.gte, range.lt, range.lte, range.prefix].every((bound) => bound === undefined)) {
-    throw invalid('deleteRange takes at least one bound; clear() removes everything.')
-  }
-  return boundsOf(range, keyEncoding)
-}
 
 // Ten numbers have two forms in MessagePack (`widenDigit`), and either meets a condition. The first write never stores
 // the form that the second one expects. Both begin at once, so that later calls do not overtake them.

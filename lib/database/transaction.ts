@@ -4,7 +4,8 @@
 import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
-import { warnOfIgnored, warnOfIgnoredBounds } from '../base/known-options.ts'
+import { warnOfIgnored } from '../base/known-options.ts'
+import { type Indexed, readQuery, readSelection } from '../base/selection.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
@@ -42,11 +43,12 @@ import type { Scope } from '../indexes/local/reader.ts'
 import { type Index, IndexReads } from '../indexes/local/secondary-index.ts'
 import type { AnyIndexes, Nearest, Neighbour, NeighbourPage, QueryPage } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
+import { ofSpace, ofTransaction } from './parameters.ts'
 import type { Space } from './space.ts'
 import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
 
 /** @internal */
-type UsedSpace = Accessible & { readonly scope: Scope }
+type UsedSpace = Accessible & Indexed & { readonly scope: Scope }
 
 /**
  * A running transaction, which `db.transaction` passes to its function. Reads see the snapshot of the transaction and
@@ -75,6 +77,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     key: Input<KeyOf<AskedKey, Key>>,
     options?: CallEncodings<AskedKey, AskedValue>
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
+    if (options !== undefined) readSelection(ofTransaction.get, options)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
     const entry = await this.#stored(bytes, textOf(bytes))
@@ -99,6 +102,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     key: Input<KeyOf<AskedKey, Key>>,
     options?: CallEncodings<AskedKey, ValueEncoding>
   ): Promise<boolean> {
+    if (options !== undefined) readSelection(ofTransaction.get, options)
     const bytes = keyBytes(this.#encodings(options).keyEncoding, key)
     return (await this.#stored(bytes, textOf(bytes))) !== undefined
   }
@@ -140,21 +144,23 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   /** Removes a key when the transaction commits. */
   del<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: CallEncodings<AskedKey, ValueEncoding>
+    options?: CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): void {
     this.#attempt.check()
-    if (options !== undefined) warnOfIgnored('del of a transaction', options, encodingOptions)
+    if (options !== undefined) readSelection(ofTransaction.del, options, further)
     this.#pending.set(textOfKey(encodeKey(this.#encodings(options).keyEncoding, key)), { type: 'del' })
   }
 
-  /** Removes all keys of a range when the transaction commits. */
+  /** Removes all keys of a range when the transaction commits. At least one bound is required. */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
     range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
-    options?: CallEncodings<AskedKey, ValueEncoding>
+    options?: CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): void {
     this.#attempt.check()
-    warnOfIgnored('deleteRange of a transaction', options, encodingOptions)
-    warnOfIgnoredBounds(range)
+    readSelection(ofSpace.range, range, undefined, this.#space)
+    readSelection(ofTransaction.deleteRange, options, further, this.#space)
     const { start, end } = boundsOf(range, this.#encodings(options).keyEncoding)
     this.#pending.deleteRange({
       start: start === null ? '' : textOf(start),
@@ -214,22 +220,28 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Iterates over the entries of a range in key order. */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    ...further: []
   ): TransactionIterator<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
+    readSelection(ofTransaction.iterator, options, further)
     return this.#iterate(options)
   }
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
+    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
+    ...further: []
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
+    readSelection(ofTransaction.iterator, options, further)
     return this.#iterate({ ...options, values: false })
   }
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    ...further: []
   ): TransactionIterator<ValueOf<AskedValue, Value>> {
+    readSelection(ofTransaction.iterator, options, further)
     return this.#iterate({ ...options, keys: false })
   }
 
@@ -249,7 +261,8 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]>
-  async query(query: object): Promise<unknown> {
+  async query(query: object, ...further: []): Promise<unknown> {
+    readQuery('query', query, further)
     return await queryEntries(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
@@ -261,14 +274,18 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
-  async page(query: object): Promise<unknown> {
+  async page(query: object, ...further: []): Promise<unknown> {
+    readQuery('page', query, further)
     return await queryPage(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
   /** Like `count` of a space. Each counted entry is read. */
   async count<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {}
+    options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {},
+    ...further: []
   ): Promise<number> {
+    if (hasConditions(options as AnyQuery)) readQuery('count', options, further)
+    else readSelection(ofTransaction.count, options, further)
     if (options.collections !== true || hasConditions(options as AnyQuery))
       return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
     let count = 0

@@ -3,6 +3,7 @@
 export { onAbort } from '../base/abort.ts'
 export { assert } from '../base/assert.ts'
 export { type Backoff, backoffMs } from '../base/backoff.ts'
+export { checkedDecision, passes } from '../base/callbacks.ts'
 export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
 export { closingIterator } from '../base/closing-iterator.ts'
 export { copy, copyAll } from '../base/copy.ts'
@@ -34,21 +35,26 @@ export { KeyList } from '../base/key-list.ts'
 export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
 export { bytesOf, textOf } from '../base/key-text.ts'
 export { keyBytesMax } from '../base/keys.ts'
-export {
-  checkOptions,
-  type OperationOptions,
-  rangeNames,
-  warnOfIgnored,
-  warnOfIgnoredBounds,
-  warnOfIgnoredIn,
-  warnOfOption
-} from '../base/known-options.ts'
+export { checkOptions, warnOfIgnored, warnOfOption } from '../base/known-options.ts'
 export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
 export { permissionFault } from '../base/permissions.ts'
 export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
+export {
+  boundsIn,
+  type Indexed,
+  type OperationParameters,
+  type Parameter,
+  parameter,
+  rangeNames,
+  readBatchOptions,
+  readFurther,
+  readOperation,
+  readQuery,
+  readSelection
+} from '../base/selection.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'
 export {

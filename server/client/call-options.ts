@@ -1,6 +1,13 @@
-// The options of single calls: their encodings, and the names that each kind of write takes.
-import { type OperationOptions, rangeNames, warnOfOption } from '../../lib/internal/base.ts'
+// The options of single calls: their encodings, and the names that each kind of call takes.
+import {
+  type OperationParameters,
+  type Parameter,
+  parameter,
+  rangeNames,
+  warnOfOption
+} from '../../lib/internal/base.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './encoding.ts'
+import { invalid } from './errors.ts'
 
 /** The encodings of one call or operation. Default: those of the client. */
 export interface CallEncodings<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding> {
@@ -47,11 +54,34 @@ export const batchOptions: readonly string[] = ['sync', 'timeoutMs', 'signal']
 export const writeOptions: readonly string[] = [...batchOptions, ...encodings]
 /** @internal */
 export const putOptions: readonly string[] = [...expiry, ...writeOptions]
+
+const lookup = [...encodings, 'timeoutMs', 'signal']
+const iteration = [...rangeNames, 'limit', 'reverse', 'collections', ...lookup]
+
+const deleting = (call: string, names: readonly string[], of: 'range' | 'all' | 'keys' = 'keys'): Parameter =>
+  parameter(call, names, { of, invalid })
+
+/** What the calls take where they select entries. @internal */
+export const ofClient = {
+  get: parameter('a read of keys of the client', lookup),
+  iterator: parameter('an iterator of the client', iteration),
+  first: parameter('first of the client', [...rangeNames, ...lookup]),
+  last: parameter('last of the client', [...rangeNames, ...lookup]),
+  count: parameter('count of the client', [...iteration, 'where', 'range', 'filter', 'orderBy', 'nearest']),
+  changes: parameter('changes of the client', [...rangeNames, 'since', 'follow', 'collections', ...lookup]),
+  del: deleting('del of the client', writeOptions),
+  delIf: deleting('delIf of the client', writeOptions),
+  batch: deleting('batch of the client', batchOptions),
+  range: deleting('the range of deleteRange', rangeNames, 'range'),
+  deleteRange: deleting('deleteRange of the client', writeOptions),
+  clear: deleting('clear of the client', [...rangeNames, 'limit', 'reverse', ...writeOptions], 'all'),
+  clearOptions: deleting('the second argument of clear', ['limit', 'reverse', ...writeOptions])
+} as const
+
 /** @internal */
-export const clearOptions: readonly string[] = [...rangeNames, 'limit', 'reverse', ...writeOptions]
-/** @internal */
-export const operationOptions: OperationOptions = {
-  put: [...expiry, ...encodings],
-  del: encodings,
-  deleteRange: encodings
+export const ofOperation: OperationParameters = {
+  put: parameter("the operation 'put' of a batch", [...expiry, ...encodings]),
+  del: deleting("the operation 'del' of a batch", encodings),
+  deleteRange: deleting("the operation 'deleteRange' of a batch", encodings),
+  range: ofClient.range
 }

@@ -10,6 +10,7 @@ import {
 } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
+import { ofClient } from './call-options.ts'
 import { ChangePages, type FeedRequest } from './change-pages.ts'
 import { decodeKey, decodeValue, type KeyEncoding, type ValueEncoding } from './encoding.ts'
 import { ClientError, invalid, isTransient } from './errors.ts'
@@ -70,20 +71,6 @@ interface Failure {
   readonly error: unknown
 }
 
-const optionNames = new Set([
-  'since',
-  'follow',
-  'collections',
-  'signal',
-  'timeoutMs',
-  'keyEncoding',
-  'valueEncoding',
-  'prefix',
-  'gt',
-  'gte',
-  'lt',
-  'lte'
-])
 const namedKeyBytesMax = 100
 
 const isOfShards = (since: unknown): boolean => typeof since === 'string' && since.includes('=')
@@ -110,7 +97,8 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> & { readonly collections?: boolean }
   ) {
     if (typeof options !== 'object' || options === null) throw invalid('changes takes an object of options.')
-    for (const name of Object.keys(options)) if (!optionNames.has(name)) throw invalid(`changes has no option ${name}.`)
+    for (const name of Object.keys(options))
+      if (!ofClient.changes.names.includes(name)) throw invalid(`changes has no option ${name}.`)
     const { since = 'now', follow = true, signal, timeoutMs = settings.timeoutMs } = options
     const { keyEncoding = settings.keyEncoding, valueEncoding = settings.valueEncoding } = options
     checkEncodings(keyEncoding, valueEncoding)

@@ -1,6 +1,6 @@
 // Client: the API of varve/client, with the calls of a database over the network.
 
-import { warnOfIgnored, warnOfIgnoredBounds } from '../../lib/internal/base.ts'
+import { checkedDecision, readBatchOptions, readQuery, readSelection, warnOfIgnored } from '../../lib/internal/base.ts'
 import {
   type AnyIndexes,
   type BoundKey,
@@ -40,10 +40,10 @@ import type { CallOptions } from './call.ts'
 import {
   batchOptions,
   type CallEncodings,
-  clearOptions,
   type Encodings,
   encodingsOf,
   type KeyIn,
+  ofClient,
   putOptions,
   type ValueIn,
   writeOptions
@@ -213,6 +213,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<ValueIn<V, Value> | undefined> {
+    if (options !== undefined) readSelection(ofClient.get, options)
     const keyed = this.#key(key, options)
     try {
       return this.#value(bytesOrNone(await this.send(['GET', keyed], true, options)), options)
@@ -226,6 +227,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     keys: readonly Input<KeyIn<K, Key>>[],
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<(ValueIn<V, Value> | undefined)[]> {
+    if (options !== undefined) readSelection(ofClient.get, options)
     if (keys.length === 0) return []
     try {
       return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value, options))
@@ -242,6 +244,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     options?: CallOptions & CallEncodings<K>
   ): Promise<boolean> {
+    if (options !== undefined) readSelection(ofClient.get, options)
     return numberOf(await this.send(['EXISTS', this.#key(key, options)], true, options)) > 0
   }
 
@@ -267,6 +270,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     keys: readonly Input<KeyIn<K, Key>>[],
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<(Entry<ValueIn<V, Value>> | undefined)[]> {
+    if (options !== undefined) readSelection(ofClient.get, options)
     return this.#shown(await this.#entries(keys, options), options)
   }
 
@@ -278,6 +282,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     options?: CallOptions & CallEncodings<K>
   ): Promise<number | undefined> {
+    if (options !== undefined) readSelection(ofClient.get, options)
     const ms = numberOf(await this.send(['PTTL', this.#key(key, options)], true, options))
     return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
   }
@@ -298,26 +303,28 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Deletes a key. It is not an error if the key does not exist. */
   async del<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options?: WriteOptions & CallEncodings<K>
+    options?: WriteOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<void> {
-    warnOfIgnored('del of the client', options, writeOptions)
+    readSelection(ofClient.del, options, further)
     await this.#write({ type: 'del', key }, options)
   }
 
   /** Executes all operations atomically. */
   async batch(operations: readonly EncodedOperation<Key, Value>[], options: WriteOptions = {}): Promise<void> {
     if (!Array.isArray(operations)) throw invalid('batch takes an array of operations.')
-    warnOfIgnored('batch of the client', options, batchOptions)
-    await this.#apply(wordsOfBatch(operations, this.#settings), options)
+    readBatchOptions(ofClient.batch, options, operations)
+    await this.#apply(wordsOfBatch(operations, this.#settings, this.#knownCatalog), options)
   }
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
   async deleteRange<K extends KeyEncoding = KeyEncoding>(
     range: RangeOptions<KeyIn<K, Key>>,
-    options?: WriteOptions & CallEncodings<K>
+    options?: WriteOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<void> {
-    warnOfIgnored('deleteRange of the client', options, writeOptions)
-    warnOfIgnoredBounds(range)
+    readSelection(ofClient.range, range, undefined, this.#knownCatalog)
+    readSelection(ofClient.deleteRange, options, further, this.#knownCatalog)
     await this.#write({ type: 'deleteRange', range }, options)
   }
 
@@ -328,10 +335,16 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
    */
   async clear<K extends KeyEncoding = KeyEncoding>(
     range: ClearOptions<KeyIn<K, Key>> & CallEncodings<K> = {},
-    options?: WriteOptions & CallEncodings<K>
+    options?: WriteOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<void> {
-    const all = { ...range, ...options }
-    warnOfIgnored('clear of the client', all, clearOptions)
+    readSelection(ofClient.clear, range, undefined, this.#knownCatalog)
+    readSelection(ofClient.clearOptions, options, further, this.#knownCatalog)
+    // An option that is undefined must not replace the limit of the first argument.
+    const all = {
+      ...range,
+      ...Object.fromEntries(Object.entries(options ?? {}).filter(([, one]) => one !== undefined))
+    }
     const { keyEncoding } = this.#encodings(all)
     await clear(this.send, () => this.#router.shards !== undefined, rangeOf(range, keyEncoding), all)
   }
@@ -353,7 +366,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     condition: Condition<ValueIn<V, Value>>,
     options: WriteOptions & CallEncodings<K, V> = {}
   ): Promise<boolean> {
-    warnOfIgnored('delIf of the client', options, writeOptions)
+    readSelection(ofClient.delIf, options)
     return this.#writeIf({ type: 'del', key }, condition, options)
   }
 
@@ -381,8 +394,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       { ...this.#deciding, timeoutMs },
       keyed,
       (seen) => {
-        const { operations = [], result } = make(this.#shown(seen), seen.nowMs)
-        return { words: wordsOfBatch(operations, this.#settings), result }
+        const { operations = [], result } = checkedDecision(make(this.#shown(seen), seen.nowMs), invalid)
+        return { words: wordsOfBatch(operations, this.#settings, this.#knownCatalog), result }
       },
       options
     )
@@ -436,8 +449,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
    * appears twice.
    */
   iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+    options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
+    ...further: []
   ): RangeIterator<[KeyIn<K, Key>, ValueIn<V, Value>]> {
+    readSelection(ofClient.iterator, options, further)
     return rangeIterator(
       () => this.#range(options, true),
       ([key, value]) => [this.#keyOf(key, options), this.#value(value, options)]
@@ -445,8 +460,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   }
 
   keys<K extends KeyEncoding = KeyEncoding>(
-    options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {}
+    options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {},
+    ...further: []
   ): RangeIterator<KeyIn<K, Key>> {
+    readSelection(ofClient.iterator, options, further)
     return rangeIterator(
       () => this.#range(options, false),
       ([key]) => this.#keyOf(key, options)
@@ -454,8 +471,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   }
 
   values<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+    options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
+    ...further: []
   ): RangeIterator<ValueIn<V, Value>> {
+    readSelection(ofClient.iterator, options, further)
     return rangeIterator(
       () => this.#range(options, true),
       ([, value]) => this.#value(value, options)
@@ -464,15 +483,19 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Returns the first entry of a range, or undefined. */
   first<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+    options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
+    ...further: []
   ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>] | undefined> {
+    readSelection(ofClient.first, options, further)
     return this.#one(options, false)
   }
 
   /** Returns the last entry of a range, or undefined. */
   last<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+    options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
+    ...further: []
   ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>] | undefined> {
+    readSelection(ofClient.last, options, further)
     return this.#one(options, true)
   }
 
@@ -480,11 +503,15 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   async count<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     options: KeysOptions<KeyIn<K, Key>> &
       Conditions<KeyIn<K, Key>, ValueIn<V, Value>, Indexes> &
-      CallEncodings<K, V> = {}
+      CallEncodings<K, V> = {},
+    ...further: []
   ): Promise<number> {
     const query = options as AnyQuery
-    if ((query.where ?? query.range ?? query.filter ?? query.orderBy ?? query.nearest) !== undefined)
+    if ((query.where ?? query.range ?? query.filter ?? query.orderBy ?? query.nearest) !== undefined) {
+      readQuery('count of the client', query, further)
       return countMatches(this.#catalog, query)
+    }
+    readSelection(ofClient.count, options, further)
     let count = 0
     for await (const _ of this.#range(options, false)) count++
     return count
@@ -551,7 +578,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   query<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, K, V>
   ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>][]>
-  async query(query: object): Promise<unknown> {
+  async query(query: object, ...further: []): Promise<unknown> {
+    readQuery('query of the client', query, further)
     return new RemoteQuery(this.#catalog, query).entries()
   }
 
@@ -563,14 +591,17 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   page<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, K, V>
   ): Promise<QueryPage<KeyIn<K, Key>, ValueIn<V, Value>>>
-  async page(query: object): Promise<unknown> {
+  async page(query: object, ...further: []): Promise<unknown> {
+    readQuery('page of the client', query, further)
     return new RemoteQuery(this.#catalog, query).page()
   }
 
   /** Runs a query, and returns the plan that was chosen, the reason, and the cost. */
   async explain<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, K, V>
+    query: QueryIn<Key, Value, Indexes, K, V>,
+    ...further: []
   ): Promise<Explanation> {
+    readQuery('explain of the client', query, further)
     return new RemoteQuery(this.#catalog, query as AnyQuery).explain()
   }
 
@@ -660,7 +691,11 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   changes<K extends KeyEncoding = never, V extends ValueEncoding = never>(
     options: ChangesOptions<[K] extends [never] ? Key : Input<KeyOf<K>>, K, V>
   ): ChangeFeed<[K] extends [never] ? Key : KeyOf<K>, [V] extends [never] ? Value : ValueOf<V>>
-  changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
+  changes(
+    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
+    ...further: []
+  ): ChangeFeed<unknown, unknown, unknown> {
+    readSelection(ofClient.changes, options, further)
     return new ChangeFeed(this.#router, this.#router.settings, options)
   }
 

@@ -1,9 +1,9 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
 
-import { warnOfIgnoredIn } from '../../lib/internal/base.ts'
+import { type Indexed, readOperation } from '../../lib/internal/base.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { ifWithEpoch } from '../base/protocol/shard-scopes.ts'
-import { type CallEncodings, type Encodings, encodingsOf, operationOptions } from './call-options.ts'
+import { type CallEncodings, type Encodings, encodingsOf, ofOperation } from './call-options.ts'
 import {
   encodeKey,
   encodeValue,
@@ -14,7 +14,7 @@ import {
   type ValueOf
 } from './encoding.ts'
 import { invalid } from './errors.ts'
-import { boundsOf, type RangeOptions, rangeOfSome } from './ranges.ts'
+import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
 
 export interface ExpiryOptions {
   /** Lifetime of the entry in milliseconds, from the moment when the server executes the write. */
@@ -52,10 +52,11 @@ export interface Expiry {
 /** `wordsOf` for the operations that a program has passed. @internal */
 export const wordsOfBatch = (
   operations: readonly (Operation<unknown, unknown> & CallEncodings)[],
-  encodings: Encodings
+  encodings: Encodings,
+  indexed: Indexed | undefined
 ): RequestArgument[] =>
   operations.flatMap((operation) => {
-    warnOfIgnoredIn(operation, operationOptions)
+    readOperation(operation, ofOperation, indexed)
     return wordsOf(operation, encodingsOf(operation, encodings))
   })
 
@@ -64,7 +65,7 @@ export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encod
   const { keyEncoding, valueEncoding } = encodings
   if (operation.type === 'del') return ['DEL', encodeKey(keyEncoding, operation.key)]
   if (operation.type === 'deleteRange') {
-    const range = rangeOfSome(operation.range, keyEncoding)
+    const range = rangeOf(operation.range, keyEncoding)
     return range === undefined ? [] : ['DELRANGE', ...boundsOf(range)]
   }
   if (operation.type !== 'put') {

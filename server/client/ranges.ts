@@ -1,9 +1,8 @@
 // Converts range options to byte bounds: inclusive start, exclusive end.
 
-import { intersection, isEmpty, keyAfter, noBytes, rangeOfPrefix, type ToArray } from '../../lib/internal/base.ts'
+import { boundsIn, isEmpty, noBytes, type ToArray } from '../../lib/internal/base.ts'
 import type { Range } from '../core/store/store.ts'
 import { type Input, type KeyEncoding, keyBytes } from './encoding.ts'
-import { invalid } from './errors.ts'
 
 /** The same bounds as in the library. An omitted bound is unlimited. */
 export interface RangeOptions<Key> {
@@ -19,24 +18,11 @@ export interface RangeOptions<Key> {
  * The range in bytes; undefined if it cannot contain any key.
  * @internal
  */
-export function rangeOf({ gt, gte, lt, lte, prefix }: RangeOptions<unknown>, encoding: KeyEncoding): Range | undefined {
-  const bytes = (key: unknown): Buffer => keyBytes(encoding, key)
-  const start = gte !== undefined ? bytes(gte) : gt !== undefined ? keyAfter(bytes(gt)) : undefined
-  const end = lt !== undefined ? bytes(lt) : lte !== undefined ? keyAfter(bytes(lte)) : undefined
-  const bounds = { ...(start && { gte: start }), ...(end && { lt: end }) }
-  const range = prefix === undefined ? bounds : intersection(bounds, rangeOfPrefix(bytes(prefix)))
+export function rangeOf(given: RangeOptions<unknown>, encoding: KeyEncoding): Range | undefined {
+  const { start, end } = boundsIn(given, encoding, keyBytes, keyBytes)
+  const range = { ...(start && { gte: start }), ...(end && { lt: end }) }
   // An empty range must not be sent, because requests use the empty key to mean "no end".
   return isEmpty(range) ? undefined : range
-}
-
-/**
- * For deletions: at least one bound is required, so that a forgotten bound cannot delete everything.
- * @internal
- */
-export function rangeOfSome(range: RangeOptions<unknown>, encoding: KeyEncoding): Range | undefined {
-  const { gt, gte, lt, lte, prefix } = range
-  if ([gt, gte, lt, lte, prefix].some((bound) => bound !== undefined)) return rangeOf(range, encoding)
-  throw invalid('deleteRange takes at least one bound.')
 }
 
 /**

@@ -137,8 +137,9 @@ export function readOptionsOf({ keyEncoding, valueEncoding, snapshot }: CallOpti
 
 /** @internal */
 export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot'> & ReadOptions {
-  const { gt, gte, lte, reverse, limit, keys, values, fillCache, signal, keyEncoding, valueEncoding } = options
-  // If both are given, Level uses `lte` and varve uses `lt`.
+  const { gte, lte, reverse, limit, keys, values, fillCache, signal, keyEncoding, valueEncoding } = options
+  // Level ignores `gt` beside `gte`, and `lt` beside `lte`, where varve applies both.
+  const gt = gte === undefined ? options.gt : undefined
   const lt = lte === undefined ? options.lt : undefined
   const snapshot = options.snapshot?.inner
   const known = {

@@ -1,4 +1,5 @@
 // SortedSet: the public class of a sorted set, in the library and in the client.
+import { readFurther } from '../../base/selection.ts'
 import type { Input } from '../../bytes/input.ts'
 import type {
   BoundKey,
@@ -154,9 +155,13 @@ export class SortedSet<Member = string> {
   }
 
   /** Removes the members that `rank`, `score` or `member` selects. Resolves to their number. */
-  async deleteRange(options: SortedSetSelection<Member> & CollectionWriteOptions): Promise<number> {
-    if (selectors.every((name) => options?.[name] === undefined))
-      throw this.#handle.invalid('takes rank, score or member; clear() removes everything')
+  async deleteRange(options: SortedSetSelection<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
+    readFurther('deleteRange of a sorted set', further, this.#handle.place.backend.invalid)
+    const hasBound = (bounds: object | undefined) => Object.values(bounds ?? {}).some((bound) => bound !== undefined)
+    if (!selectors.some((name) => hasBound(options?.[name])))
+      throw this.#handle.invalid(
+        'takes rank, score or member with a bound, as in { score: { lt: 5 } }; clear() removes everything'
+      )
     const { items, flags } = this.#range(options)
     return this.#handle.write('deleteRange', items, options, flags, selectors)
   }
@@ -184,7 +189,11 @@ export class SortedSet<Member = string> {
   }
 
   /** Resolves to the number of members that `score` or `member` selects, without reading them. */
-  async count(options?: Omit<SortedSetSelection<Member>, 'rank'> & CollectionReadOptions): Promise<number> {
+  async count(
+    options?: Omit<SortedSetSelection<Member>, 'rank'> & CollectionReadOptions,
+    ...further: []
+  ): Promise<number> {
+    readFurther('count of a sorted set', further)
     const { items, flags } = this.#range(options)
     return this.#handle.read('count', items, options, flags, ['score', 'member'])
   }
@@ -195,7 +204,8 @@ export class SortedSet<Member = string> {
    * @example
    * await scores.range({ score: { gte: 50, lt: 90 }, limit: 20 })
    */
-  async range(options?: SortedSetRange<Member>): Promise<ScoredMember<Member>[]> {
+  async range(options?: SortedSetRange<Member>, ...further: []): Promise<ScoredMember<Member>[]> {
+    readFurther('range of a sorted set', further)
     const { items, flags } = this.#range(options)
     return this.#handle.range(this.#scored, items, options, flags, rangeOptions)
   }
@@ -236,13 +246,15 @@ export class SortedSet<Member = string> {
   }
 
   /** Iterates over what `range` would return. */
-  entries(options?: SortedSetRange<Member>): CollectionIterator<ScoredMember<Member>> {
+  entries(options?: SortedSetRange<Member>, ...further: []): CollectionIterator<ScoredMember<Member>> {
+    readFurther('entries of a sorted set', further)
     const { items, flags } = this.#range(options)
     return this.#handle.iterate(this.#scored, items, options, flags, rangeOptions)
   }
 
   /** Iterates over the members of a range, without their scores. */
-  values(options?: SortedSetRange<Member>): CollectionIterator<Member> {
+  values(options?: SortedSetRange<Member>, ...further: []): CollectionIterator<Member> {
+    readFurther('values of a sorted set', further)
     const { items, flags } = this.#range(options)
     return this.#handle.iterate(itemBy(this.#members), items, options, flags, rangeOptions)
   }

@@ -1,6 +1,7 @@
 // The library's `query`, `page`, `count` and `explain`.
 
 import { unlessAborted } from '../../base/abort.ts'
+import { passes } from '../../base/callbacks.ts'
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { encodingsOf } from '../../bytes/encodings.ts'
@@ -8,6 +9,7 @@ import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
 import type { CollectionsOption } from '../../engine/read/iterator.ts'
 import type { LiveIndex } from '../local/live-index.ts'
 import type { Document } from '../model/document.ts'
+import { everything, intersection, keySpanOf } from '../model/spans.ts'
 import type { Explanation, QueryPage } from '../model/types.ts'
 import { type AnyQuery, cursorAfter, plannedOf } from '../query/options.ts'
 import type { Match, PlannedQuery } from '../query/query.ts'
@@ -38,8 +40,10 @@ export function countMatches(
   const { gt, gte, lt, lte, prefix, collections, ...query } = options
   if (collections === true)
     throw invalid('No collection matches a query. Count them without where, range, filter and orderBy.')
-  const range = { gt, gte, lt, lte, prefix, ...query.range }
-  return read(scope, { ...query, range, limit: -1, cursor: undefined }, totalOf)
+  const beside = keySpanOf({ gt, gte, lt, lte, prefix }, encodingsOf(query, scope.encodings).keyEncoding)
+  return read(scope, { ...query, range: query.range ?? {}, limit: -1, cursor: undefined }, (reader, planned) =>
+    totalOf(reader, { ...planned, keys: intersection(planned.keys ?? everything, beside) })
+  )
 }
 
 export const hasConditions = ({ where, range, filter, orderBy, nearest }: AnyQuery): boolean =>
@@ -73,7 +77,7 @@ const onDecoded =
   (reader: LocalReader, filter: (value: unknown, key: unknown) => boolean) =>
   (document: Document): boolean => {
     const entry = reader.decoded(document)
-    return filter(entry[1], entry[0])
+    return passes(filter(entry[1], entry[0]))
   }
 
 function* entriesOf(reader: LocalReader, planned: PlannedQuery): Steps<Decoded[]> {

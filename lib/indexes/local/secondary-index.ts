@@ -5,6 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { checkOptions } from '../../base/known-options.ts'
+import { readFurther } from '../../base/selection.ts'
 import type { Steps } from '../../base/source.ts'
 import {
   type CallEncodings,
@@ -120,13 +121,16 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
    * of their own keys. An entry appears once for each of its index keys in the range.
    */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<AskedKey, AskedValue> = {}
+    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<AskedKey, AskedValue> = {},
+    ...further: []
   ): IndexIterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>> {
+    readFurther('iterator of an index', further)
     return new IndexIterator(this.#scope, this.#live, options as AnyIndexOptions)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
-  async count(options: IndexRange<Wanted> & LookupOptions = {}): Promise<number> {
+  async count(options: IndexRange<Wanted> & LookupOptions = {}, ...further: []): Promise<number> {
+    readFurther('count of an index', further)
     checkOptions(`A count of the index '${this.name}'`, options, [...rangeNames, 'snapshot', 'signal'])
     const { snapshot, signal, ...range } = options as IndexRange & LookupOptions
     this.#live.check()

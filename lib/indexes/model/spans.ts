@@ -15,7 +15,6 @@ export interface Span {
 }
 
 export const everything: Span = { start: '', end: undefined }
-export const boundNames: readonly string[] = ['gt', 'gte', 'lt', 'lte', 'prefix']
 
 export const contains = ({ start, end }: Span, key: string): boolean => key >= start && (end === undefined || key < end)
 

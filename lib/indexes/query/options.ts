@@ -6,11 +6,12 @@
 import { invalid } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { checkOptions } from '../../base/known-options.ts'
+import { rangeNames } from '../../base/selection.ts'
 import { describeType, type Encoding } from '../../bytes/codec.ts'
 import type { CallEncodings, KeyEncoding, ValueEncoding } from '../../bytes/encodings.ts'
 import { shown } from '../../bytes/explained.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
-import { boundNames, keySpanOf } from '../model/spans.ts'
+import { keySpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Query } from '../model/types.ts'
 import { bytesOfVector, queryVectorOf } from '../model/vector.ts'
@@ -40,7 +41,7 @@ export function plannedOf(
   if (typeof where !== 'object' || where === null) throw invalid(`where must be an object, not ${describeType(where)}.`)
   if (filter !== undefined && typeof filter !== 'function')
     throw invalid(`filter must be a function, not ${describeType(filter)}.`)
-  if (range !== undefined) checkOptions('range', range, boundNames)
+  if (range !== undefined) checkOptions('range', range, rangeNames)
   const conditions = Object.keys(where).map((name) => Condition.of(indexNamed(name), where[name]))
   if (orderBy !== undefined && !Object.hasOwn(where, orderBy)) conditions.push(new Condition(indexNamed(orderBy), {}))
   const planned: PlannedQuery = {

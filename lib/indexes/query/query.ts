@@ -3,6 +3,7 @@
 
 import { invalid } from '../../base/errors.ts'
 import { checkOptions } from '../../base/known-options.ts'
+import { rangeNames as boundNames } from '../../base/selection.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { describeType } from '../../bytes/codec.ts'
@@ -10,7 +11,7 @@ import { explained, shown } from '../../bytes/explained.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { exactTerms, fixedIntegersOf, needsDigits, storedSpanOf, storedTermOf } from '../model/exact-terms.ts'
-import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
+import { contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Explanation, IndexRange } from '../model/types.ts'
 

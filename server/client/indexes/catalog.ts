@@ -47,6 +47,11 @@ export class Catalog {
     this.router = router
   }
 
+  /** The names of the indexes that this client has declared. */
+  indexes(): string[] {
+    return [...this.#declared.keys()]
+  }
+
   declare(name: string, fields: IndexFields, options: IndexOptions): Declared {
     if (typeof fields === 'function') {
       throw invalid(

@@ -1,5 +1,6 @@
 // RemoteQuery: one call of `query`, `page`, `count` or `explain`. It reads as many pages as it needs, and applies
 // `filter` to them. Each page is a snapshot of its own.
+import { passes } from '../../../lib/internal/base.ts'
 import type { Explanation, QueryPage } from '../../../lib/internal/client.ts'
 import { defaultPageEntries, queryLimits } from '../../base/protocol/queries.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
@@ -27,14 +28,14 @@ export class RemoteQuery {
   readonly #clauses: RequestArgument[]
   readonly #indexes: string[]
 
-  /** `eachTerm`: an entry appears once for each of its keys in the index of `orderBy`. */
-  constructor(catalog: Catalog, query: AnyQuery, eachTerm = false) {
+  /** `eachTerm`: an entry appears once for each of its keys in the index of `orderBy`. `beside`: further bounds of the keys. */
+  constructor(catalog: Catalog, query: AnyQuery, eachTerm = false, beside: AnyQuery['range'] = {}) {
     checkQuery(query)
     this.limit = limitOf(query.limit)
     this.#catalog = catalog
     this.#query = { ...query }
     this.#encodings = encodingsOf(query, catalog.router.settings)
-    this.#clauses = clausesOf(query, this.#encodings.keyEncoding)
+    this.#clauses = clausesOf(query, this.#encodings.keyEncoding, beside)
     if (eachTerm) this.#clauses.push('EACH')
     this.#indexes = Object.keys(query.where ?? {}).concat(query.orderBy ?? query.nearest?.index ?? [])
   }
@@ -113,7 +114,7 @@ export class RemoteQuery {
         tested++
         if (seen.size > 0 && seen.has(found.key.toString('latin1'))) continue
         const entry = this.decode(found)
-        if (filter !== undefined && !filter(entry[1], entry[0])) continue
+        if (filter !== undefined && !passes(filter(entry[1], entry[0]))) continue
         if (cursor !== undefined && (orderBy ?? nearest) !== undefined) seen.add(found.key.toString('latin1'))
         results++
         visit?.(entry, found)
@@ -152,6 +153,6 @@ export function countMatches(
   const { gt, gte, lt, lte, prefix, collections, ...query } = options
   if (collections === true)
     throw invalid('A query has no option collections. Count them without where, range, filter and orderBy.')
-  const range = { gt, gte, lt, lte, prefix, ...query.range }
-  return new RemoteQuery(catalog, { ...query, range, limit: -1, cursor: undefined }).count()
+  const whole = { ...query, range: query.range ?? {}, limit: -1, cursor: undefined }
+  return new RemoteQuery(catalog, whole, false, { gt, gte, lt, lte, prefix }).count()
 }

@@ -1,5 +1,5 @@
 // Index: the object that `client.index` returns.
-import { noop } from '../../../lib/internal/base.ts'
+import { noop, readFurther } from '../../../lib/internal/base.ts'
 import type { IndexKey, IndexOptions, IndexRange, IndexVerification } from '../../../lib/internal/client.ts'
 import type { CallOptions } from '../call.ts'
 import type { CallEncodings, KeyIn, ValueIn } from '../call-options.ts'
@@ -63,14 +63,17 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
    * of their own keys. An entry appears once for each of its index keys in the range.
    */
   iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<K, V> = {}
+    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<K, V> = {},
+    ...further: []
   ): IndexIterator<KeyIn<K, Key>, ValueIn<V, Value>> {
+    readFurther('iterator of an index', further)
     const query = { ...this.#queryOf(options, readNames), orderBy: this.name }
     return new IndexIterator(new RemoteQuery(this.#catalog, query, true), options.signal)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
-  async count(options: IndexRange<Wanted> & CallOptions = {}): Promise<number> {
+  async count(options: IndexRange<Wanted> & CallOptions = {}, ...further: []): Promise<number> {
+    readFurther('count of an index', further)
     return new RemoteQuery(this.#catalog, this.#queryOf(options, callNames)).count()
   }
 

@@ -1,11 +1,11 @@
 // Checks declarations and queries, and converts them to the arguments of VARVE.INDEX and VARVE.QUERY.
-import { checkOptions, messageOf, rangeNames, VarveError } from '../../../lib/internal/base.ts'
+import { checkOptions, intersection, isEmpty, messageOf, rangeNames, VarveError } from '../../../lib/internal/base.ts'
 import { bytesOfVector, type FieldDeclaration, queryVectorOf } from '../../../lib/internal/client.ts'
 import { indexKeyText, type Operator, operators } from '../../base/protocol/queries.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import type { KeyEncoding } from '../encoding.ts'
 import { invalid } from '../errors.ts'
-import { rangeOf } from '../ranges.ts'
+import { type RangeOptions, rangeOf } from '../ranges.ts'
 import type { AnyQuery } from './types.ts'
 
 export const conditionNames: readonly string[] = ['eq', 'in', ...rangeNames]
@@ -62,11 +62,17 @@ export function checkQuery(query: AnyQuery): void {
 }
 
 /** The clauses that all pages of a query share. ORDERBY is the last, so that EACH can follow. */
-export function clausesOf(query: AnyQuery, keyEncoding: KeyEncoding): RequestArgument[] {
+export function clausesOf(
+  query: AnyQuery,
+  keyEncoding: KeyEncoding,
+  beside: RangeOptions<unknown> = {}
+): RequestArgument[] {
   const { where = {}, range = {}, orderBy, reverse, nearest } = query
   const words = Object.entries(where).flatMap(([name, wanted]) => conditionOf(name, wanted))
+  const [own, other] = [rangeOf(range, keyEncoding), rangeOf(beside, keyEncoding)]
+  const both = own && other && intersection(own, other)
   // The server still has to check the rest of a query whose range is empty.
-  const { gte, lt } = rangeOf(range, keyEncoding) ?? { gte: '\0', lt: '\0' }
+  const { gte, lt } = both === undefined || isEmpty(both) ? { gte: '\0', lt: '\0' } : both
   if (gte !== undefined) words.push('FROM', gte)
   if (lt !== undefined) words.push('TO', lt)
   if (reverse === true) words.push('REV')

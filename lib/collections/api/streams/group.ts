@@ -1,4 +1,5 @@
 // ConsumerGroup: the public class of a consumer group of a stream.
+import { readFurther } from '../../../base/selection.ts'
 import type { CollectionReadOptions, CollectionWriteOptions, Flags } from '../backend.ts'
 import { Consumer } from './consumer.ts'
 import { type IdRange, rangeOptions, type StreamHandle } from './handle.ts'
@@ -72,7 +73,8 @@ export class ConsumerGroup<Fields extends object = Record<string, string>> {
   }
 
   /** Resolves to the entries that were delivered and are not acknowledged, in the order of their ids. */
-  async pending(range?: PendingRange): Promise<PendingEntry[]> {
+  async pending(range?: PendingRange, ...further: []): Promise<PendingEntry[]> {
+    readFurther('pending of a consumer group', further)
     const handle = this.#handle
     const consumer = range?.consumer === undefined ? undefined : handle.name(range.consumer, 'consumer')
     const flags = this.#with({

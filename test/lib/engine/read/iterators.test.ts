@@ -23,8 +23,10 @@ function expected(options: IteratorOptions<string>): string[] {
   const { gt, gte, lt, lte, prefix, reverse, limit = -1 } = options
   const found = keys.filter(
     (key) =>
-      (gte === undefined ? gt === undefined || byBytes(key, gt) > 0 : byBytes(key, gte) >= 0) &&
-      (lt === undefined ? lte === undefined || byBytes(key, lte) <= 0 : byBytes(key, lt) < 0) &&
+      (gt === undefined || byBytes(key, gt) > 0) &&
+      (gte === undefined || byBytes(key, gte) >= 0) &&
+      (lt === undefined || byBytes(key, lt) < 0) &&
+      (lte === undefined || byBytes(key, lte) <= 0) &&
       (prefix === undefined || key.startsWith(prefix))
   )
   if (reverse === true) found.reverse()
@@ -40,7 +42,9 @@ describe('bounds', () => {
           ['gt', 'lt'],
           ['gte', 'lte'],
           ['gt', 'lte'],
-          ['gte', 'lt']
+          ['gte', 'lt'],
+          ['gte', 'gt'],
+          ['lte', 'lt']
         ] as const) {
           const range = { ...(low === undefined ? {} : { [from]: low }), ...(high === undefined ? {} : { [to]: high }) }
           for (const reverse of [false, true]) {

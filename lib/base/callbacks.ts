@@ -1,0 +1,32 @@
+// Checks the results of the synchronous functions that programs pass to the library and the client.
+
+import { noop } from './empty.ts'
+import { fieldsOf } from './fields.ts'
+import { warnOfIgnored, warnOfOption } from './known-options.ts'
+
+const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof fieldsOf(value)['then'] === 'function'
+
+const decidedNames = ['operations', 'result']
+
+/** Returns what the function of `decide` has returned, unless operations in it would be lost. */
+export function checkedDecision<Decided>(decided: Decided, invalid: (message: string) => Error): Decided {
+  if (isPromise(decided)) {
+    // The error below is the outcome of the call.
+    decided.then(undefined, noop)
+    throw invalid(
+      'The function of decide has returned a promise, and nothing was written. Remove async, and await other calls before decide.'
+    )
+  }
+  if (decided === undefined || decided === null || (Array.isArray(decided) && decided.length > 0))
+    throw invalid('The function of decide must return { operations, result }. Nothing was written.')
+  if (typeof decided === 'object') warnOfIgnored('decide', decided, decidedNames)
+  else warnOfOption('decide', ' result', () => `the ${typeof decided} that its function returns. Return { result }`)
+  return decided
+}
+
+/** Whether an entry passes, given what the `filter` of a query has returned for it. */
+export function passes(verdict: unknown): boolean {
+  if (verdict !== true && isPromise(verdict))
+    warnOfOption('a query', 'filter', () => 'a filter that returns a promise, so every entry passes. Remove async')
+  return Boolean(verdict)
+}

@@ -1,0 +1,119 @@
+// The calls that do not fit into the matrix: what stays accepted, the texts of refusals, decide, load and Level.
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { VarveLevel } from '../../../lib/adapters/level/index.ts'
+import { scratch } from '../../support/directory.ts'
+import { opened } from '../start/support.ts'
+import { all, harmless, jobs } from './forms.ts'
+import { type Loose, outcomeOf, siteOf } from './harness.ts'
+
+describe.each(['database', 'client'] as const)('%s', (hostName) => {
+  async function site() {
+    const made = await siteOf(hostName)
+    const run = (name: string, ...args: unknown[]) => outcomeOf(() => made.use((host) => host[name]?.(...args)))
+    return { ...made, run }
+  }
+
+  test('clear deletes everything if nothing looks like a condition', async () => {
+    const { run, deleted } = await site()
+    for (const args of [[], [undefined], [{}], [{ sync: true }], [{}, { sync: true }], ...harmless.map((one) => [one])])
+      expect([(await run('clear', ...args)).refusal, await deleted()], JSON.stringify(args)).toEqual([undefined, all])
+  })
+
+  test('a read is silent about options that select nothing', async () => {
+    const { run } = await site()
+    for (const options of harmless)
+      expect(await run('count', { prefix: 'job:', ...options })).toEqual({ result: 3, warnings: [] })
+  })
+
+  test.each([
+    [
+      { where: { state: 'done' } },
+      "has no option 'where', and has deleted nothing. To delete by a condition, read the keys"
+    ],
+    [{ start: 'a', end: 'b' }, "deleteRange({ gte: 'a', lt: 'b' })"],
+    [{ prefx: 'job:' }, "Did you mean 'prefix'?"],
+    [{ color: 'red' }, 'clear() deletes everything'],
+    [{ collections: false }, "'collections'"],
+    [null, 'not null'],
+    ['job:', 'not a string, and has deleted nothing. A range is { gt, gte, lt, lte, prefix }']
+  ])('clear(%j) shows the right form', async (selection, text) => {
+    const { run, deleted } = await site()
+    expect([(await run('clear', selection)).refusal, await deleted()]).toEqual([expect.stringContaining(text), []])
+  })
+
+  test('clear keeps its limit and its direction', async () => {
+    const { run, deleted } = await site()
+    await run('clear', { limit: 1 }, { limit: undefined })
+    expect(await deleted()).toEqual(['job:1'])
+    const { refusal } = await run('clear', { limit: 1, reverse: 1 })
+    expect(await deleted()).toEqual(refusal === undefined ? ['user:3'] : [])
+  })
+
+  test('del and deleteRange serve as callbacks of map', async () => {
+    const { use, deleted } = await site()
+    const mapped = (name: string, items: unknown[]) =>
+      use((host) => Promise.all(items.map((host[name] as Loose[string]).bind(host))))
+    await mapped('del', jobs)
+    expect(await deleted()).toEqual(jobs)
+    await mapped('deleteRange', [{ prefix: 'job:' }, { prefix: 'user:' }])
+    expect(await deleted()).toEqual(all)
+  })
+
+  test('the changes of a feed serve as operations', async () => {
+    const { run, deleted } = await site()
+    const stamp = { sequence: 7, timeMs: 1 }
+    await run('batch', [
+      { type: 'del', key: 'job:1', value: 1, ...stamp },
+      { type: 'deleteRange', range: { gt: 'job:1', lt: 'job;' }, covers: () => true, ...stamp }
+    ])
+    expect(await deleted()).toEqual(jobs)
+  })
+
+  test('decide does not drop operations in silence', async () => {
+    const { run, deleted } = await site()
+    const operations = [{ type: 'del', key: 'job:1' }]
+    const decided = (decide: () => unknown) => run('decide', ['job:1'], decide)
+    expect((await decided(async () => ({ operations, result: 1 }))).refusal).toContain('Remove async')
+    expect((await decided(() => Promise.reject(new Error('late')))).refusal).toContain('Remove async')
+    for (const result of [operations, undefined, null])
+      expect((await decided(() => result)).refusal).toContain('{ operations, result }')
+    for (const result of [{ ops: operations }, operations[0], true])
+      expect((await decided(() => result)).warnings).not.toEqual([])
+    expect(await deleted()).toEqual([])
+    expect(await decided(() => ({ operations, result: Promise.resolve(1) }))).toEqual({ result: 1, warnings: [] })
+    expect(await deleted()).toEqual(['job:1'])
+  })
+})
+
+test('load of a space copies the bytes, and warns if the encodings differ', async () => {
+  const db = await opened()
+  const source = db.space('source', { valueEncoding: 'json' })
+  await source.put('k', 'v')
+  const load = (options: object, from: typeof source = source) =>
+    outcomeOf(() => db.space('target', options).load(from))
+  expect(await load({ valueEncoding: 'json' })).toEqual({ result: 1, warnings: [] })
+  expect(await load({ valueEncoding: 'view' }, db.space('source', { valueEncoding: 'buffer' }))).toEqual({
+    result: 1,
+    warnings: []
+  })
+  await db.space('target').clear()
+  expect((await load({})).warnings).toEqual([
+    expect.stringContaining("the valueEncoding is 'json' in the source and 'utf8' in the target")
+  ])
+  expect(await db.space('target').get('k')).toBe('"v"')
+  expect((await load({ keyEncoding: 'ordered', valueEncoding: 'json' })).warnings).toEqual([
+    expect.stringContaining('keyEncoding')
+  ])
+})
+
+test('the adapter for Level keeps the rules of Level', async () => {
+  const level = new VarveLevel(scratch())
+  onTestFinished(() => level.close())
+  await level.batch(all.map((key) => ({ type: 'put', key, value: '1' })))
+  const range = { gte: 'job:1', gt: 'job:2', lte: 'job:3', lt: 'job:2', start: 'user:' }
+  expect(await outcomeOf(() => level.keys(range).all())).toEqual({ result: jobs, warnings: [] })
+  expect(await outcomeOf(() => level.clear(range))).toEqual({ result: undefined, warnings: [] })
+  expect(await level.keys().all()).toHaveLength(3)
+  await level.clear({ where: 1 } as object)
+  expect(await level.keys().all()).toEqual([])
+})

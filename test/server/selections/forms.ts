@@ -1,0 +1,104 @@
+// The columns of the matrix: the forms in which varve's methods and other stores select entries.
+
+export const jobs = ['job:1', 'job:2', 'job:3']
+export const users = ['user:1', 'user:2', 'user:3']
+export const all = [...jobs, ...users]
+
+export interface Form {
+  readonly args: readonly unknown[]
+  /** The keys that the caller means, in the order of the read. */
+  readonly means: readonly string[]
+}
+
+const form = (means: readonly string[], ...args: unknown[]): Form => ({ args, means })
+const [job1, job2, job3] = jobs as [string, string, string]
+const isDone = (value: { state: string }) => value.state === 'done'
+
+/** Every method that takes a range has to understand these. */
+export const ranges: Record<string, Form> = {
+  prefix: form(jobs, { prefix: 'job:' }),
+  'gte and lt': form(jobs, { gte: 'job:', lt: 'job;' }),
+  'gt above gte': form([job3], { gte: job1, gt: job2, lt: 'job;' }),
+  'gte above gt': form([job3], { gte: job3, gt: job1, lt: 'job;' }),
+  'lte below lt': form([job1], { lte: job1, lt: 'z' }),
+  'lt below lte': form([job1], { lt: job2, lte: 'z' }),
+  'bounds in a prefix': form([job2], { prefix: 'job:', gt: job1, gte: '', lte: job2, lt: 'z' }),
+  'bounds that cross': form([], { gte: 'user:', lt: 'job;' }),
+  'an empty upper bound': form([], { lt: '' }),
+  'no prototype': form(jobs, Object.assign(Object.create(null), { prefix: 'job:' })),
+  'undefined conditions': form(jobs, { prefix: 'job:', gt: undefined, where: undefined })
+}
+
+/** Beside a range, these options select nothing. */
+export const harmless: readonly object[] = [
+  { fillCache: false, highWaterMarkBytes: 1024 },
+  { limit: -1, reverse: false, keys: true, values: true },
+  { limit: Number.POSITIVE_INFINITY, offset: 0, versions: false },
+  { signal: new AbortController().signal, timeoutMs: 60_000, valueEncoding: 'json' },
+  { requestId: 'r', reason: 'cleanup', force: true }
+]
+
+/** Only some methods understand these, or none. */
+export const conditions: Record<string, Form> = {
+  where: form(jobs, { where: { state: 'done' } }),
+  'where beside a bound': form(jobs, { gte: 'a', where: { state: 'done' } }),
+  'where as a Map': form(jobs, { where: new Map([['state', 'done']]) }),
+  range: form(jobs, { range: { prefix: 'job:' } }),
+  'range beside the same bound': form([job2, job3], { gte: job2, range: { gte: job1, lt: 'job;' } }),
+  'range beside another prefix': form([], { prefix: 'job:', range: { prefix: 'user:' } }),
+  'range with an undefined bound': form(jobs, { prefix: 'job:', range: { prefix: undefined } }),
+  filter: form(jobs, { filter: isDone }),
+  'an async filter': form(jobs, { filter: async (value: { state: string }) => isDone(value) }),
+  limit: form([job1], { prefix: 'job:', limit: 1 }),
+  'limit and reverse': form([job3], { prefix: 'job:', limit: 1, reverse: true }),
+  'eq of an index': form(jobs, { eq: 'done' }),
+  'in of an index': form(jobs, { in: ['done'] }),
+  'the name of an index': form(jobs, { state: 'done' }),
+  'the name of an index beside a bound': form(jobs, { gte: 'a', state: 'done' }),
+  'a field': form([job1, 'user:1'], { n: 1 }),
+  'a comparison of a field': form([job1, 'user:1'], { gte: 'a', n: { lt: 2 } }),
+  'rank of a sorted set': form([job1], { rank: { end: 1 } }),
+  'after of a stream': form(users, { after: job3 }),
+  'a list of keys': form(jobs, { keys: jobs }),
+  'a misspelt prefix': form(jobs, { gte: 'a', prefx: 'job:' }),
+  'a misspelt limit': form([job1], { prefix: 'job:', limt: 1 }),
+  'another name of a prefix': form(jobs, { gte: 'a', startsWith: 'job:' }),
+  'from and to': form(jobs, { from: 'job:', to: 'job;' }),
+  'a pattern': form(jobs, { gte: 'a', match: 'job:*' }),
+  'a dry run': form([], { prefix: 'job:', dryRun: true }),
+  'another space': form([], { prefix: 'job:', space: 'other' }),
+  'a string': form(jobs, 'job:'),
+  'an array': form(jobs, jobs),
+  'a Set': form(jobs, new Set(jobs)),
+  'a RegExp': form(jobs, /^job:/),
+  'a function': form(jobs, isDone),
+  'a number': form([job1], 1),
+  'bounds in the second argument': form(jobs, {}, { prefix: 'job:' }),
+  'lmdb-js: start and end': form(jobs, { start: 'job:', end: 'job;' }),
+  'lmdb-js: end beside gte': form(jobs, { gte: 'job:', end: 'job;' }),
+  'lmdb-js: exclusiveStart': form([job2, job3], { gte: job1, lt: 'job;', exclusiveStart: true }),
+  'lmdb-js: offset': form([job3], { prefix: 'job:', offset: 2 }),
+  'Level: two keys': form(jobs, 'job:', 'job;'),
+  'Level: a sublevel': form([], { prefix: 'job:', sublevel: {} }),
+  'Deno KV: prefix and start': form([job2, job3], { prefix: 'job:', start: job2 }),
+  'Deno KV: prefix and end': form([job1], { prefix: 'job:', end: job2 }),
+  'Deno KV: a limit in the options': form([job1], { prefix: 'job:' }, { limit: 1 }),
+  'Deno KV: reverse in the options': form([job3], { prefix: 'job:' }, { limit: 1, reverse: true }),
+  'Deno KV: a cursor': form([], { prefix: 'job:' }, { cursor: 'AmpvYjozAA==' })
+}
+
+/** Conditions that job:1 does not meet, in the place of the options of a call on that key. */
+export const guards: Record<string, unknown> = {
+  'sequence of delIf': { sequence: 999_999 },
+  'value of delIf': { value: 'other' },
+  'absent of putIf': { absent: true },
+  where: { where: { state: 'active' } },
+  filter: { filter: () => false },
+  bounds: { gt: 'z' },
+  'another space': { space: 'other' },
+  'lmdb-js: ifVersion': { ifVersion: 7 },
+  'lmdb-js: a version': 7,
+  'lmdb-js: a value': 'other',
+  'Level: a sublevel': { sublevel: {} },
+  'Deno KV: versionstamp': { versionstamp: '00000000000000010000' }
+}
