@@ -70,8 +70,9 @@ function prefixEnd(prefix: string): number {
 /** Converts a range to the indexes [start, end). */
 export function spanOf(range: Range): { readonly start: number; readonly end: number } {
   const { gte, gt, lt, lte, prefix } = range
-  let start = gte !== undefined ? rankOf(gte) : gt !== undefined ? rankAfter(gt) : 0
-  let end = lt !== undefined ? rankOf(lt) : lte !== undefined ? rankAfter(lte) : universe.length
+  let start = Math.max(gte === undefined ? 0 : rankOf(gte), gt === undefined ? 0 : rankAfter(gt))
+  let end = lt === undefined ? universe.length : rankOf(lt)
+  if (lte !== undefined) end = Math.min(end, rankAfter(lte))
   if (prefix !== undefined) {
     start = Math.max(start, rankOf(prefix))
     end = Math.min(end, prefixEnd(prefix))
