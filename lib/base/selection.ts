@@ -3,6 +3,7 @@
 // A call that deletes refuses anything that looks like a condition and that it would ignore, because a warning would come
 // after the loss. It only warns of other unknown options. A call that does not delete warns of both.
 
+import { types } from 'node:util'
 import { type Fields, fieldsOf, isObject } from './fields.ts'
 import { keyAfter, prefixEnd } from './key-ranges.ts'
 import { warnOfIgnored, warnOfName, warnOfOption, warnOfType } from './known-options.ts'
@@ -55,6 +56,11 @@ export function readSelection(
   if (warnings !== undefined) for (const warn of warnings) warn()
 }
 
+/** `readSelection` for the options of a read of keys. A number is the index that `map` passes to its callback. */
+export function readLookup(wanted: Parameter, given: unknown): void {
+  if (typeof given !== 'number') readSelection(wanted, given)
+}
+
 /** `readSelection` for a call that checks the names of its options itself. */
 export function readFurther(call: string, further: readonly unknown[], invalid?: Deletion['invalid']): void {
   if (further.length > 0) readSelection(parameter(call, none, invalid && { of: 'keys', invalid }), undefined, further)
@@ -92,8 +98,7 @@ const isOptions = (value: unknown): value is Fields => Object.prototype.toString
 /** Throws the refusal, or returns the warnings, so that a call that is refused gives none. */
 function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexed | undefined): (() => void)[] {
   const { call, deletion } = wanted
-  // As the callback of `map` or `forEach`, a method also gets an index and the array.
-  const isCallback = typeof all.at(-2) === 'number' && Array.isArray(all.at(-1))
+  const isCallback = endsLikeCallback(all)
   const [given, ...further] = isCallback ? all.slice(0, -2) : all
   const warnings: (() => void)[] = []
   if (isOptions(given)) {
@@ -120,6 +125,13 @@ function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexe
     warnings.push(() => warnOfOption(call, ' further', () => `its last argument. ${inOneObject.slice(0, -1)}`))
   }
   return warnings
+}
+
+/** As the callback of `map` or `forEach`, a method also gets an index and the array, or a key and its Set or Map. */
+function endsLikeCallback(all: readonly unknown[]): boolean {
+  const [key, collection] = [all.at(-2), all.at(-1)]
+  if (Array.isArray(collection)) return typeof key === 'number'
+  return (types.isSet(collection) || types.isMap(collection)) && collection.has(key)
 }
 
 const inOneObject = 'Pass the selection and the options in one object.'
@@ -243,7 +255,8 @@ export function readOperation(
 export function readBatchOptions(wanted: Parameter, given: unknown, operations: readonly unknown[]): void {
   if (hasOnly(given, wanted.names)) return
   const deletes = operations.some((operation) => fieldsOf(operation)['type'] !== 'put')
-  if (deletes) readSelection(wanted, given)
+  // No store takes a number as a condition of a batch, but `map` passes one.
+  if (deletes && typeof given !== 'number') readSelection(wanted, given)
   else warnOfIgnored(wanted.call, given, wanted.names)
 }
 

@@ -5,7 +5,14 @@ import { checkedDecision } from '../base/callbacks.ts'
 import { noBytes } from '../base/empty.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
-import { readBatchOptions, readFurther, readOperation, readQuery, readSelection } from '../base/selection.ts'
+import {
+  readBatchOptions,
+  readFurther,
+  readLookup,
+  readOperation,
+  readQuery,
+  readSelection
+} from '../base/selection.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
@@ -143,7 +150,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, AskedValue>
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.get(key, options)
   }
 
@@ -152,7 +159,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, AskedValue>
   ): ValueOf<AskedValue, Value> | undefined {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.getSync(key, options)
   }
 
@@ -171,7 +178,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     target: Uint8Array,
     options?: ReadIntoOptions<AskedKey>
   ): Promise<number | undefined> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.getInto(key, target, options)
   }
 
@@ -181,7 +188,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     target: Uint8Array,
     options?: ReadIntoOptions<AskedKey>
   ): number | undefined {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.getIntoSync(key, target, options)
   }
 
@@ -193,7 +200,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
     options?: ReadOptions<AskedKey, AskedValue>
   ): Promise<(ValueOf<AskedValue, Value> | undefined)[]> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.getMany(keys, options)
   }
 
@@ -202,7 +209,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<boolean> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.has(key, options)
   }
 
@@ -211,7 +218,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<boolean[]> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     return this.#points.hasMany(keys, options)
   }
 
@@ -220,7 +227,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, AskedValue>
   ): Promise<Entry<ValueOf<AskedValue, Value>> | undefined> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
     const keyed = encodeKey(keyEncoding, key)
     this.#points.noteUse(keyed)
@@ -236,7 +243,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<number | undefined> {
-    if (options !== undefined) readSelection(ofSpace.get, options)
+    if (options !== undefined) readLookup(ofSpace.get, options)
     const { keyEncoding } = encodingsOf(options, this.encodings)
     const entry = await this.#points.storedEntry(encodeKey(keyEncoding, key), options?.snapshot, 'head')
     if (entry === undefined) return undefined

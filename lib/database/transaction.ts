@@ -5,7 +5,7 @@ import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
-import { type Indexed, readQuery, readSelection } from '../base/selection.ts'
+import { type Indexed, readLookup, readQuery, readSelection } from '../base/selection.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
@@ -77,7 +77,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     key: Input<KeyOf<AskedKey, Key>>,
     options?: CallEncodings<AskedKey, AskedValue>
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
-    if (options !== undefined) readSelection(ofTransaction.get, options)
+    if (options !== undefined) readLookup(ofTransaction.get, options)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
     const entry = await this.#stored(bytes, textOf(bytes))
@@ -102,7 +102,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     key: Input<KeyOf<AskedKey, Key>>,
     options?: CallEncodings<AskedKey, ValueEncoding>
   ): Promise<boolean> {
-    if (options !== undefined) readSelection(ofTransaction.get, options)
+    if (options !== undefined) readLookup(ofTransaction.get, options)
     const bytes = keyBytes(this.#encodings(options).keyEncoding, key)
     return (await this.#stored(bytes, textOf(bytes))) !== undefined
   }

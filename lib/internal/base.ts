@@ -51,6 +51,7 @@ export {
   rangeNames,
   readBatchOptions,
   readFurther,
+  readLookup,
   readOperation,
   readQuery,
   readSelection

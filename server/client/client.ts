@@ -1,6 +1,13 @@
 // Client: the API of varve/client, with the calls of a database over the network.
 
-import { checkedDecision, readBatchOptions, readQuery, readSelection, warnOfIgnored } from '../../lib/internal/base.ts'
+import {
+  checkedDecision,
+  readBatchOptions,
+  readLookup,
+  readQuery,
+  readSelection,
+  warnOfIgnored
+} from '../../lib/internal/base.ts'
 import {
   type AnyIndexes,
   type BoundKey,
@@ -213,7 +220,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<ValueIn<V, Value> | undefined> {
-    if (options !== undefined) readSelection(ofClient.get, options)
+    if (options !== undefined) readLookup(ofClient.get, options)
     const keyed = this.#key(key, options)
     try {
       return this.#value(bytesOrNone(await this.send(['GET', keyed], true, options)), options)
@@ -227,7 +234,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     keys: readonly Input<KeyIn<K, Key>>[],
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<(ValueIn<V, Value> | undefined)[]> {
-    if (options !== undefined) readSelection(ofClient.get, options)
+    if (options !== undefined) readLookup(ofClient.get, options)
     if (keys.length === 0) return []
     try {
       return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value, options))
@@ -244,7 +251,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     options?: CallOptions & CallEncodings<K>
   ): Promise<boolean> {
-    if (options !== undefined) readSelection(ofClient.get, options)
+    if (options !== undefined) readLookup(ofClient.get, options)
     return numberOf(await this.send(['EXISTS', this.#key(key, options)], true, options)) > 0
   }
 
@@ -270,7 +277,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     keys: readonly Input<KeyIn<K, Key>>[],
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<(Entry<ValueIn<V, Value>> | undefined)[]> {
-    if (options !== undefined) readSelection(ofClient.get, options)
+    if (options !== undefined) readLookup(ofClient.get, options)
     return this.#shown(await this.#entries(keys, options), options)
   }
 
@@ -282,7 +289,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     options?: CallOptions & CallEncodings<K>
   ): Promise<number | undefined> {
-    if (options !== undefined) readSelection(ofClient.get, options)
+    if (options !== undefined) readLookup(ofClient.get, options)
     const ms = numberOf(await this.send(['PTTL', this.#key(key, options)], true, options))
     return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
   }

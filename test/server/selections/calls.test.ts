@@ -49,7 +49,7 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     expect(await deleted()).toEqual(refusal === undefined ? ['user:3'] : [])
   })
 
-  test('del and deleteRange serve as callbacks of map', async () => {
+  test('methods serve as callbacks of map', async () => {
     const { use, deleted } = await site()
     const mapped = (name: string, items: unknown[]) =>
       use((host) => Promise.all(items.map((host[name] as Loose[string]).bind(host))))
@@ -57,6 +57,17 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     expect(await deleted()).toEqual(jobs)
     await mapped('deleteRange', [{ prefix: 'job:' }, { prefix: 'user:' }])
     expect(await deleted()).toEqual(all)
+    await mapped('batch', [[{ type: 'del', key: 'job:1' }], [{ type: 'del', key: 'job:2' }]])
+    expect(await deleted()).toEqual(['job:1', 'job:2'])
+    expect(await outcomeOf(() => mapped('has', jobs))).toEqual({ result: [true, true, true], warnings: [] })
+  })
+
+  test('del serves as the callback of forEach of a Set or Map', async () => {
+    const { run, deleted } = await site()
+    for (const keys of [new Set(jobs), new Map(jobs.entries())]) {
+      for (const [at, key] of keys.entries()) await run('del', key, at, keys)
+      expect(await deleted()).toEqual(jobs)
+    }
   })
 
   test('the changes of a feed serve as operations', async () => {

@@ -221,6 +221,8 @@ describe.each(hostNames)('%s', (hostName) => {
       for (const [form, guard] of Object.entries(guards)) {
         // As in Level, the operation 'del' may have a value. The library's operations take a space.
         if (name.startsWith('del in') && /^(value|another space)/.test(form)) continue
+        // A number is the index that `map` passes.
+        if (name.startsWith('batch') && typeof guard === 'number') continue
         const { refusal } = await outcomeOf(() => site.use((host) => call(host, [guard])))
         expect([refusal, await site.deleted()], `${name}: ${form}`).toEqual([expect.any(String), []])
       }
@@ -236,7 +238,8 @@ describe.each(hostNames)('%s', (hostName) => {
         outcomeOf(() => site.use((host) => invoke(host, name, [...args, guard])))
       for (const [name, args] of rowsOf(keyCalls)) {
         const { refusal, warnings } = await run(name, args)
-        expect([refusal, warnings.length > 0], `${name}: ${form}`).toEqual([undefined, true])
+        const isIndexOfMap = typeof guard === 'number' && /^(get|has|ttl)/.test(name)
+        expect([refusal, warnings.length > 0], `${name}: ${form}`).toEqual([undefined, !isIndexOfMap])
       }
       // The method index of a transaction declares nothing.
       for (const [name, args] of rowsOf(strictKeyCalls).filter(([name]) => hostName + name !== 'transactionindex'))
