@@ -75,6 +75,20 @@ export function readQuery(call: string, query: unknown, further: readonly unknow
     warnOfOption(call, 'where', () => `${kindOf(where)} as where. Pass an object with the names of indexes`)
 }
 
+const selectingNames = [
+  ...rangeNames,
+  ...['limit', 'reverse', 'eq', 'in', 'where', 'range', 'filter', 'orderBy', 'nearest', 'cursor'],
+  ...['snapshot', 'collections', 'keyEncoding', 'valueEncoding']
+]
+
+/** Prepares options for a spread, which would drop the conditions that are inherited, or are getters of a class. */
+export function withInherited<Options>(options: Options): Options {
+  if (!isObject(options) || Object.getPrototypeOf(options) === Object.prototype || !isOptions(options)) return options
+  const own: Record<string, unknown> = { ...options }
+  for (const name of selectingNames) if (options[name] !== undefined) own[name] = options[name]
+  return own as Options
+}
+
 /** The cheap path: whether the argument is missing, or a plain object with known names. */
 function hasOnly(given: unknown, names: readonly string[]): boolean {
   if (given === undefined) return true
@@ -102,7 +116,13 @@ function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexe
   const [given, ...further] = isCallback ? all.slice(0, -2) : all
   const warnings: (() => void)[] = []
   if (isOptions(given)) {
-    for (const name in given) {
+    const members = membersOf(given)
+    // A space or an iterator has no field by which it could be refused.
+    if (deletion?.of === 'all' && members.hasMethods && wanted.names.every((name) => given[name] === undefined))
+      throw deletion.invalid(
+        `${call} takes options, not an object of the class ${given.constructor.name}, and has deleted nothing. ${advice.place} ${advice.keys}`
+      )
+    for (const name of members.names) {
       if (name === 'keys' && deletion === undefined && isObject(given[name]))
         warnings.push(() => warnOfOption(call, name, () => 'a list in the option keys. getMany reads given keys'))
       if (wanted.names.includes(name) || given[name] === undefined) continue
@@ -125,6 +145,24 @@ function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexe
     warnings.push(() => warnOfOption(call, ' further', () => `its last argument. ${inOneObject.slice(0, -1)}`))
   }
   return warnings
+}
+
+/** The fields of an object, with the inherited ones and the getters of its class, and whether its class has methods. */
+function membersOf(given: Fields): { readonly names: readonly string[]; readonly hasMethods: boolean } {
+  const names: string[] = []
+  let hasMethods = false
+  for (const name in given) names.push(name)
+  for (
+    let from = Object.getPrototypeOf(given);
+    from && Object.getPrototypeOf(from);
+    from = Object.getPrototypeOf(from)
+  ) {
+    for (const [name, { get, value }] of Object.entries(Object.getOwnPropertyDescriptors(from))) {
+      if (get !== undefined) names.push(name)
+      else if (typeof value === 'function' && name !== 'constructor') hasMethods = true
+    }
+  }
+  return { names, hasMethods }
 }
 
 /** As the callback of `map` or `forEach`, a method also gets an index and the array, or a key and its Set or Map. */

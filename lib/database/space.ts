@@ -11,7 +11,8 @@ import {
   readLookup,
   readOperation,
   readQuery,
-  readSelection
+  readSelection,
+  withInherited
 } from '../base/selection.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
@@ -301,7 +302,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
     readSelection(ofSpace.first, options, further)
-    return this.#ranges.first(options, false, this.first)
+    return this.#ranges.first(withInherited(options), false, this.first)
   }
 
   /** Resolves to the last entry of the range, or to undefined if the range is empty. */
@@ -310,7 +311,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
     readSelection(ofSpace.last, options, further)
-    return this.#ranges.first(options, true, this.last)
+    return this.#ranges.first(withInherited(options), true, this.last)
   }
 
   /**
@@ -988,5 +989,5 @@ const kept = (bytes: string | Uint8Array): string | Uint8Array =>
 
 // After a spread, a further property makes V8 create a new hidden class on every call, which takes several microseconds.
 function without<Options extends object>(options: Options, part: 'keys' | 'values'): Options {
-  return Object.assign({}, options, part === 'keys' ? { keys: false } : { values: false })
+  return Object.assign({}, withInherited(options), part === 'keys' ? { keys: false } : { values: false })
 }

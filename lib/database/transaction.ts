@@ -5,7 +5,7 @@ import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
-import { type Indexed, readLookup, readQuery, readSelection } from '../base/selection.ts'
+import { type Indexed, readLookup, readQuery, readSelection, withInherited } from '../base/selection.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
@@ -233,7 +233,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     ...further: []
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
     readSelection(ofTransaction.iterator, options, further)
-    return this.#iterate({ ...options, values: false })
+    return this.#iterate({ ...withInherited(options), values: false })
   }
 
   /** Iterates over the values of a range. */
@@ -242,7 +242,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     ...further: []
   ): TransactionIterator<ValueOf<AskedValue, Value>> {
     readSelection(ofTransaction.iterator, options, further)
-    return this.#iterate({ ...options, keys: false })
+    return this.#iterate({ ...withInherited(options), keys: false })
   }
 
   #iterate<Item>(options: IteratorOptions<unknown, KeyEncoding, ValueEncoding>): TransactionIterator<Item> {
@@ -289,7 +289,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     if (options.collections !== true || hasConditions(options as AnyQuery))
       return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
     let count = 0
-    for await (const _ of this.#iterate({ ...options, values: false })) count++
+    for await (const _ of this.#iterate({ ...withInherited(options), values: false })) count++
     return count
   }
 

@@ -54,7 +54,8 @@ export {
   readLookup,
   readOperation,
   readQuery,
-  readSelection
+  readSelection,
+  withInherited
 } from '../base/selection.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'

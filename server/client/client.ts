@@ -6,7 +6,8 @@ import {
   readLookup,
   readQuery,
   readSelection,
-  warnOfIgnored
+  warnOfIgnored,
+  withInherited
 } from '../../lib/internal/base.ts'
 import {
   type AnyIndexes,
@@ -349,8 +350,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     readSelection(ofClient.clearOptions, options, further, this.#knownCatalog)
     // An option that is undefined must not replace the limit of the first argument.
     const all = {
-      ...range,
-      ...Object.fromEntries(Object.entries(options ?? {}).filter(([, one]) => one !== undefined))
+      ...withInherited(range),
+      ...Object.fromEntries(Object.entries(withInherited(options) ?? {}).filter(([, one]) => one !== undefined))
     }
     const { keyEncoding } = this.#encodings(all)
     await clear(this.send, () => this.#router.shards !== undefined, rangeOf(range, keyEncoding), all)
@@ -832,7 +833,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: FirstOptions<unknown> & CallEncodings,
     reverse: boolean
   ): Promise<[ItsKey, ItsValue] | undefined> {
-    for await (const [key, value] of this.#range({ ...options, reverse, limit: 1 }, true))
+    for await (const [key, value] of this.#range({ ...withInherited(options), reverse, limit: 1 }, true))
       return [this.#keyOf(key, options), this.#value(value, options)]
     return undefined
   }

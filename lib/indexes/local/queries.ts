@@ -3,6 +3,7 @@
 import { unlessAborted } from '../../base/abort.ts'
 import { passes } from '../../base/callbacks.ts'
 import { invalid } from '../../base/errors.ts'
+import { withInherited } from '../../base/selection.ts'
 import type { Steps } from '../../base/source.ts'
 import { encodingsOf } from '../../bytes/encodings.ts'
 import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
@@ -28,7 +29,7 @@ export function queryPage(scope: Scope, query: AnyQuery): Promise<QueryPage<unkn
   const limit = limitOf(query?.limit ?? defaultPageEntries)
   if (limit === 0) throw invalid('The limit of a page must be at least 1.')
   // One more entry shows whether there is a next page.
-  const longer = { ...query, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
+  const longer = { ...withInherited(query), limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
   return read(scope, longer, (reader, planned) => pageOf(reader, planned, limit))
 }
 
@@ -37,7 +38,7 @@ export function countMatches(
   scope: Scope,
   options: AnyQuery & RangeOptions<unknown> & CollectionsOption
 ): Promise<number> {
-  const { gt, gte, lt, lte, prefix, collections, ...query } = options
+  const { gt, gte, lt, lte, prefix, collections, ...query } = withInherited(options)
   if (collections === true)
     throw invalid('No collection matches a query. Count them without where, range, filter and orderBy.')
   const beside = keySpanOf({ gt, gte, lt, lte, prefix }, encodingsOf(query, scope.encodings).keyEncoding)

@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { checkOptions } from '../../base/known-options.ts'
-import { readFurther } from '../../base/selection.ts'
+import { readFurther, withInherited } from '../../base/selection.ts'
 import type { Steps } from '../../base/source.ts'
 import {
   type CallEncodings,
@@ -132,7 +132,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
   async count(options: IndexRange<Wanted> & LookupOptions = {}, ...further: []): Promise<number> {
     readFurther('count of an index', further)
     checkOptions(`A count of the index '${this.name}'`, options, [...rangeNames, 'snapshot', 'signal'])
-    const { snapshot, signal, ...range } = options as IndexRange & LookupOptions
+    const { snapshot, signal, ...range } = withInherited(options) as IndexRange & LookupOptions
     this.#live.check()
     const where = { [this.name]: range }
     return countMatches(this.#scope, { where, ...(snapshot && { snapshot }), ...(signal && { signal }) })

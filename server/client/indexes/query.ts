@@ -1,6 +1,6 @@
 // RemoteQuery: one call of `query`, `page`, `count` or `explain`. It reads as many pages as it needs, and applies
 // `filter` to them. Each page is a snapshot of its own.
-import { passes } from '../../../lib/internal/base.ts'
+import { passes, withInherited } from '../../../lib/internal/base.ts'
 import type { Explanation, QueryPage } from '../../../lib/internal/client.ts'
 import { defaultPageEntries, queryLimits } from '../../base/protocol/queries.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
@@ -33,7 +33,7 @@ export class RemoteQuery {
     checkQuery(query)
     this.limit = limitOf(query.limit)
     this.#catalog = catalog
-    this.#query = { ...query }
+    this.#query = { ...withInherited(query) }
     this.#encodings = encodingsOf(query, catalog.router.settings)
     this.#clauses = clausesOf(query, this.#encodings.keyEncoding, beside)
     if (eachTerm) this.#clauses.push('EACH')
@@ -150,7 +150,7 @@ export function countMatches(
   catalog: Catalog,
   options: AnyQuery & AnyQuery['range'] & { readonly collections?: boolean }
 ): Promise<number> {
-  const { gt, gte, lt, lte, prefix, collections, ...query } = options
+  const { gt, gte, lt, lte, prefix, collections, ...query } = withInherited(options)
   if (collections === true)
     throw invalid('A query has no option collections. Count them without where, range, filter and orderBy.')
   const whole = { ...query, range: query.range ?? {}, limit: -1, cursor: undefined }

@@ -1,5 +1,5 @@
 // Index: the object that `client.index` returns.
-import { noop, readFurther } from '../../../lib/internal/base.ts'
+import { noop, readFurther, withInherited } from '../../../lib/internal/base.ts'
 import type { IndexKey, IndexOptions, IndexRange, IndexVerification } from '../../../lib/internal/client.ts'
 import type { CallOptions } from '../call.ts'
 import type { CallEncodings, KeyIn, ValueIn } from '../call-options.ts'
@@ -67,14 +67,14 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     ...further: []
   ): IndexIterator<KeyIn<K, Key>, ValueIn<V, Value>> {
     readFurther('iterator of an index', further)
-    const query = { ...this.#queryOf(options, readNames), orderBy: this.name }
+    const query = { ...this.#queryOf(withInherited(options), readNames), orderBy: this.name }
     return new IndexIterator(new RemoteQuery(this.#catalog, query, true), options.signal)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
   async count(options: IndexRange<Wanted> & CallOptions = {}, ...further: []): Promise<number> {
     readFurther('count of an index', further)
-    return new RemoteQuery(this.#catalog, this.#queryOf(options, callNames)).count()
+    return new RemoteQuery(this.#catalog, this.#queryOf(withInherited(options), callNames)).count()
   }
 
   /** Waits for the build, and compares the index with all entries. Default of `timeoutMs`: one hour. */

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { opened } from '../start/support.ts'
-import { all, harmless, jobs } from './forms.ts'
+import { all, harmless, jobs, withGetters } from './forms.ts'
 import { type Loose, outcomeOf, siteOf } from './harness.ts'
 
 describe.each(['database', 'client'] as const)('%s', (hostName) => {
@@ -68,6 +68,22 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
       for (const [at, key] of keys.entries()) await run('del', key, at, keys)
       expect(await deleted()).toEqual(jobs)
     }
+  })
+
+  test('the getters of a class are options', async () => {
+    const { run, deleted } = await site()
+    const query = withGetters({ where: { state: 'done' } })
+    expect(await run('count', query)).toEqual({ result: 3, warnings: [] })
+    expect((await run('clear', query)).refusal).toContain("'where'")
+    await run('clear', withGetters({ prefix: 'job:', limit: 1 }))
+    expect(await deleted()).toEqual(['job:1'])
+  })
+
+  test('clear refuses a space, an iterator, an index and a collection', async () => {
+    const { db, run, deleted } = await site()
+    await using keys = db.keys({ prefix: 'job:' })
+    for (const given of [db.space('other'), keys, db.index('state'), db.list('list')])
+      expect([(await run('clear', given)).refusal, await deleted()]).toEqual([expect.stringContaining('class'), []])
   })
 
   test('the changes of a feed serve as operations', async () => {

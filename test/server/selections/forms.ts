@@ -14,6 +14,14 @@ const form = (means: readonly string[], ...args: unknown[]): Form => ({ args, me
 const [job1, job2, job3] = jobs as [string, string, string]
 const isDone = (value: { state: string }) => value.state === 'done'
 
+/** An object whose class has a getter for each of the fields. */
+export function withGetters(fields: object): object {
+  class Selection {}
+  for (const [name, value] of Object.entries(fields))
+    Object.defineProperty(Selection.prototype, name, { get: () => value })
+  return new Selection()
+}
+
 /** Every method that takes a range has to understand these. */
 export const ranges: Record<string, Form> = {
   prefix: form(jobs, { prefix: 'job:' }),
@@ -26,6 +34,8 @@ export const ranges: Record<string, Form> = {
   'bounds that cross': form([], { gte: 'user:', lt: 'job;' }),
   'an empty upper bound': form([], { lt: '' }),
   'no prototype': form(jobs, Object.assign(Object.create(null), { prefix: 'job:' })),
+  'an inherited prefix': form(jobs, Object.create({ prefix: 'job:' })),
+  'getters of a class': form([job2], withGetters({ gt: job1, lt: job3 })),
   'undefined conditions': form(jobs, { prefix: 'job:', gt: undefined, where: undefined })
 }
 

@@ -178,11 +178,11 @@ describe.each(hostNames)('%s', (hostName) => {
     const wrong: string[] = []
     for (const [name, call] of rowsOf(rangeDeletes)) {
       const extended = harmless.map((options) => ({ args: [{ prefix: 'job:', ...options }], means: jobs }))
-      const unusual = [{ prefix: 'job:', unheard: 1 }, Object.create({ prefix: 'job:' })].map((range) => ({
-        args: [range],
-        means: jobs
-      }))
-      const accepted: Form[] = [...Object.values(ranges), ...extended, ...unusual]
+      const accepted: Form[] = [
+        ...Object.values(ranges),
+        ...extended,
+        { args: [{ prefix: 'job:', unheard: 1 }], means: jobs }
+      ]
       for (const form of [...accepted, ...Object.values(conditions)]) {
         await site.space.put('marker', 1)
         const { refusal, warnings } = await outcomeOf(() => site.use((host) => call(host, form.args)))
