@@ -139,7 +139,10 @@ function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexe
   }
   for (const other of further) {
     if (isBlank(other) || (isOptions(other) && Object.values(other).every((value) => value === undefined))) continue
-    const isSafe = isOptions(other) && Object.keys(other).every((name) => !adviceOn(name, other[name], true, indexed))
+    const isSafe =
+      isOptions(other) &&
+      Object.entries(other).every(([name, value]) => !adviceIn(wanted, given, name, value, indexed)) &&
+      (other['keyEncoding'] === undefined || !hasBound(given))
     if (deletion !== undefined && !isSafe)
       throw deletion.invalid(`${call} would ignore its last argument, and has deleted nothing. ${inOneObject}`)
     warnings.push(() => warnOfOption(call, ' further', () => `its last argument. ${inOneObject.slice(0, -1)}`))
@@ -187,14 +190,25 @@ const formOf = ({ deletion, names }: Parameter): string =>
 
 function refuseCondition(wanted: Parameter, name: string, given: Fields, indexed: Indexed | undefined): void {
   const { call, names } = wanted
-  const { of, invalid } = wanted.deletion as Deletion
-  // Any name may be that of a field. If nothing else limits the deletion, the doubt would cost all entries.
-  const isAll = of === 'all' && !hasBound(given) && isHarmless('limit', given['limit'] ?? -1)
-  const found =
-    adviceOn(name, given[name], of !== 'keys', indexed) ??
-    (isAll && !isHarmless(name, given[name]) && `${advice.query} clear() deletes everything.`)
+  const { invalid } = wanted.deletion as Deletion
+  const found = adviceIn(wanted, given, name, given[name], indexed)
   if (found)
     throw invalid(`${call} has no option '${name}', and has deleted nothing. ${found} Options: ${names.join(', ')}.`)
+}
+
+/** `adviceOn` for an option of a call whose selection is `given`. */
+function adviceIn(
+  { deletion }: Parameter,
+  given: unknown,
+  name: string,
+  value: unknown,
+  indexed: Indexed | undefined
+): string | undefined {
+  const found = adviceOn(name, value, deletion?.of !== 'keys', indexed)
+  if (found !== undefined || value === undefined || isHarmless(name, value)) return found
+  // Any name may be that of a field. If nothing else limits the deletion, the doubt would cost all entries.
+  const isAll = deletion?.of === 'all' && !hasBound(given) && isHarmless('limit', fieldsOf(given)['limit'] ?? -1)
+  return isAll ? `${advice.query} clear() deletes everything.` : undefined
 }
 
 const advice = {
@@ -211,11 +225,11 @@ const advice = {
 /** The words by which the name of a condition is known, in varve and in other stores. */
 const conditionWords: readonly (readonly [words: RegExp, advice: string])[] = [
   [
-    /^([gl]te?|[gl]eq?|prefix(es)?|ranges?|bounds?|starts?|ends?|begins?|stop|from|to|until|since|after|before|min|max|lower|upper|between|(in|ex)clusive|base)$/,
+    /^([gl]t[a-z]{0,2}|[gl]e[qt]?|t[gl]e?|greater|less|above|below|high|low|upto|till|prefix(es)?|ranges?|bounds?|starts?|ends?|begins?|stop|from|to|until|since|after|before|min|max|lower|upper|between|(in|ex)clusive|base)$/,
     advice.bounds
   ],
   [
-    /^(where|filter|predicate|query|select(or)?|match(es)?|pattern|glob|regexp?|like|suffix|contains|index|nearest|order|sort|eq|ne|in|not|and|or|only|except|(in|ex)cludes?|keep|older|newer|expired|tags?|type|collections|rank|score|members?|fields?)$/,
+    /^(where|filter|predicate|query|select(or)?|match(es)?|pattern|glob|regexp?|like|suffix|contains|index|nearest|order|sort|eq|ne|in|not|and|or|only|except|(in|ex)cludes?|keep|older|newer|expired|tags?|type|collections|equals?|state|status|age|desc(ending)?|direction|backwards?|rank|score|members?|fields?)$/,
     advice.query
   ],
   [/^(limit|count|take|first|last|offset|skip|cursor)$/, advice.count],
@@ -227,7 +241,7 @@ const conditionWords: readonly (readonly [words: RegExp, advice: string])[] = [
 
 /** Options of other calls and stores that select nothing. `heads` is the server's option of iterators. */
 const harmlessNames =
-  /^((key|value)Encoding|f?sync|flush|force|signal|timeout(Ms)?|(maxR|r)etries|fillCache|highWaterMark(Bytes)?|batchSize|concurrency|consistency|versions|heads|onProgress|logger|debug|verbose|silent|reason|comment|context|(trace|span|request|correlation)Id)$/
+  /^((key|value)Encoding|f?sync|durab(le|ility)|flush|force|ttl|signal|timeout(Ms)?|(maxW|w)ait(Ms)?|(maxR|r)etries|fillCache|highWaterMark(Bytes)?|batchSize|concurrency|consistency|versions|heads|on[A-Z]\w+|logger|debug|verbose|silent|reason|comment|context|(trace|span|request|correlation)Id)$/
 
 /** The values with which a condition leaves out nothing. */
 const neutralValues = new Map<string, readonly unknown[]>([

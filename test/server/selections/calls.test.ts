@@ -112,6 +112,17 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
   })
 })
 
+test('clear of the library refuses a second argument that would change its selection', async () => {
+  const { db, deleted } = await siteOf('database')
+  for (const args of [
+    [{}, { n: 1 }],
+    [{ gte: '75' }, { keyEncoding: 'hex' }]
+  ]) {
+    const { refusal } = await outcomeOf(() => (db as unknown as Loose)['clear']?.(...args))
+    expect([refusal, await deleted()]).toEqual([expect.stringContaining('in one object'), []])
+  }
+})
+
 test('load of a space copies the bytes, and warns if the encodings differ', async () => {
   const db = await opened()
   const source = db.space('source', { valueEncoding: 'json' })

@@ -45,7 +45,8 @@ export const harmless: readonly object[] = [
   { limit: -1, reverse: false, keys: true, values: true },
   { limit: Number.POSITIVE_INFINITY, offset: 0, versions: false },
   { signal: new AbortController().signal, timeoutMs: 60_000, valueEncoding: 'json' },
-  { requestId: 'r', reason: 'cleanup', force: true }
+  { requestId: 'r', reason: 'cleanup', force: true },
+  { ttl: 1000, durability: 'sync', maxWaitMs: 5, onDone: () => {} }
 ]
 
 /** Only some methods understand these, or none. */
@@ -71,6 +72,10 @@ export const conditions: Record<string, Form> = {
   'after of a stream': form(users, { after: job3 }),
   'a list of keys': form(jobs, { keys: jobs }),
   'a misspelt prefix': form(jobs, { gte: 'a', prefx: 'job:' }),
+  'a misspelt bound': form(jobs, { gte: 'job:', ltt: 'job;' }),
+  'a bound in words': form(jobs, { gte: 'job:', lessThan: 'job;' }),
+  'another name of reverse': form([job3], { prefix: 'job:', limit: 1, descending: true }),
+  'a status': form(jobs, { gte: 'a', status: 'done' }),
   'a misspelt limit': form([job1], { prefix: 'job:', limt: 1 }),
   'another name of a prefix': form(jobs, { gte: 'a', startsWith: 'job:' }),
   'from and to': form(jobs, { from: 'job:', to: 'job;' }),
