@@ -29,7 +29,7 @@ export const ofSpace = {
   delIf: deleting('delIf', writeOptions),
   batch: deleting('batch', batchOptions),
   batchSync: deleting('batchSync', batchOptions),
-  range: deleting('the range of deleteRange', rangeNames, 'range'),
+  range: deleting('the range of deleteRange', [...rangeNames, 'keyEncoding'], 'range'),
   deleteRange: deleting('deleteRange', writeOptions),
   clear: deleting('clear', [...rangeNames, 'limit', 'reverse', ...writeOptions], 'all'),
   dropSpace: deleting('dropSpace', batchOptions)

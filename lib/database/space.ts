@@ -4,6 +4,7 @@
 import { checkedDecision } from '../base/callbacks.ts'
 import { noBytes } from '../base/empty.ts'
 import { invalid, VarveError } from '../base/errors.ts'
+import { fieldsOf, isObject } from '../base/fields.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
 import {
   readBatchOptions,
@@ -35,7 +36,7 @@ import { Collections } from '../collections/calls/collections.ts'
 import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
 import type { Components } from '../components/components.ts'
 import { everySpace } from '../engine/compaction/manual.ts'
-import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../engine/read/bounds.ts'
+import { type Bounds, boundsOf, boundsToDelete, limitOf, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { Iterator } from '../engine/read/items.ts'
 import type { CollectionsOption, EntryIterator, IteratorOptions } from '../engine/read/iterator.ts'
@@ -684,6 +685,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
       const { encodings } = operation.space === undefined ? this : this.#ownSpace(operation.space)
       const { keyEncoding, valueEncoding } = encodingsOf(operation, encodings)
       if (keyEncoding.kind === 'codec' || valueEncoding.kind === 'codec' || valueEncoding.kind === 'json') return true
+      // A range may have its own keyEncoding.
+      if (operation.type === 'deleteRange' && isObject(fieldsOf(operation.range)['keyEncoding'])) return true
     }
     return false
   }
@@ -700,7 +703,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
       batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.components.time.now))
     } else if (operation.type === 'del') batch.del(id, encodeKey(keyEncoding, operation.key))
     else if (operation.type === 'deleteRange') {
-      const { start, end } = boundsOf(operation.range, keyEncoding)
+      const { start, end } = boundsToDelete(operation.range, keyEncoding)
       batch.deleteRange(id, start ?? noBytes, end)
     } else {
       const { type } = operation as { type: unknown }
@@ -747,7 +750,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     this.components.checkWritable()
     readSelection(ofSpace.range, range, undefined, this)
     readSelection(ofSpace.deleteRange, options, further, this)
-    const { start, end } = boundsOf(range, encodingsOf(options, this.encodings).keyEncoding)
+    const { start, end } = boundsToDelete(range, encodingsOf(options, this.encodings).keyEncoding)
     return this.#write((batch) => batch.deleteRange(this.knownSpace.id, start ?? noBytes, end), options?.sync === true)
   }
 

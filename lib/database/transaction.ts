@@ -23,7 +23,7 @@ import { transactionBackend, transactionCalls } from '../collections/calls/backe
 import { Collections } from '../collections/calls/collections.ts'
 import type { Update } from '../collections/calls/transaction-calls.ts'
 import type { Components } from '../components/components.ts'
-import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
+import { boundsToDelete, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
 import { checkAddend, incremented, touched } from '../engine/write/conditional.ts'
@@ -161,7 +161,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     this.#attempt.check()
     readSelection(ofSpace.range, range, undefined, this.#space)
     readSelection(ofTransaction.deleteRange, options, further, this.#space)
-    const { start, end } = boundsOf(range, this.#encodings(options).keyEncoding)
+    const { start, end } = boundsToDelete(range, this.#encodings(options).keyEncoding)
     this.#pending.deleteRange({
       start: start === null ? '' : textOf(start),
       end: end === null ? undefined : textOf(end)

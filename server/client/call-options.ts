@@ -72,7 +72,7 @@ export const ofClient = {
   del: deleting('del of the client', writeOptions),
   delIf: deleting('delIf of the client', writeOptions),
   batch: deleting('batch of the client', batchOptions),
-  range: deleting('the range of deleteRange', rangeNames, 'range'),
+  range: deleting('the range of deleteRange', [...rangeNames, 'keyEncoding'], 'range'),
   deleteRange: deleting('deleteRange of the client', writeOptions),
   clear: deleting('clear of the client', [...rangeNames, 'limit', 'reverse', ...writeOptions], 'all'),
   clearOptions: deleting('the second argument of clear', ['limit', 'reverse', ...writeOptions])

@@ -65,7 +65,7 @@ export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encod
   const { keyEncoding, valueEncoding } = encodings
   if (operation.type === 'del') return ['DEL', encodeKey(keyEncoding, operation.key)]
   if (operation.type === 'deleteRange') {
-    const range = rangeOf(operation.range, keyEncoding)
+    const range = rangeOf(operation.range, encodingsOf(operation.range as CallEncodings, encodings).keyEncoding)
     return range === undefined ? [] : ['DELRANGE', ...boundsOf(range)]
   }
   if (operation.type !== 'put') {

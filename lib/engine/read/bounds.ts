@@ -3,6 +3,7 @@
 import { invalid } from '../../base/errors.ts'
 import { type Bounds, boundsIn } from '../../base/selection.ts'
 import { describeType, type Encoding, keyBytes, prefixBytes } from '../../bytes/codec.ts'
+import { type KeyEncoding, keyEncodingOf } from '../../bytes/encodings.ts'
 
 /** A range of keys. A key must meet all of its bounds. The names of the bounds are those of abstract-level. */
 export interface RangeOptions<Key> {
@@ -27,6 +28,17 @@ export type { Bounds }
  */
 export function boundsOf(range: RangeOptions<unknown>, encoding: Encoding): Bounds {
   return boundsIn(range, encoding, keyBytes, prefixBytes)
+}
+
+/**
+ * `boundsOf` for the range of `deleteRange`, which may have its own `keyEncoding`, as that of `clear` or `keys` has.
+ * @internal
+ */
+export function boundsToDelete(
+  range: RangeOptions<unknown> & { readonly keyEncoding?: KeyEncoding },
+  otherwise: Encoding
+): Bounds {
+  return boundsOf(range, range.keyEncoding === undefined ? otherwise : keyEncodingOf(range.keyEncoding))
 }
 
 /** @internal */

@@ -197,6 +197,15 @@ describe.each(hostNames)('%s', (hostName) => {
     expect(wrong).toEqual([])
   })
 
+  test('the keyEncoding in a range applies to its bounds', async () => {
+    const site = await siteOf(hostName)
+    for (const [name, call] of rowsOf(rangeDeletes)) {
+      await site.db.batch([{ type: 'put', key: 'b', value: 1, keyEncoding: 'ordered', space: site.space as never }])
+      await site.use((host) => call(host, [{ gte: 'a', lt: 'z', keyEncoding: 'ordered' }]))
+      expect([await site.deleted(), await site.space.keys({ lt: 'a' }).all()], name).toEqual([[], []])
+    }
+  })
+
   test('a range of deleteRange needs a bound', async () => {
     const site = await siteOf(hostName)
     for (const [name, call] of rowsOf(rangeDeletes).filter(([name]) => name !== 'clear')) {
