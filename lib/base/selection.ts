@@ -112,7 +112,7 @@ const isOptions = (value: unknown): value is Fields => Object.prototype.toString
 /** Throws the refusal, or returns the warnings, so that a call that is refused gives none. */
 function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexed | undefined): (() => void)[] {
   const { call, deletion } = wanted
-  const isCallback = endsLikeCallback(all)
+  const isCallback = (all.length > 2 || deletion?.of === 'keys') && endsLikeCallback(all)
   const [given, ...further] = isCallback ? all.slice(0, -2) : all
   const warnings: (() => void)[] = []
   if (isOptions(given)) {
@@ -225,11 +225,11 @@ const advice = {
 /** The words by which the name of a condition is known, in varve and in other stores. */
 const conditionWords: readonly (readonly [words: RegExp, advice: string])[] = [
   [
-    /^([gl]t[a-z]{0,2}|[gl]e[qt]?|t[gl]e?|greater|less|above|below|high|low|upto|till|prefix(es)?|ranges?|bounds?|starts?|ends?|begins?|stop|from|to|until|since|after|before|min|max|lower|upper|between|(in|ex)clusive|base)$/,
+    /^([gl]t[a-z]{0,2}|[gl]e[qt]?|t[gl]e?|greater|less|above|below|upto|till|prefix(es)?|ranges?|bounds?|starts?|ends?|begins?|stop|from|to|until|since|after|before|min|max|lower|upper|between|(in|ex)clusive|base)$/,
     advice.bounds
   ],
   [
-    /^(where|filter|predicate|query|select(or)?|match(es)?|pattern|glob|regexp?|like|suffix|contains|index|nearest|order|sort|eq|ne|in|not|and|or|only|except|(in|ex)cludes?|keep|older|newer|expired|tags?|type|collections|equals?|state|status|age|desc(ending)?|direction|backwards?|rank|score|members?|fields?)$/,
+    /^(where|filter|predicate|query|select(or)?|match(es)?|pattern|glob|regexp?|like|suffix|contains|index|nearest|order|sort|eq|ne|in|not|and|or|only|except|(in|ex)cludes?|keep|older|newer|expired|tags?|type|collections|equals?|desc(ending)?|direction|backwards?|rank|score|members?|fields?)$/,
     advice.query
   ],
   [/^(limit|count|take|first|last|offset|skip|cursor)$/, advice.count],
@@ -241,7 +241,7 @@ const conditionWords: readonly (readonly [words: RegExp, advice: string])[] = [
 
 /** Options of other calls and stores that select nothing. `heads` is the server's option of iterators. */
 const harmlessNames =
-  /^((key|value)Encoding|f?sync|durab(le|ility)|flush|force|ttl|signal|timeout(Ms)?|(maxW|w)ait(Ms)?|(maxR|r)etries|fillCache|highWaterMark(Bytes)?|batchSize|concurrency|consistency|versions|heads|on[A-Z]\w+|logger|debug|verbose|silent|reason|comment|context|(trace|span|request|correlation)Id)$/
+  /^((key|value)Encoding|f?sync|durab(le|ility)|flush|force|ttl|signal|timeout(Ms)?|(maxW|w)ait(Ms)?|(maxR|r)etries|fillCache|highWaterMark(Bytes)?|batchSize|concurrency|consistency|versions|heads|on(Progress|Done|Complete|Error)|logger|debug|verbose|silent|reason|comment|context|(trace|span|request|correlation)Id)$/
 
 /** The values with which a condition leaves out nothing. */
 const neutralValues = new Map<string, readonly unknown[]>([
@@ -267,9 +267,9 @@ function adviceOn(name: string, value: unknown, isInRange: boolean, indexed: Ind
   const known = conditionWords.find(([pattern]) => words.some((word) => pattern.test(word)))
   if (known !== undefined) return known[1]
   const joined = words.join('')
-  // Beside given keys, an id such as userId is more likely a note for a log.
-  if (/^ids?$/.test(isInRange ? (words.at(-1) ?? '') : joined)) return advice.query
-  if (/^(start|end|min|max|from|to)key$/.test(joined)) return advice.bounds
+  // Beside given keys, a field such as userId or status is more likely a note for a log.
+  if (isInRange && /^(ids?|state|status|age)$/.test(words.at(-1) ?? '')) return advice.query
+  if (/^((start|end|min|max|from|to)key|low|high)$/.test(joined)) return advice.bounds
   const meant = ['prefix', 'limit', 'reverse', 'where', 'filter'].find((other) => editsBetween(joined, other) <= 2)
   if (meant !== undefined && meant !== name) return `Did you mean '${meant}'?`
   // A test, or a comparison of a field such as { age: { lt: 18 } }.

@@ -87,6 +87,7 @@ export const conditions: Record<string, Form> = {
   'a Set': form(jobs, new Set(jobs)),
   'a RegExp': form(jobs, /^job:/),
   'a function': form(jobs, isDone),
+  'a number and an array': form([job1], 1, jobs),
   'a number': form([job1], 1),
   'bounds in the second argument': form(jobs, {}, { prefix: 'job:' }),
   'lmdb-js: start and end': form(jobs, { start: 'job:', end: 'job;' }),

@@ -197,15 +197,6 @@ describe.each(hostNames)('%s', (hostName) => {
     expect(wrong).toEqual([])
   })
 
-  test('the keyEncoding in a range applies to its bounds', async () => {
-    const site = await siteOf(hostName)
-    for (const [name, call] of rowsOf(rangeDeletes)) {
-      await site.db.batch([{ type: 'put', key: 'b', value: 1, keyEncoding: 'ordered', space: site.space as never }])
-      await site.use((host) => call(host, [{ gte: 'a', lt: 'z', keyEncoding: 'ordered' }]))
-      expect([await site.deleted(), await site.space.keys({ lt: 'a' }).all()], name).toEqual([[], []])
-    }
-  })
-
   test('a range of deleteRange needs a bound', async () => {
     const site = await siteOf(hostName)
     for (const [name, call] of rowsOf(rangeDeletes).filter(([name]) => name !== 'clear')) {
@@ -235,7 +226,7 @@ describe.each(hostNames)('%s', (hostName) => {
         const { refusal } = await outcomeOf(() => site.use((host) => call(host, [guard])))
         expect([refusal, await site.deleted()], `${name}: ${form}`).toEqual([expect.any(String), []])
       }
-      const { warnings } = await outcomeOf(() => site.use((host) => call(host, [{ userId: 1 }])))
+      const { warnings } = await outcomeOf(() => site.use((host) => call(host, [{ id: 1 }])))
       expect([warnings.length, await site.deleted()], name).toEqual([1, name === 'dropSpace' ? [] : [key]])
     }
   })
@@ -262,6 +253,19 @@ describe.each(hostNames)('%s', (hostName) => {
     expect(await site.deleted()).toEqual([])
   })
 })
+
+// The two encodings of the client's keys give the same bytes.
+test.each(['database', 'transaction'] as const)(
+  '%s: the keyEncoding in a range applies to its bounds',
+  async (host) => {
+    const { db, use, deleted } = await siteOf(host)
+    for (const [name, call] of Object.entries(rangeDeletes).filter(([name]) => methods[host].includes(name))) {
+      await db.put('b', 1, { keyEncoding: 'ordered' })
+      await use((given) => call(given, [{ gte: 'a', lt: 'z', keyEncoding: 'ordered' }]))
+      expect([await deleted(), await db.keys().all()], name).toEqual([[], all])
+    }
+  }
+)
 
 test('reads at a snapshot follow the same rules, and a call that cannot use one says so', async () => {
   const { db, use, deleted } = await siteOf('database')
