@@ -48,6 +48,7 @@ export interface ErrorDetails {
   readonly sequence?: number
   readonly valueBytes?: number
   readonly key?: 'storage' | 'bucket' | undefined
+  readonly index?: string | undefined
 }
 
 /**
@@ -64,6 +65,8 @@ export class VarveError extends Error {
   declare readonly valueBytes?: number
   /** Only with VARVE_ENCRYPTION_KEY: whether it concerns the key of the database or that of a bucket. */
   declare readonly key?: 'storage' | 'bucket'
+  /** Only with VARVE_DUPLICATE_KEY: the name of the unique index. */
+  declare readonly index?: string
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -73,6 +76,7 @@ export class VarveError extends Error {
     this.offset = details.offset
     if (details.sequence !== undefined) this.sequence = details.sequence
     if (details.valueBytes !== undefined) this.valueBytes = details.valueBytes
+    if (details.index !== undefined) this.index = details.index
     if (code === 'VARVE_ENCRYPTION_KEY') this.key = details.key ?? 'storage'
   }
 }

@@ -32,18 +32,39 @@ export interface Encoding {
 export function encodeKey(encoding: Encoding, key: unknown): string | Uint8Array {
   if (encoding.kind === 'utf8') {
     if (typeof key === 'string') return key
-    throw invalid(`A key must be a string (keyEncoding 'utf8'), not ${describeType(key)}.`)
+    throw wrongKey('a string', encoding, key)
   }
   if (encoding.kind === 'codec') return encoding.encode(key)
   if (key instanceof Uint8Array) return key
-  throw invalid(`A key must be a Uint8Array or Buffer (keyEncoding '${encoding.name}'), not ${describeType(key)}.`)
+  throw wrongKey('a Uint8Array or Buffer', encoding, key)
+}
+
+function wrongKey(wanted: string, { name }: Encoding, key: unknown): VarveError {
+  const isOrdered = Array.isArray(key) || typeof key === 'number' || typeof key === 'boolean'
+  const advice = adviceFor('keyEncoding', key, isOrdered ? 'ordered' : undefined)
+  return invalid(`A key must be ${wanted} (keyEncoding '${name}'), not ${describeType(key)}.${advice}`)
+}
+
+function wrongValue(wanted: string, { name }: Encoding, value: unknown): VarveError {
+  const advice = adviceFor('valueEncoding', value, isJsonData(value) ? 'json' : undefined)
+  return invalid(`A value must be ${wanted} (valueEncoding '${name}'), not ${describeType(value)}.${advice}`)
+}
+
+/** Whether it is an object, array, number or boolean. JSON would lose the contents of a Map or a promise, for example. */
+const isJsonData = (value: unknown): boolean =>
+  /^\[object (Object|Array|Number|Boolean)]$/.test(Object.prototype.toString.call(value))
+
+/** A sentence that names an encoding that accepts what was given. `other` is that for anything but text and bytes. */
+function adviceFor(option: string, given: unknown, other: string | undefined): string {
+  const fitting = typeof given === 'string' ? 'utf8' : given instanceof Uint8Array ? 'buffer' : other
+  return fitting === undefined ? '' : ` For that, give open or space the option ${option}: '${fitting}'.`
 }
 
 /** Returns the value as a string or bytes. Throws if the encoding does not accept it. */
 export function encodeValue(encoding: Encoding, value: unknown): string | Uint8Array {
   if (encoding.kind === 'utf8') {
     if (typeof value === 'string') return value
-    throw invalid(`A value must be a string (valueEncoding 'utf8'), not ${describeType(value)}.`)
+    throw wrongValue('a string', encoding, value)
   }
   if (encoding.kind === 'json') {
     const text = JSON.stringify(value) as string | undefined
@@ -52,9 +73,7 @@ export function encodeValue(encoding: Encoding, value: unknown): string | Uint8A
   }
   if (encoding.kind === 'codec') return encoding.encode(value)
   if (value instanceof Uint8Array) return value
-  throw invalid(
-    `A value must be a Uint8Array or Buffer (valueEncoding '${encoding.name}'), not ${describeType(value)}.`
-  )
+  throw wrongValue('a Uint8Array or Buffer', encoding, value)
 }
 
 /** Returns the key as bytes, in an array of its own. */

@@ -34,7 +34,7 @@ import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { Space } from './space.ts'
 import { batchOptions, type SpaceOptions } from './space-options.ts'
-import { Transaction } from './transaction.ts'
+import { Transaction, type TransactionOf } from './transaction.ts'
 
 /**
  * An open database, returned by `open`.
@@ -76,6 +76,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     name: string,
     options?: CallEncodings<AskedKey, AskedValue> & SpaceOptions
   ): Space<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
+  /** Returns the key space with this name, with an explicit type of values: `db.space<User>('users', { valueEncoding: 'json' })`. */
+  space<ItsValue>(
+    name: string,
+    ...options: OptionsFor<EncodingsFor<Key, ItsValue, Key, Value> & SpaceOptions>
+  ): Space<Key, ItsValue>
   /**
    * Returns the key space with this name, with explicit types of keys and values:
    * `db.space<string, User>('users', { valueEncoding: 'json' })`.
@@ -308,7 +313,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * })
    */
   async transaction<Result>(
-    work: (transaction: Transaction<Key, Value>) => Promise<Result> | Result,
+    work: (transaction: TransactionOf<Key, Value>) => Promise<Result> | Result,
     options: TransactionOptions = {}
   ): Promise<Result> {
     this.components.checkWritable()
@@ -317,7 +322,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     checkRetries(options.retries)
     const { components } = this
     return components.transactions.run((attempt) => {
-      const result = work(new Transaction<Key, Value>(components, attempt, this))
+      const result = work(new Transaction<Key, Value>(components, attempt, this) as TransactionOf<Key, Value>)
       return unlessInterrupted(Promise.resolve(result), components.byClosing)
     }, options)
   }

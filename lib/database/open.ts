@@ -15,9 +15,10 @@ import { shrinkAtOpen } from '../components/shrinking.ts'
 import { checkPath } from '../disk/directory.ts'
 import { Disk } from '../disk/fs.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
-import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import { IndexedSpace, logWarning } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
+import { flag } from '../options/values.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
 import { openLiveReader } from '../sharing/readers/live-reader.ts'
 import { sharedName } from '../sharing/rpc/messages.ts'
@@ -37,6 +38,11 @@ export interface TemporaryOptions<
   readonly temporary: true
 }
 
+interface NotTemporary {
+  /** Must not be true, because a temporary database has no path. */
+  readonly temporary?: boolean | undefined
+}
+
 /**
  * Creates a database in a temporary directory, for example for a test.
  *
@@ -47,6 +53,10 @@ export interface TemporaryOptions<
 export function open<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
   options: TemporaryOptions<AskedKey, AskedValue>
 ): Promise<Database<KeyOf<AskedKey, string>, ValueOf<AskedValue, string>>>
+/** Creates a database in a temporary directory, with an explicit type of values. */
+export function open<Value>(
+  options: Omit<TemporaryOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<string, Value>
+): Promise<Database<string, Value>>
 /** Creates a database in a temporary directory, with explicit types of keys and values. */
 export function open<Key, Value>(
   options: Omit<TemporaryOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>
@@ -63,15 +73,20 @@ export function open<Key, Value>(
  */
 export function open<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
   path: string,
-  options?: OpenOptions<AskedKey, AskedValue>
+  options?: OpenOptions<AskedKey, AskedValue> & NotTemporary
 ): Promise<Database<KeyOf<AskedKey, string>, ValueOf<AskedValue, string>>>
+/** Opens the database in a directory, with an explicit type of values: `open<User>('./data', { valueEncoding: 'json' })`. */
+export function open<Value>(
+  path: string,
+  ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<string, Value>>
+): Promise<Database<string, Value>>
 /**
  * Opens the database in a directory, with explicit types of keys and values:
  * `open<string, User>('./data', { valueEncoding: 'json' })`.
  */
 export function open<Key, Value>(
   path: string,
-  ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>>
+  ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
 export async function open(
   path: string | TemporaryOptions,
@@ -79,7 +94,8 @@ export async function open(
 ): Promise<Database<unknown, unknown>> {
   if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
   checkPath('open', path)
-  if (Object.hasOwn(options ?? {}, 'temporary')) throw invalid(temporaryUsage)
+  if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
+  if (path === ':memory:') logWarning({ logger: options?.logger }, memoryAdvice)
   if (options?.shared === true) return openShared(path, options, false)
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)
@@ -88,6 +104,14 @@ export async function open(
 
 const temporaryUsage =
   'A temporary database has no path. Call open({ temporary: true }), with all options in that object.'
+
+const memoryAdvice =
+  "':memory:' is the name of a directory here, whose data stays on disk. For a database that close removes, call open({ temporary: true })."
+
+function withoutTemporary({ temporary, ...options }: OpenOptions & NotTemporary = {}): OpenOptions {
+  if (flag('temporary', temporary, false)) throw invalid(temporaryUsage)
+  return options
+}
 
 async function openTemporary(
   { temporary: _, ...options }: TemporaryOptions,

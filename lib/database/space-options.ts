@@ -2,7 +2,7 @@
 
 import { type OperationOptions, rangeNames } from '../base/known-options.ts'
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
-import type { Input } from '../bytes/input.ts'
+import type { RangeKey } from '../bytes/input.ts'
 import type { RangeOptions } from '../engine/read/bounds.ts'
 import type { CollectionsOption } from '../engine/read/iterator.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
@@ -124,7 +124,7 @@ export type QueryIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValu
 
 /** The options of a count that may have the conditions of a query. */
 export type CountIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValue extends ValueEncoding> = CountOptions<
-  Input<KeyOf<AskedKey, Key>>,
+  RangeKey<KeyOf<AskedKey, Key>>,
   AskedKey
 > &
   Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & { readonly valueEncoding?: AskedValue }

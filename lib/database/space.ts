@@ -17,7 +17,7 @@ import {
   type ValueEncoding,
   type ValueOf
 } from '../bytes/encodings.ts'
-import type { Input } from '../bytes/input.ts'
+import type { Input, RangeKey } from '../bytes/input.ts'
 import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
 import { spaceBackend } from '../collections/calls/backends.ts'
@@ -253,35 +253,35 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * the given snapshot. Later writes do not change its results.
    */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, [KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
     return this.#ranges.iterate(options, 'entry', this.iterator)
   }
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
+    options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, KeyOf<AskedKey, Key>> {
     return this.#ranges.iterate(without(options, 'values'), 'key', this.keys)
   }
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, ValueOf<AskedValue, Value>> {
     return this.#ranges.iterate(without(options, 'keys'), 'value', this.values)
   }
 
   /** Resolves to the first entry of the range, or to undefined if the range is empty. */
   first<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: FirstOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
     return this.#ranges.first(options, false, this.first)
   }
 
   /** Resolves to the last entry of the range, or to undefined if the range is empty. */
   last<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: FirstOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
     return this.#ranges.first(options, true, this.last)
   }
@@ -301,12 +301,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * Returns the approximate number of entries in the range. Up to 1 000 entries are counted exactly, unless that needs
    * the disk. Larger numbers are estimated from the sizes of the tables.
    */
-  estimateCount(range: RangeOptions<Input<Key>> & CollectionsOption = {}): number {
+  estimateCount(range: RangeOptions<RangeKey<Key>> & CollectionsOption = {}): number {
     return this.#ranges.estimateCount(range)
   }
 
   /** Returns the approximate number of bytes that the entries of the range take in table files. */
-  approximateSize(range: RangeOptions<Input<Key>> = {}): number {
+  approximateSize(range: RangeOptions<RangeKey<Key>> = {}): number {
     return this.#ranges.approximateSize(range)
   }
 
@@ -332,7 +332,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Returns a feed that reports a write to a hash, a list, a set or a sorted set with the type 'collection'. */
   changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & { readonly collections: boolean }
+    options: ChangesOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & { readonly collections: boolean }
   ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, CollectionChange<KeyOf<AskedKey, Key>>>
   /**
    * Returns a feed of the changes of the space, in the order in which they were written. It yields a change when that
@@ -343,7 +343,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * for await (const change of db.changes({ prefix: 'user:' })) console.log(change.type, change.sequence)
    */
   changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options?: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
+    options?: ChangesOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
   ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
   changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
     const { settings, recovered } = this.components
@@ -688,7 +688,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Removes all keys of a range with one small write, however many keys there are. At least one bound is required. */
   async deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
+    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<void> {
     this.components.checkWritable()
@@ -703,7 +703,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * keys of the range, or the last ones if `reverse` is set. A large number of them is removed in several writes.
    */
   async clear<AskedKey extends KeyEncoding = KeyEncoding>(
-    options: ClearOptions<Input<KeyOf<AskedKey, Key>>, AskedKey> = {}
+    options: ClearOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey> = {}
   ): Promise<void> {
     const { limit, reverse, sync, ...range } = options
     this.components.checkWritable()
@@ -885,7 +885,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces,
    * collections and indexes, and leaves nothing that is expired, deleted or dropped unless a snapshot or the history needs it.
    */
-  async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
+  async compact(range?: RangeOptions<RangeKey<Key>>): Promise<void> {
     this.components.checkOwner()
     checkNotDropped(this.knownSpace)
     await this.components.admin.flush()

@@ -17,7 +17,7 @@ import {
   type ValueOf
 } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
-import type { Input } from '../bytes/input.ts'
+import type { Input, RangeKey } from '../bytes/input.ts'
 import { transactionBackend, transactionCalls } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
 import type { Update } from '../collections/calls/transaction-calls.ts'
@@ -48,11 +48,24 @@ import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './spa
 /** @internal */
 type UsedSpace = Accessible & { readonly scope: Scope }
 
+declare const unstated: unique symbol
+
+/**
+ * The values of a `Transaction` without type arguments. Programs rely on reading them as strings, with the methods of
+ * strings, so this is neither `unknown` nor `any`. The mark lets `put` take any value.
+ */
+type Unstated = string & { readonly [unstated]?: true }
+type AnyIfUnstated<Value> = Value extends string ? (typeof unstated extends keyof Value ? unknown : never) : never
+
+/** What the function of `db.transaction` gets. If the values are `unknown`, it also fits a parameter `tx: Transaction`. */
+export type TransactionOf<Key, Value> = Transaction<Key, Value> &
+  (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
+
 /**
  * A running transaction, which `db.transaction` passes to its function. Reads see the snapshot of the transaction and
  * its own writes. The writes are stored when the function has returned. After that, all calls fail with VARVE_CLOSED.
  */
-export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
+export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> extends Collections<Key, Value> {
   readonly #components: Components
   readonly #attempt: Attempt
   readonly #space: UsedSpace
@@ -124,7 +137,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   /** Stores a value under a key when the transaction commits. */
   put<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    value: Input<ValueOf<AskedValue, Value>>,
+    value: Input<ValueOf<AskedValue, Value>> | AnyIfUnstated<ValueOf<AskedValue, Value>>,
     options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
   ): void {
     this.#attempt.check()
@@ -149,7 +162,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Removes all keys of a range when the transaction commits. */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
+    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: CallEncodings<AskedKey, ValueEncoding>
   ): void {
     this.#attempt.check()
@@ -214,21 +227,21 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Iterates over the entries of a range in key order. */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): TransactionIterator<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
     return this.#iterate(options)
   }
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
+    options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
     return this.#iterate({ ...options, values: false })
   }
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): TransactionIterator<ValueOf<AskedValue, Value>> {
     return this.#iterate({ ...options, keys: false })
   }

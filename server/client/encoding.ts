@@ -73,14 +73,20 @@ const lengthOf = (string: string, max: number): number =>
 const own = (bytes: Buffer): Buffer => (bytes.length * 2 < bytes.buffer.byteLength ? Buffer.from(bytes) : bytes)
 
 function text(what: string, value: unknown): string {
-  if (typeof value !== 'string') throw invalid(`${what} must be a string (encoding 'utf8'), not ${typeName(value)}.`)
+  if (typeof value !== 'string') throw wrongType(what, "a string (encoding 'utf8')", value)
   if (/\p{Surrogate}/u.test(value)) throw invalid(`${what} has a lone surrogate, which utf8 cannot hold.`)
   return value
 }
 
 function view(what: string, value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value
-  throw invalid(`${what} must be a Uint8Array or Buffer (encoding 'buffer'), not ${typeName(value)}.`)
+  throw wrongType(what, "a Uint8Array or Buffer (encoding 'buffer')", value)
+}
+
+function wrongType(what: string, wanted: string, value: unknown): ClientError {
+  const fitsJson = what === 'A value' && /^\[object (Object|Array|Number|Boolean)]$/.test(Object.prototype.toString.call(value))
+  const advice = fitsJson ? " For that, give the option valueEncoding: 'json'." : ''
+  return invalid(`${what} must be ${wanted}, not ${typeName(value)}.${advice}`)
 }
 
 function json(value: unknown): string {

@@ -34,17 +34,20 @@ export class ClientError extends Error {
   readonly reply: string | undefined
   /** Only if a change feed cannot decode a change: its sequence. */
   declare readonly sequence?: number
+  /** Only with DUPLICATE_KEY: the name of the unique index. */
+  declare readonly index?: string
 
   constructor(
     code: ClientErrorCode,
     message: string,
-    details: { cause?: unknown; reply?: string; sequence?: number } = {}
+    details: { cause?: unknown; reply?: string; sequence?: number; index?: string | undefined } = {}
   ) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
     this.name = 'ClientError'
     this.code = code
     this.reply = details.reply
     if (details.sequence !== undefined) this.sequence = details.sequence
+    if (details.index !== undefined) this.index = details.index
   }
 }
 
@@ -115,7 +118,9 @@ const codesOfReplies: Readonly<Record<string, ClientErrorCode>> = {
  */
 export function errorOfReply({ code, message }: ReplyError): ClientError {
   const text = message === '' ? code : message
-  return new ClientError(codesOfReplies[code] ?? 'REFUSED', text, { reply: code })
+  // A key in the message may have the same words, so the last match counts.
+  const index = code === 'DUPLICATE' ? /^.* in the unique index '(.*)'\. /s.exec(message)?.[1] : undefined
+  return new ClientError(codesOfReplies[code] ?? 'REFUSED', text, { reply: code, index })
 }
 
 /**

@@ -2,7 +2,7 @@
 // garbage-collected.
 
 import type { carried } from '../../bytes/encodings.ts'
-import type { Input } from '../../bytes/input.ts'
+import type { RangeKey } from '../../bytes/input.ts'
 import type { EntryIterator } from './iterator.ts'
 
 /**
@@ -40,7 +40,7 @@ export class Iterator<Key, Value, Item> {
   }
 
   /** Moves to the first key at or after `key`, or in reverse to the last key at or before it. */
-  seek(key: Input<Key>): void {
+  seek(key: RangeKey<Key>): void {
     this.#entries.seek(key)
   }
 

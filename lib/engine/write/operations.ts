@@ -2,7 +2,7 @@
 // each operation.
 
 import type { carried, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../../bytes/encodings.ts'
-import type { Input } from '../../bytes/input.ts'
+import type { Input, RangeKey } from '../../bytes/input.ts'
 import type { RangeOptions } from '../read/bounds.ts'
 import type { ExpiryOptions } from './expiry.ts'
 
@@ -47,7 +47,7 @@ export type KeyOperation<Key, Value> =
 /** An operation in the space on which `batch` is called. */
 export type BatchOperation<Key, Value> =
   | KeyOperation<Key, Value>
-  | { readonly type: 'deleteRange'; readonly range: RangeOptions<Input<Key>> }
+  | { readonly type: 'deleteRange'; readonly range: RangeOptions<RangeKey<Key>> }
 
 type AskedKey<Operation> = Operation extends { readonly keyEncoding: infer Asked extends KeyEncoding } ? Asked : never
 type AskedValue<Operation> = Operation extends { readonly valueEncoding: infer Asked extends ValueEncoding }
@@ -59,7 +59,7 @@ type CheckedIn<Operation, Key, Value> = Operation extends { readonly type: 'del'
   : Operation extends { readonly type: 'deleteRange' }
     ? Destination & {
         readonly type: 'deleteRange'
-        readonly range: RangeOptions<Input<KeyOf<AskedKey<Operation>, Key>>>
+        readonly range: RangeOptions<RangeKey<KeyOf<AskedKey<Operation>, Key>>>
       }
     : Destination &
         ExpiryOptions & {

@@ -449,7 +449,7 @@ function warn(context: IndexContext, name: string, text: string): void {
   else logWarning(context.settings, text)
 }
 
-export function logWarning({ logger }: IndexContext['settings'], text: string): void {
+export function logWarning({ logger }: Pick<IndexContext['settings'], 'logger'>, text: string): void {
   if (logger === undefined) process.emitWarning(`varve: ${text}`)
   else logger.warn(`varve: ${text}`)
 }

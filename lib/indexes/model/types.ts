@@ -1,6 +1,6 @@
 // Option and result types of indexes and queries.
 
-import type { Input } from '../../bytes/input.ts'
+import type { Bound, RangeKey } from '../../bytes/input.ts'
 import type { OrderedKey } from '../../bytes/ordered.ts'
 import type { RangeOptions } from '../../engine/read/bounds.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
@@ -39,15 +39,6 @@ export interface IndexOptions {
   /** Called during a build with the number of indexed entries and the number of all entries. */
   readonly onProgress?: (done: number, total: number) => void
 }
-
-/** A bound of a range. It need not be a possible key: it may be any string or number, or only the first columns. */
-type Bound<Wanted> = Wanted extends string
-  ? string
-  : Wanted extends number
-    ? number
-    : Wanted extends readonly [infer First, ...infer Rest]
-      ? readonly [] | readonly [Bound<First>, ...Extract<Bound<Rest>, readonly unknown[]>]
-      : Wanted
 
 /** A range or a list of index keys. A key has to meet all parts that are given. */
 export interface IndexRange<Wanted = IndexKey> extends RangeOptions<Bound<Wanted>> {
@@ -113,7 +104,7 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
     ? Readonly<Record<string, IndexKey | IndexRange>>
     : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> }
   /** A range of the keys of the space. */
-  readonly range?: RangeOptions<Input<Key>>
+  readonly range?: RangeOptions<RangeKey<Key>>
   /** A search by vector. It selects only the entries that have a vector within `distanceMax`. */
   readonly nearest?: Nearest
   /** A condition for which there is no index. */

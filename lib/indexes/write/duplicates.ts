@@ -70,7 +70,8 @@ export function duplicateError(definition: Definition, term: string, ...primarie
   const keys = primaries.map((primary) => definition.shownKey(primary)).join(' and ')
   return new VarveError(
     'VARVE_DUPLICATE_KEY',
-    `The entries ${keys} cannot both have the key ${shownTerm(term)} in the unique index '${definition.name}'. Change or delete one of them.`
+    `The entries ${keys} cannot both have the key ${shownTerm(term)} in the unique index '${definition.name}'. Change or delete one of them.`,
+    { index: definition.name }
   )
 }
 
@@ -98,6 +99,7 @@ export function oldDuplicatesError(definition: Definition, duplicates: Duplicate
   })
   return new VarveError(
     'VARVE_DUPLICATE_KEY',
-    `The unique index '${definition.name}' has duplicates that were written without it: the entries ${named.join('; ')}. Change or delete all but one entry of each key; verify() of the index lists them. The index answers lookups and refuses further duplicates.`
+    `The unique index '${definition.name}' has duplicates that were written without it: the entries ${named.join('; ')}. Change or delete all but one entry of each key; verify() of the index lists them. The index answers lookups and refuses further duplicates.`,
+    { index: definition.name }
   )
 }

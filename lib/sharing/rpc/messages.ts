@@ -65,6 +65,7 @@ export interface SentError {
   readonly file?: string | undefined
   readonly offset?: number | undefined
   readonly key?: VarveError['key']
+  readonly index?: string | undefined
 }
 
 export type Result = boolean | number | string | null
@@ -142,7 +143,7 @@ export function sentError(cause: unknown): SentError {
   const error = toVarveError(cause)
   const { message } = error
   return error instanceof VarveError
-    ? { message, code: error.code, file: error.file, offset: error.offset, key: error.key }
+    ? { message, code: error.code, file: error.file, offset: error.offset, key: error.key, index: error.index }
     : { message }
 }
 

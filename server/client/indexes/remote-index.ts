@@ -96,7 +96,8 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     const { state, error } = await built.catch((cause: ClientError) => {
       throw cause.reply === 'NOINDEX' && this.#declared !== undefined ? droppedError(this.name) : cause
     })
-    if (state !== 'ready') throw new ClientError(state === 'duplicates' ? 'DUPLICATE_KEY' : 'REFUSED', error ?? state)
+    if (state === 'duplicates') throw new ClientError('DUPLICATE_KEY', error ?? state, { index: this.name })
+    if (state !== 'ready') throw new ClientError('REFUSED', error ?? state)
   }
 
   #checkPresent(): void {
