@@ -10,20 +10,21 @@ export function checkOptions(what: string, options: object, names: readonly stri
     throw invalid(`${what} takes an object with some of: ${names.join(', ')}.`)
   }
   const unknown = Object.keys(options).find((name) => !names.includes(name))
-  if (unknown === undefined) return
-  const advice = meansTtl(unknown, names) ? suggestion(unknown, names) : ''
-  throw invalid(`${what} has no option '${unknown}'${advice}. Options: ${names.join(', ')}.`)
+  if (unknown !== undefined)
+    throw invalid(`${what} has no option '${unknown}'${ttlSuggestion(unknown, names)}. Options: ${names.join(', ')}.`)
 }
 
 /** Other stores have these names for a duration. By their spelling, most are closer to `expiresAt`. */
-const meansTtl = (name: string, names: readonly string[]): boolean =>
-  names.includes('ttl') && /^(expires?_?(in|after).*|expiration_?ttl|max_?age|time_?to_?live|ex|px)$/i.test(name)
+const durationNames = /^(expires?_?(in|after).*|expiration_?ttl|max_?age|time_?to_?live|ex|px)$/i
+
+/** `suggestion` for the name of a duration; empty for other names. */
+export const ttlSuggestion = (name: string, names: readonly string[]): string =>
+  names.includes('ttl') && durationNames.test(name) ? "; did you mean 'ttl', in milliseconds" : ''
 
 /** The end of a sentence about an unknown name; empty if no known name is close. */
 export function suggestion(name: string, names: readonly string[]): string {
-  if (meansTtl(name, names)) return "; did you mean 'ttl', in milliseconds"
   const near = names.find((other) => other.startsWith(name) || name.startsWith(other)) ?? nearest(name, names)
-  return near === undefined ? '' : `; did you mean '${near}'`
+  return ttlSuggestion(name, names) || (near === undefined ? '' : `; did you mean '${near}'`)
 }
 
 /** For each call, the options that were reported. */

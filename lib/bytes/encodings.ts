@@ -87,7 +87,15 @@ export type EncodingsFor<Key, Value, DefaultKey = string, DefaultValue = string>
   DefaultKey,
   Names<KeyTypes, Key> | Codec<Key>
 > &
-  Needed<'valueEncoding', Value, DefaultValue, Names<ValueTypes, Value> | Codec<Value>>
+  ValueEncodingFor<Value, DefaultValue>
+
+/** The part of `EncodingsFor` that concerns the values. */
+export type ValueEncodingFor<Value, Default> = Needed<
+  'valueEncoding',
+  Value,
+  Default,
+  Names<ValueTypes, Value> | Codec<Value>
+>
 
 /** The last parameter of a call. It is optional if all of its properties are. */
 export type OptionsFor<Options> = Record<never, never> extends Options ? [options?: Options] : [options: Options]

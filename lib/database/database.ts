@@ -20,6 +20,7 @@ import {
   type KeyOf,
   type OptionsFor,
   type ValueEncoding,
+  type ValueEncodingFor,
   type ValueOf
 } from '../bytes/encodings.ts'
 import { closeComponents } from '../components/closing.ts'
@@ -79,7 +80,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** Returns the key space with this name, with an explicit type of values: `db.space<User>('users', { valueEncoding: 'json' })`. */
   space<ItsValue>(
     name: string,
-    ...options: OptionsFor<EncodingsFor<Key, ItsValue, Key, Value> & SpaceOptions>
+    ...options: OptionsFor<ValueEncodingFor<ItsValue, Value> & SpaceOptions>
   ): Space<Key, ItsValue>
   /**
    * Returns the key space with this name, with explicit types of keys and values:

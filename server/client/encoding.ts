@@ -84,7 +84,8 @@ function view(what: string, value: unknown): Uint8Array {
 }
 
 function wrongType(what: string, wanted: string, value: unknown): ClientError {
-  const fitsJson = what === 'A value' && /^\[object (Object|Array|Number|Boolean)]$/.test(Object.prototype.toString.call(value))
+  const fitsJson =
+    what === 'A value' && /^\[object (Object|Array|Number|Boolean)]$/.test(Object.prototype.toString.call(value))
   const advice = fitsJson ? " For that, give the option valueEncoding: 'json'." : ''
   return invalid(`${what} must be ${wanted}, not ${typeName(value)}.${advice}`)
 }

@@ -1,5 +1,6 @@
 // Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
 // It holds no state of the collection, so making one reads nothing.
+import { ttlSuggestion } from '../../base/known-options.ts'
 import { type ToArray, toArray } from '../../base/to-array.ts'
 import type {
   Answers,
@@ -236,7 +237,7 @@ export class Handle {
     if (unknown === undefined) return
     const names = [...others, ...common].join(', ')
     const known = names === '' ? 'no options' : `the options ${names}`
-    const given = isObject ? `'${unknown}'` : String(options)
+    const given = isObject ? `'${unknown}'${ttlSuggestion(String(unknown), [...others, ...common])}` : String(options)
     throw this.invalid(`takes ${known} here, not ${given}. Calls that end in Many take an array of elements`)
   }
 

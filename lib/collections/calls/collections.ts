@@ -9,12 +9,12 @@ import {
   counterCodecOf,
   defaultEncodings,
   type Encodings,
-  type EncodingsFor,
   type KeyEncoding,
   type KeyOf,
   keyEncodingOf,
   type OptionsFor,
   type ValueEncoding,
+  type ValueEncodingFor,
   type ValueOf,
   valueEncodingOf
 } from '../../bytes/encodings.ts'
@@ -40,7 +40,6 @@ export type MemberOf<Asked> = [MemberEncoding] extends [Asked]
     ? KeyOf<Asked, string>
     : ValueOf<Asked, string>
 
-type ValuesFor<Type, Default> = Omit<EncodingsFor<string, Type, string, Default>, 'keyEncoding'>
 type MembersFor<Name extends string, Type> = [Type] extends [string]
   ? { readonly [Option in Name]?: 'utf8' | 'json' | 'msgpack' | 'ordered' | Codec<Type> }
   : {
@@ -76,13 +75,13 @@ export class Collections<Key, Value> {
   hash<Fields extends object>(
     key: Input<Key>,
     ...options: OptionsFor<
-      MembersFor<'fieldEncoding', string> & ValuesFor<Exclude<Fields[keyof Fields], undefined>, Value>
+      MembersFor<'fieldEncoding', string> & ValueEncodingFor<Exclude<Fields[keyof Fields], undefined>, Value>
     >
   ): TypedHash<Fields>
   /** Returns the hash at a key, with explicit types: `db.hash<string, User>('users', { valueEncoding: 'json' })`. */
   hash<Field, ItsValue>(
     key: Input<Key>,
-    ...options: OptionsFor<MembersFor<'fieldEncoding', Field> & ValuesFor<ItsValue, Value>>
+    ...options: OptionsFor<MembersFor<'fieldEncoding', Field> & ValueEncodingFor<ItsValue, Value>>
   ): Hash<Field, ItsValue>
   hash(key: unknown, options: Given = {}): unknown {
     checkOptions('hash', options, ['fieldEncoding', 'valueEncoding'])
@@ -96,7 +95,7 @@ export class Collections<Key, Value> {
     options?: { readonly valueEncoding?: AskedValue }
   ): List<ValueOf<AskedValue, Value>>
   /** Returns the list at a key, with an explicit type: `db.list<Job>('jobs', { valueEncoding: 'json' })`. */
-  list<ItsValue>(key: Input<Key>, ...options: OptionsFor<ValuesFor<ItsValue, Value>>): List<ItsValue>
+  list<ItsValue>(key: Input<Key>, ...options: OptionsFor<ValueEncodingFor<ItsValue, Value>>): List<ItsValue>
   list(key: unknown, options: Given = {}): List<unknown> {
     checkOptions('list', options, ['valueEncoding'])
     const place = this.#place(key)
@@ -139,7 +138,7 @@ export class Collections<Key, Value> {
   /** Returns the stream at a key, with an explicit type: `db.stream<Order>('orders', { valueEncoding: 'json' })`. */
   stream<Fields extends object>(
     key: Input<Key>,
-    ...options: OptionsFor<ValuesFor<Exclude<Fields[keyof Fields], undefined>, Value>>
+    ...options: OptionsFor<ValueEncodingFor<Exclude<Fields[keyof Fields], undefined>, Value>>
   ): Stream<Fields>
   stream(key: unknown, options: Given = {}): Stream<object> {
     checkOptions('stream', options, ['valueEncoding'])

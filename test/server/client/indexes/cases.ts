@@ -292,6 +292,7 @@ export const uniqueCases: typeof cases = {
     db.index('email', 'email', { unique: true })
     const codes = [codeOf(() => db.put('twin', people.ada)), codeOf(() => db.put('alan', people.alan))]
     expect([...(await Promise.all(codes)), await db.get('twin')]).toEqual(['DUPLICATE_KEY', 'done', undefined])
+    await expect(db.put('twin', people.ada)).rejects.toMatchObject({ index: 'email' })
     await db.batch([
       { type: 'put', key: 'ada', value: people.alan },
       { type: 'put', key: 'alan', value: people.ada }
@@ -304,6 +305,7 @@ export const uniqueCases: typeof cases = {
     const born = db.index('born', 'born', { unique: true })
     await expect(born.ready).rejects.toThrow("'grace' and 'kurt' have the key 1906")
     expect(await codeOf(() => born.ready)).toBe('DUPLICATE_KEY')
+    await expect(born.ready).rejects.toMatchObject({ index: 'born' })
     expect(await born.verify()).toMatchObject({ ok: false, duplicates: [{ indexKey: 1906, keys: ['grace', 'kurt'] }] })
     await db.del('kurt')
     await db.index('born', 'born', { unique: true }).ready
