@@ -139,6 +139,7 @@ export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './repair
 export type { IndexName, UncheckedIndex, VerifiedIndex } from './repair/indexes.ts'
 export { changeKey, rewrite } from './repair/keys.ts'
 export type { Leftover } from './repair/leftovers.ts'
-export { type Repair, type RepairOptions, repair } from './repair/repair.ts'
+export { type Repair, type RepairOptions, repair, resetTime } from './repair/repair.ts'
+export type { ResetTimeOptions, TimeReset } from './repair/reset-time.ts'
 export type { ChangedKey, ChangeKeyOptions, RewriteOptions, Rewritten } from './repair/rewrite.ts'
 export { type Verification, type VerifiedFile, type VerifyOptions, verify } from './repair/verify.ts'

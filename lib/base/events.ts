@@ -74,6 +74,11 @@ export interface Events {
   readonly 'owner-closed': { readonly error: VarveError }
   /** Only with `shared`: the database has reached its first or its next owner. */
   readonly 'owner-changed': Ownership
+  /**
+   * At `open`: the time of the database is ahead of the clock, so expiry stands still. `resetTime` sets it back. Only a
+   * listener in the option `events` is early enough.
+   */
+  readonly 'time-ahead': { readonly aheadMs: number; readonly message: string }
   /** Expired entries wait for the log's time to advance. The server proposes an entry for that. @internal */
   readonly 'time-wanted': { readonly timeMs: number }
 }
@@ -100,6 +105,7 @@ const names: Readonly<Record<EventName, boolean>> = {
   poisoned: true,
   'owner-closed': true,
   'owner-changed': true,
+  'time-ahead': true,
   'time-wanted': false
 }
 /** @internal */
@@ -132,6 +138,7 @@ export function logEvent(
   if (event === 'background-error' || event === 'archive-error' || event === 'poisoned')
     logger?.error(`varve ${event}: ${failureText(detail)}`)
   if (event === 'snapshot-old') logger?.warn(`varve: ${oldOf(detail)}`)
+  if (event === 'time-ahead') logger?.warn(`varve: ${(detail as Events[typeof event]).message}`)
   if (event === 'stall') logger?.warn(`varve: ${stallOf(detail)}`)
 }
 
@@ -141,12 +148,13 @@ interface Audience {
 }
 
 /**
- * A backup must not fail without notice.
+ * Neither a backup nor expiry may stop without notice.
  * @internal
  */
 export function warnIfUnheard({ settings, events }: Audience, event: EventName, detail: unknown): void {
-  if (event === 'archive-error' && settings.logger === undefined && events.listenerCount(event) === 0)
-    process.emitWarning(`varve: ${failureText(detail)}`)
+  if (settings.logger !== undefined || events.listenerCount(event) > 0) return
+  if (event === 'archive-error') process.emitWarning(`varve: ${failureText(detail)}`)
+  if (event === 'time-ahead') process.emitWarning(`varve: ${(detail as Events[typeof event]).message}`)
 }
 
 function oldOf(detail: unknown): string {

@@ -4,6 +4,7 @@
 import native from '#native'
 import { noop } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
+import { warnIfUnheard } from '../base/events.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
 import { startArchiver } from '../components/archiving.ts'
@@ -15,11 +16,13 @@ import { shrinkAtOpen } from '../components/shrinking.ts'
 import { checkPath } from '../disk/directory.ts'
 import { Disk } from '../disk/fs.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
+import { aheadMsMax } from '../engine/log/time.ts'
 import { IndexedSpace, logWarning } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
 import { flag } from '../options/values.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
+import { type Opens, threadOpens } from '../sharing/processes/thread-opens.ts'
 import { openLiveReader } from '../sharing/readers/live-reader.ts'
 import { sharedName } from '../sharing/rpc/messages.ts'
 import { openAttachedThread } from '../sharing/threads/attached-thread.ts'
@@ -78,7 +81,9 @@ export function open<AskedKey extends KeyEncoding = KeyEncoding, AskedValue exte
 /** Opens the database in a directory, with an explicit type of values: `open<User>('./data', { valueEncoding: 'json' })`. */
 export function open<Value>(
   path: string,
-  ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<string, Value>>
+  ...options: OptionsFor<
+    Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<string, Value>
+  >
 ): Promise<Database<string, Value>>
 /**
  * Opens the database in a directory, with explicit types of keys and values:
@@ -96,10 +101,29 @@ export async function open(
   checkPath('open', path)
   if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
   if (path === ':memory:') logWarning({ logger: options?.logger }, memoryAdvice)
-  if (options?.shared === true) return openShared(path, options, false)
+  if (options?.shared === true) return withTimeChecked(await openShared(path, options, false))
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)
-  return new Database<unknown, unknown>(components)
+  return withTimeChecked(new Database<unknown, unknown>(components))
+}
+
+// The owner has told an attached thread's program, and a cluster keeps expiring while its time is ahead.
+async function withTimeChecked(database: Database<unknown, unknown>): Promise<Database<unknown, unknown>> {
+  const components = Database.componentsOf(database)
+  const { time, settings, tree, directory } = components
+  if (settings.given.attach === true || tree.version.member !== undefined) return database
+  await closingOnError(components, async () => {
+    const timeMs = time.now()
+    const aheadMs = timeMs - Math.floor(settings.clock())
+    if (!(aheadMs > aheadMsMax)) return
+    const message =
+      `The time of ${directory} is ${Math.round(aheadMs / 1000)} s ahead of the clock, and stands still until ${new Date(timeMs).toJSON()}. ` +
+      'Until then no ttl runs out, and an entry with an earlier expiry is gone at once. If the clock is wrong, correct it. ' +
+      'If it was wrong in an earlier run, close the database, and call resetTime(path) or run "varve reset-time".'
+    warnIfUnheard(components, 'time-ahead', { aheadMs, message })
+    components.emit('time-ahead', { aheadMs, message })
+  })
+  return database
 }
 
 const temporaryUsage =
@@ -140,12 +164,13 @@ async function openTemporary(
 export async function openShared<Key, Value>(
   path: string,
   options: OpenOptions,
-  isGuest: boolean
+  isGuest: boolean,
+  opens: Opens = threadOpens()
 ): Promise<Database<Key, Value>> {
   checkPath('open', path)
   const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
   return new Database<Key, Value>(
-    await openSharingProcess(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
+    await openSharingProcess(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest, opens })
   )
 }
 

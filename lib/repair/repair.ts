@@ -12,6 +12,7 @@ import { type RepairedCollection, repairCollections } from './collections/repair
 import type { DamagedFile } from './files/lost.ts'
 import { repairFiles } from './files/repair.ts'
 import { type IndexName, repairIndexes } from './indexes.ts'
+import { type ResetTimeOptions, resetTimeIn, type TimeReset } from './reset-time.ts'
 import { openAlone } from './verify.ts'
 
 /** Options of `repair`. */
@@ -93,4 +94,19 @@ export async function repairIn(
   const indexes = await repairIndexes({ ...common, isLossy })
   const ok = report.ok && isWell && indexes.length === 0
   return { ...report, ok, ...(collections && { collections }), ...(indexes.length > 0 && { indexes }), isLossy }
+}
+
+/**
+ * Sets the time of a closed database back to the clock, after a wrong date has moved it ahead. It first removes all that
+ * has expired by the wrong time, which may compact the database. Change feeds end with VARVE_HISTORY_GONE. After a power
+ * cut the database has its old or its new time, and the call can be repeated.
+ *
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_MEMBER, VARVE_CORRUPTION, VARVE_DISK_FULL, VARVE_ABORTED,
+ * VARVE_ENCRYPTION_KEY
+ * @example
+ * import { resetTime } from 'varve'
+ * const { aheadMs } = await resetTime('./data')
+ */
+export async function resetTime(directory: string, options: ResetTimeOptions = {}): Promise<TimeReset> {
+  return resetTimeIn(directory, options, realEnvironment)
 }

@@ -56,6 +56,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     inspect: async () => (await import('./inspect.ts')).inspectCommand(),
     compact: async () => (await import('./compact.ts')).compactCommand(),
     repair: async () => (await import('./repair.ts')).repairCommand(),
+    'reset-time': async () => (await import('./reset-time.ts')).resetTimeCommand(),
     encrypt: async () => (await import('./encryption.ts')).encryptCommand(),
     rekey: async () => (await import('./encryption.ts')).rekeyCommand(),
     decrypt: async () => (await import('./encryption.ts')).decryptCommand()

@@ -1,6 +1,6 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
 
-import type { Database } from '../../lib/index.ts'
+import type { Database, EventListeners } from '../../lib/index.ts'
 import { messageOf, VarveError } from '../../lib/internal/base.ts'
 import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
@@ -95,7 +95,8 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
     if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
     const { DatabaseStore } = await import('../core/store/stand-alone.ts')
     const options = { ...storageOptionsOf(effective), durability, ...(archive && { archive }) }
-    const store = await DatabaseStore.open(dataDir, options)
+    const events: EventListeners = { 'time-ahead': ({ aheadMs, message }) => context.log.warn({ aheadMs }, message) }
+    const store = await DatabaseStore.open(dataDir, { ...options, events })
     return {
       store,
       database: store.database,

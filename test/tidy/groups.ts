@@ -95,7 +95,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     engine/write engine/load indexes changes collections/waits collections/calls eviction backup/copies components
     sharing/readers sharing/rpc sharing/threads sharing/processes`),
   'lib/repair': lib(`base disk options collections/structures engine/log engine/tree engine/read engine/write
-    indexes collections/calls backup/copies repair/files components database`),
+    engine/compaction indexes collections/calls backup/copies repair/files components database`),
   // The storage of a cluster member. Its write-ahead log is the log of the Raft group.
   'lib/member':
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/read engine/write backup/copies backup/archive

@@ -3,6 +3,9 @@
 //
 // In a cluster member only applied records move it, so that all members agree on which entries have expired.
 
+/** A time that is further ahead of the clock is reported, and can be reset (repair/reset-time.ts). */
+export const aheadMsMax = 10_000
+
 export class Time {
   readonly #clock: () => number
   #lastMs: number

@@ -18,6 +18,8 @@ import type { IndexClaim, IndexName, SentIndex, Task } from './messages.ts'
 /** What this file needs of SharingProcess. */
 interface DeclaringProcess {
   readonly isOwner: boolean
+  /** The opens of the directory in this thread, the oldest first. This one is among them (thread-opens.ts). */
+  readonly opens: readonly DeclaredIndexes[]
   ask(task: Task): Promise<unknown>
   announceFunctions(functions: SentIndex[], claims: IndexClaim[]): void
 }
@@ -72,10 +74,38 @@ export class DeclaredIndexes implements Declarations {
     return this.of(space).flatMap((live) => (this.#isPending(live) ? live.record.name : []))
   }
 
-  /** The indexes by function. */
+  // Other opens may be of another copy of this class, so they use only public members.
+  get isOwner(): boolean {
+    return this.#process.isOwner
+  }
+
+  /** The indexes by function of this open. */
+  get ownFunctions(): LiveIndex[] {
+    return [...this.#live.values()].filter(({ failure, definition }) => !failure && definition.keysOf !== undefined)
+  }
+
+  /** The indexes by function of this thread. */
   get functions(): SentIndex[] {
-    const usable = [...this.#live.values()].filter(({ failure }) => failure === undefined)
-    return usable.map(sentIndex).filter(({ fields }) => fields === undefined)
+    const all = this.#process.opens.flatMap(({ ownFunctions }) => ownFunctions.map(sentIndex))
+    return [...new Map(all.map((index) => [indexKey(index) + index.fingerprint, index])).values()]
+  }
+
+  /** The function that this thread uses as the owner. That of the latest open counts, because it has the present code. */
+  functionOf(index: SentIndex): Definition | undefined {
+    const isAsked = ({ space, definition: { name, fingerprint } }: LiveIndex): boolean =>
+      space.name === index.space && name === index.name && fingerprint === index.fingerprint
+    const latest = this.#process.opens.findLast(({ ownFunctions }) => ownFunctions.some(isAsked))
+    return (latest ?? this).definitionOf(index)
+  }
+
+  /** Whether no later open has another function for this declaration. */
+  hasLatest(index: SentIndex): boolean {
+    return this.functionOf(index)?.keysOf === this.definitionOf(index)?.keysOf
+  }
+
+  /** Is called when another open of this thread has closed. Its function may have displaced one of this open. */
+  noteClosedOpen(): void {
+    for (const live of this.ownFunctions) if (this.#withOtherKeys.has(live)) live.whenBuilt().catch(noop)
   }
 
   get claims(): IndexClaim[] {
@@ -89,10 +119,12 @@ export class DeclaredIndexes implements Declarations {
 
   /** Whether a complete index needs a function that this process neither has nor is about to replace. */
   get lacksFunction(): boolean {
+    const { functions } = this
     return recordsNow(this.#store).some((record) => {
       if (record.definition !== undefined || !this.#isComplete(record)) return false
       const live = this.#live.get(indexKey(record))
-      return live === undefined || !(this.#isPending(live) || isBuiltFor(record, live.definition.fingerprint))
+      if (live !== undefined && this.#isPending(live)) return false
+      return !functions.some((one) => indexKey(one) === indexKey(record) && isBuiltFor(record, one.fingerprint))
     })
   }
 
@@ -129,7 +161,8 @@ export class DeclaredIndexes implements Declarations {
     if (isSuspended && !this.#isPending(live)) this.#awaitOwner(live, this.#send(live))
     else if (!live.isDeclared) this.#claimStored(live)
     // The function may differ for entries that are written later.
-    else if (isOther && this.#process.isOwner) this.#process.ask({ type: 'build', index: sentIndex(live) }).catch(noop)
+    else if (isOther && this.#process.opens.some(({ isOwner }) => isOwner))
+      this.#process.ask({ type: 'build', index: sentIndex(live) }).catch(noop)
   }
 
   // Nothing waits for this claim. As a task, it could arrive after a later declaration of another process and undo that.
@@ -181,8 +214,8 @@ export class DeclaredIndexes implements Declarations {
       if (record === undefined || live.failure !== undefined) throw droppedIndexError(name)
     } while (!this.#isComplete(record))
     live.adopt(record)
-    const agrees =
-      live.definition.fields !== undefined || this.#process.isOwner || agreesWithIndex(live, live.isOrphanFree)
+    const isUsed = this.isOwner && this.hasLatest(sentIndex(live))
+    const agrees = live.definition.fields !== undefined || isUsed || agreesWithIndex(live, live.isOrphanFree)
     live.isComplete = agrees
     if (agrees === this.#withOtherKeys.has(live)) {
       if (agrees) this.#withOtherKeys.delete(live)

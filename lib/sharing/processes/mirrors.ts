@@ -1,5 +1,6 @@
 // The mirrors of a thread. Opens of one shared directory use the same mirror, with its memtables, block cache and
-// threads, because each hot reload of a program leaves an open behind. In all else an open is like another process.
+// threads, because each hot reload of a program leaves an open behind. Except for that and the functions of
+// indexes (thread-opens.ts), an open is like another process.
 
 import { isDeepStrictEqual } from 'node:util'
 import { threadState } from '../../base/thread-state.ts'

@@ -19,12 +19,15 @@ import { ranks } from './messages.ts'
 import type { Outbox } from './outbox.ts'
 import { Owner } from './owner.ts'
 import { connect } from './socket.ts'
+import type { Opens } from './thread-opens.ts'
 import { localWires, type Wire } from './wire.ts'
 
 export interface Candidacy {
   /** Opens the directory for writing, in the ordinary way. */
   readonly openOwned: (directory: string, options: OpenOptions) => Promise<Components>
   readonly isGuest: boolean
+  /** The opens whose index functions it may use, and to which it adds itself. */
+  readonly opens: Opens
 }
 
 /** What this file needs of SharingProcess. */

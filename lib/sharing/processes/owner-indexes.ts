@@ -7,7 +7,7 @@
 // 2. A declaration that the owner does not maintain is *suspended*. Its process cannot read the index. If the index is
 //    unique, the process cannot put entries into the space either.
 // 3. A suspended declaration is restored when no connected process claims what is stored in its place.
-// 4. A function cannot be sent, so the owner uses the one that its own program has declared. If it has none, it hands
+// 4. A function cannot be sent, so the owner uses the one that its own thread has declared. If it has none, it hands
 //    over to the declaring process, provided that this has all functions that the owner needs.
 
 import { sleep } from '../../base/clock.ts'
@@ -206,7 +206,8 @@ export class OwnerIndexes {
       const changer = [...this.#changing].find(([changed]) => indexKey(changed) === indexKey(index))?.[1]
       if (changer !== undefined) refuse(suspendedError(index, changer, 'is changing it'))
       else if (!this.#of(index).maintains(index)) refuse(this.#causeOf(index, from))
-      else if (hasOtherKeys === true && !from.isLocal) refuse(otherKeysError(index.name))
+      else if (hasOtherKeys === true && !(from.isLocal && this.#own.hasLatest(index)))
+        refuse(otherKeysError(index.name))
     }
     if (refusals.size > 0) return refusals
     this.#unrestricted.add(from)
@@ -232,7 +233,7 @@ export class OwnerIndexes {
   }
 
   #canOwn(from: Declarer, index: SentIndex): boolean {
-    const isOther = !from.isLocal && this.#own.definitionOf(index) === undefined
+    const isOther = !from.isLocal && this.#own.functionOf(index) === undefined
     return isOther && from.rank !== ranks.unable && hasFunction(from, index) && this.areMaintainedBy(from)
   }
 
@@ -304,7 +305,7 @@ export class OwnerIndexes {
       this.#serving.announce({ notice: 'progress', index, done, total })
     const { name, fields, options } = index
     if (fields !== undefined) return Definition.of(name, { fields, ...options }, onProgress)
-    const own = this.#own.definitionOf(index)
+    const own = this.#own.functionOf(index)
     return (
       own?.keysOf && Definition.declared(name, own.keysOf, { ...options, hashes: false, onProgress }, own.encodings)
     )

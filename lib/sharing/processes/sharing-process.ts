@@ -33,6 +33,7 @@ import { findMirror, mirrors, type SharedMirror } from './mirrors.ts'
 import { Outbox } from './outbox.ts'
 import { type Candidacy, OwnerElection } from './owner-election.ts'
 import { RemoteAdmin } from './remote-admin.ts'
+import { type Opens, opensAt } from './thread-opens.ts'
 import type { Wire } from './wire.ts'
 
 /** The mirror also follows between reads, so that a read has little to apply, and removed files are released. */
@@ -86,6 +87,8 @@ class SharingProcess implements AccessRules, MirrorUser {
   readonly #mirror: Mirror
   readonly #election: OwnerElection
   readonly #admin: RemoteAdmin
+  readonly #opens: Opens
+  readonly #place: Stat
   readonly #caches = new RemoteCaches((call) => this.ask(call))
   readonly #alarm = new Alarm(() => void this.#tick())
   #followMs: number = followMs.busy
@@ -114,6 +117,8 @@ class SharingProcess implements AccessRules, MirrorUser {
     this.#source = new RemoteSource(this.#link, components)
     this.#mirror = found?.mirror ?? new Mirror(components)
     this.#shared = found
+    this.#opens = candidacy.opens
+    this.#place = place
     this.declarations = new DeclaredIndexes(components, this)
     this.#election = new OwnerElection(components, this, candidacy)
     this.#admin = new RemoteAdmin(components, this)
@@ -129,7 +134,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       admin: this.#admin,
       declarations: this.declarations,
       treeOf: found,
-      load: () => this.#load(place),
+      load: () => this.#load(),
       close: () => this.#close(),
       leaveTree: () => this.#leaveMirror()
     }
@@ -143,12 +148,13 @@ class SharingProcess implements AccessRules, MirrorUser {
     return this.#components.time
   }
 
-  async #load(place: Stat): Promise<void> {
+  async #load(): Promise<void> {
     const { directory, environment, recovered, tree, cacheSize, settings } = this.#components
-    const [mirror, options] = [this.#mirror, settings.given]
+    const [mirror, place, options] = [this.#mirror, this.#place, settings.given]
     this.#shared ??= { directory, environment, recovered, tree, cacheSize, mirror, place, options }
     mirrors.add(this.#shared)
     mirror.join(this)
+    this.#opens.set(this.declarations, place)
     await this.#election.start()
     // The first owner creates the data key.
     if (settings.encryptionKey !== undefined) await applyKey(recovered.disk, directory, settings.encryptionKey)
@@ -161,7 +167,13 @@ class SharingProcess implements AccessRules, MirrorUser {
     return this.#election.close().finally(() => {
       this.#hasMirror = false
       this.#alarm.end()
+      this.#opens.delete(this.declarations)
+      for (const other of this.opens) other.noteClosedOpen()
     })
+  }
+
+  get opens(): DeclaredIndexes[] {
+    return opensAt(this.#opens, this.#place)
   }
 
   #leaveMirror(): boolean {

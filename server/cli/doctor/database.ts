@@ -60,12 +60,14 @@ async function lockFinding(directory: string, key: KeyOption): Promise<Finding> 
   const { open } = await import('../../../lib/index.ts')
   const hasSocket = isShared(directory)
   try {
-    const database = await open(directory, { ...key, readOnly: true, lock: !hasSocket })
+    const warnings: Finding[] = []
+    const events = { 'time-ahead': ({ message }: { message: string }) => warnings.push(warning('database', message)) }
+    const database = await open(directory, { ...key, readOnly: true, lock: !hasSocket, events })
     try {
       const { log, levels } = database.stats()
       const bytes = levels.reduce((total, level) => total + level.bytes, 0)
       const use = hasSocket ? 'it was last opened with the option shared' : 'no process has it open'
-      return well('database', `${use}; ${sizeText(bytes)} of tables, sequence ${log.lastSequence}`)
+      return warnings[0] ?? well('database', `${use}; ${sizeText(bytes)} of tables, sequence ${log.lastSequence}`)
     } finally {
       await database.close()
     }

@@ -43,6 +43,7 @@ export interface DatabaseStoreOptions {
   /** The whole memory budget, in place of `cacheBytes`. */
   readonly memoryBytes?: number
   readonly clock?: () => number
+  readonly events?: NonNullable<OpenOptions['events']>
   readonly durability?: 'interval' | 'sync' | 'os'
   readonly compression?: 'none' | 'lz4' | 'zstd'
   readonly diskReserveBytes?: number | undefined

@@ -19,7 +19,7 @@ export async function openRelease<Value>(path: string, options: OpenOptions = {}
     ownerTimeoutMs: 600_000,
     ...options
   })
-  return new Database(await openSharingProcess(path, settings, { openOwned, isGuest: false }))
+  return new Database(await openSharingProcess(path, settings, { openOwned, isGuest: false, opens: new Map() }))
 }
 
 /** Whether a call has rejected because of what another release has done to this index. */

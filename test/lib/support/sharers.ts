@@ -2,7 +2,8 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { onTestFinished } from 'vitest'
-import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
+import { openShared } from '../../../lib/database/open.ts'
+import type { Database, OpenOptions } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { failureOf } from './databases.ts'
 
@@ -13,10 +14,10 @@ export const isOwner = (db: Database): boolean | undefined => db.stats().shared?
 
 let joined = 0
 
-/** Like a process, each has a mirror of its own, because the sizes of their caches differ. */
+/** Like a process, each has only its own index functions. It also has its own mirror, because the sizes of their caches differ. */
 export async function join(path: string, options: Options = {}): Promise<Database> {
   const cache = options.memoryBudget === undefined && { blockCacheBytes: 2 ** 26 + joined++ }
-  const db = await open(path, { shared: true, ...cache, ...options })
+  const db = await openShared<string, string>(path, { ...cache, ...options }, false, new Map())
   onTestFinished(() => db.close())
   return db
 }

@@ -67,9 +67,11 @@ export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promis
     throw invalid(`Only the members of a shard can serve or change its keys. ${copyAdvice(db.path, record)}`)
 }
 
-/** Leaves all other errors to the code that opens the directory for writing. */
+/** Leaves all other errors and warnings to the code that opens the directory for writing. */
 export async function refuseShardAt(directory: string, key: KeyOption): Promise<void> {
-  await using db = await open(directory, { ...key, readOnly: true }).catch(() => undefined)
+  await using db = await open(directory, { ...key, readOnly: true, events: { 'time-ahead': () => {} } }).catch(
+    () => undefined
+  )
   if (db !== undefined) await refuseShard(db)
 }
 
