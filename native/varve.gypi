@@ -1,6 +1,9 @@
 # The build target of the addon. `native_dir` is the path of native/, relative to the including binding.gyp.
 # It sets no -march flags: functions that profit from newer instructions choose them at run time.
 {
+  # These are the settings with which Node.js itself was linked. On Windows they select options of clang, which node-gyp
+  # before version 13 passes to Microsoft's linker.
+  'variables': { 'enable_lto': 'false', 'enable_thin_lto': 'false' },
   'targets': [
     {
       'target_name': 'varve',
@@ -23,6 +26,11 @@
       'cflags_cc!': ['-std=gnu++17', '-std=gnu++20', '-fexceptions'],
       'cflags_cc': ['-std=c++20', '-fno-exceptions', '-fno-rtti', '-fvisibility-inlines-hidden'],
       'conditions': [
+        ['OS!="win"', {
+          # A copy of the headers replaces the directories that node-gyp adds. headers.cjs gives the reasons.
+          'include_dirs/': [['exclude', '^/']],
+          'include_dirs': ['<!(node <(native_dir)/headers.cjs build/headers "<(node_root_dir)")'],
+        }],
         ['OS=="linux"', {
           'cflags': ['-pthread', '-ffunction-sections', '-fdata-sections'],
           'ldflags': ['-pthread', '-Wl,--gc-sections', '-Wl,-z,relro,-z,now'],

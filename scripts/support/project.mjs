@@ -15,6 +15,10 @@ export const inCi = Boolean(process.env.CI) && process.env.CI !== 'false'
  */
 export const exitNotThere = 77
 
+// npm passes the user's setting `allow-scripts` to its scripts as a variable, and an install refuses it in that form.
+// Every npm that a script or a test starts still reads the setting from .npmrc.
+delete process.env.npm_config_allow_scripts
+
 export function ensureScratch() {
   mkdirSync(scratch, { recursive: true })
   return scratch
@@ -89,15 +93,6 @@ export function filesUnder(folder, passes) {
     )
     .filter((path) => !/(^|\/)(node_modules|build)\//.test(path))
     .sort()
-}
-
-/**
- * The installation directory of Node.js if it has header files, so that a build need not download them; otherwise
- * undefined.
- */
-export function localNodeDirectory() {
-  const directory = resolve(dirname(process.execPath), '..')
-  return existsSync(join(directory, 'include', 'node', 'node_api.h')) ? directory : undefined
 }
 
 /** The lines of a text file without comments and empty lines. */

@@ -11,8 +11,10 @@
 #include <new>
 #include <utility>
 
+#include "core/util/assertion.h"
 #include "core/util/huge_pages.h"
 #include "core/util/immortal.h"
+#include "core/util/poison.h"
 #include "core/util/spare_blocks.h"
 
 namespace varve {
@@ -79,11 +81,7 @@ BlockHeap* SharedBlockHeap() {
 }
 
 // AddressSanitizer knows only the bounds of what the system's allocator returns.
-#if defined(__SANITIZE_ADDRESS__)
-constexpr bool kUsesBlockHeap = false;
-#else
-constexpr bool kUsesBlockHeap = true;
-#endif
+constexpr bool kUsesBlockHeap = !kHasAddressSanitizer;
 
 }  // namespace
 
@@ -108,6 +106,7 @@ BlockMemory AllocateBlock(size_t size, BlockLife life) {
   }
   auto* const header = static_cast<ChunkHeader*>(::operator new(sizeof(ChunkHeader) + size));
   char* const bytes = reinterpret_cast<char*>(std::construct_at(header) + 1);
+  PoisonMemory(header, sizeof(ChunkHeader));
   PreferHugePages(bytes, size);
   return BlockMemory(bytes);
 }
@@ -115,18 +114,24 @@ BlockMemory AllocateBlock(size_t size, BlockLife life) {
 void PrepareBlockMemory() { SharedBlockHeap()->PrepareSpare(); }
 
 void FreeBlockMemory::operator()(char* bytes) const {
+  UnpoisonMemory(HeaderOf(bytes), sizeof(ChunkHeader));
   if (HeaderOf(bytes)->size != 0) return SharedBlockHeap()->Free(bytes);
   ::operator delete(HeaderOf(bytes));
 }
 
-BlockHeap::~BlockHeap() { DeleteRegion(spare_); }
+BlockHeap::~BlockHeap() {
+  VARVE_ASSERT(used_region_bytes_ == 0);
+  DeleteRegion(spare_);
+}
 
 char* BlockHeap::Allocate(size_t size) {
   static_assert(sizeof(Chunk) == kUnitBytes);
+  VARVE_ASSERT(size <= kBytesMax);
   const size_t needed = (sizeof(ChunkHeader) + size + kUnitBytes - 1) / kUnitBytes * kUnitBytes;
   std::unique_lock lock(mutex_);
   Chunk* chunk = TakeFitting(needed);
   if (chunk == nullptr) chunk = TakeRegion(&lock);
+  VARVE_ASSERT(chunk->size >= needed);
   if (chunk->size > needed) {
     Chunk* const rest = std::construct_at(chunk->At(static_cast<ptrdiff_t>(needed)));
     rest->Resize(chunk->size - needed, chunk->is_last);
@@ -138,6 +143,7 @@ char* BlockHeap::Allocate(size_t size) {
 
 void BlockHeap::Free(char* bytes) {
   std::unique_lock lock(mutex_);
+  VARVE_ASSERT(!HeaderOf(bytes)->is_free);
   Chunk* const chunk = JoinNeighbours(static_cast<Chunk*>(HeaderOf(bytes)));
   if (chunk->previous_size != 0 || !chunk->is_last) return Link(chunk);
   // Without a spare, one block that comes and goes could cost a new region each time.
@@ -179,6 +185,7 @@ void BlockHeap::DeleteRegion(Chunk* region) {
 }
 
 void BlockHeap::Link(Chunk* chunk) {
+  VARVE_ASSERT(IsHeld(mutex_) && !chunk->is_free);
   const size_t list = ListOf(*chunk);
   chunk->is_free = true;
   chunk->before = nullptr;
@@ -188,6 +195,7 @@ void BlockHeap::Link(Chunk* chunk) {
 }
 
 void BlockHeap::Unlink(Chunk* chunk) {
+  VARVE_ASSERT(IsHeld(mutex_) && chunk->is_free);
   const size_t list = ListOf(*chunk);
   chunk->is_free = false;
   (chunk->before == nullptr ? lists_[list] : chunk->before->after) = chunk->after;
@@ -214,6 +222,7 @@ BlockHeap::Chunk* BlockHeap::NewRegion(size_t heap_bytes) {
   size_t size = kSmallRegionBytes;
   void* memory = SpareBlocks::OfProcess()->Release();
   if (memory == nullptr) memory = ::operator new(size);
+  UnpoisonMemory(memory, size);
   if (heap_bytes >= kHugePageBytes && !IsResident(memory)) {
     const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
     const size_t large = (share / kHugePageBytes + 1) * kHugePageBytes;
