@@ -33,7 +33,7 @@ export interface Events {
         readonly freeBytes: number | undefined
         readonly reserveBytes: number
       }
-    | { readonly reason: 'descriptors'; readonly error: VarveError }
+    | { readonly reason: 'descriptors'; readonly error: VarveError; readonly frozen?: never; readonly level0?: never }
   /** The end of a stall. */
   readonly recovered:
     | { readonly reason: 'pressure' | 'descriptors' }

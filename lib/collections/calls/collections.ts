@@ -9,6 +9,7 @@ import {
   counterCodecOf,
   defaultEncodings,
   type Encodings,
+  type EncodingsFor,
   type KeyEncoding,
   type KeyOf,
   keyEncodingOf,

@@ -167,7 +167,7 @@ const client = await Client.connect()`
   ]
   expect(members.get('space')).toEqual(database.filter((name) => !ofDatabases.includes(name)))
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])
-  expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek'])
+  expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek', 'toArray'])
   const ofTransactions =
     'count del deleteRange get getMany has hash increment index iterator keys list page persist put query set sortedSet space stream touch type values'.split(
       ' '
