@@ -5,7 +5,6 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { suggestion } from '../../../lib/base/known-options.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
-import { runNode } from '../../support/varve.ts'
 import { failureOf } from '../support/databases.ts'
 
 test.each([
@@ -41,13 +40,10 @@ test('the name of a duration leads to ttl', async () => {
   expect(suggestion('expireIn', ['sync'])).toBe('')
 })
 
-test.skipIf(process.platform === 'win32')("':memory:' is a directory, with a warning", async () => {
-  const [directory, entry] = [scratch(), new URL('../../../dist/lib/index.js', import.meta.url).href]
-  const program = `process.chdir(${JSON.stringify(directory)})
-    await (await (await import('${entry}')).open(':memory:')).close()`
-  const { stderr } = await runNode(['--input-type=module', '-e', program])
-  expect(stderr).toContain('open({ temporary: true })')
-  expect(existsSync(join(directory, ':memory:', 'CURRENT'))).toBe(true)
+test("':memory:' is a directory, with a warning", async () => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  await expect(open(':memory:', { logger, createIfMissing: false })).rejects.toThrow(':memory:')
+  expect(logger.warn.mock.calls).toEqual([[expect.stringContaining('open({ temporary: true })')]])
 })
 
 test.each([false, undefined])('temporary: %s opens the path', async (temporary) => {
