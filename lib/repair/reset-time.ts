@@ -115,8 +115,10 @@ async function setBack(locked: Locked, cleanSequence: number | undefined): Promi
   }
   const end = await endOfLog(locked, names, version)
   const timeMs = Math.floor(clock())
+  if (!Number.isSafeInteger(timeMs) || timeMs < 0)
+    throw invalid(`The time of ${path} was not changed. clock must return milliseconds since 1970, not ${timeMs}.`)
   const aheadMs = end.timeMs - timeMs
-  if (!(aheadMs > aheadMsMax)) return { aheadMs: 0 }
+  if (aheadMs <= aheadMsMax) return { aheadMs: 0 }
   if (end.sequence !== cleanSequence || end.sequence !== version.flushed.sequence) return undefined
   if (holdsExpired(version, end.timeMs)) return undefined
   const lineage = { ...lineageOf(version), ended: 'repaired' } as const

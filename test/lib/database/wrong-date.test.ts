@@ -88,6 +88,13 @@ test('a reset changes nothing in a database that is open or has the right time',
   expect((await failureOf(() => resetTime(scratch()))).code).toBe('VARVE_NOT_FOUND')
 })
 
+test.each([-5, Number.NEGATIVE_INFINITY, Number.NaN])('a reset refuses a clock that returns %d', async (timeMs) => {
+  const { path, reopen } = await afterWrongDate()
+  expect((await failureOf(() => resetTime(path, { clock: () => timeMs }))).code).toBe('VARVE_INVALID_ARGUMENT')
+  await using db = await reopen()
+  expect(await db.get('started')).toBe('yes')
+})
+
 test('the directory of a member neither warns nor is reset', async () => {
   const { path, clock, reopen } = await afterWrongDate()
   await becomeMember(path, { clusterId: 'lakes', memberId: 1, membership: {} })
