@@ -35,7 +35,14 @@ import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { Space } from './space.ts'
 import { batchOptions, type SpaceOptions } from './space-options.ts'
-import { Transaction, type TransactionOf } from './transaction.ts'
+import { Transaction } from './transaction.ts'
+
+/**
+ * What the function of `db.transaction` gets. If the values are `unknown`, it also fits a parameter `tx: Transaction`.
+ * It is not exported, because the declarations of a program would then have to import it from this file.
+ */
+type TransactionOf<Key, Value> = Transaction<Key, Value> &
+  (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
 
 /**
  * An open database, returned by `open`.

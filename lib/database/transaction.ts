@@ -48,18 +48,13 @@ import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './spa
 /** @internal */
 type UsedSpace = Accessible & { readonly scope: Scope }
 
-declare const unstated: unique symbol
-
 /**
- * The values of a `Transaction` without type arguments. Programs rely on reading them as strings, with the methods of
- * strings, so this is neither `unknown` nor `any`. The mark lets `put` take any value.
+ * The values of a `Transaction` without type arguments. Programs rely on reading them as strings, so this is neither
+ * `unknown` nor `any`. The mark lets `put` take any value. It is on a literal, so that a comparison still narrows the
+ * type, and it is no symbol, so that the declarations of a program can spell it.
  */
-type Unstated = string & { readonly [unstated]?: true }
-type AnyIfUnstated<Value> = Value extends string ? (typeof unstated extends keyof Value ? unknown : never) : never
-
-/** What the function of `db.transaction` gets. If the values are `unknown`, it also fits a parameter `tx: Transaction`. */
-export type TransactionOf<Key, Value> = Transaction<Key, Value> &
-  (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
+type Unstated = string | ('' & { readonly '~unstated': true })
+type AnyIfUnstated<Value> = Value extends string ? ('~unstated' extends keyof Value ? unknown : never) : never
 
 /**
  * A running transaction, which `db.transaction` passes to its function. Reads see the snapshot of the transaction and

@@ -71,7 +71,8 @@ function compileAll(name: string, compiler: string, nodeTypes: string, options: 
 describe('programs compile', () => {
   const nodenext = '--module nodenext --types node'
   test('with the TypeScript of this project', () => {
-    expect(compileAll('here', join(modules, 'typescript'), join(modules, '@types', 'node'), nodenext)).toBe('')
+    const options = `${nodenext} --declaration`
+    expect(compileAll('here', join(modules, 'typescript'), join(modules, '@types', 'node'), options)).toBe('')
   })
 
   // The declarations of unstorage import the packages of all of its drivers, so libraries cannot be checked here.
