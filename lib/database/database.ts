@@ -21,6 +21,7 @@ import {
   type KeyOf,
   type OptionsFor,
   type ValueEncoding,
+  type ValueEncodingFor,
   type ValueOf
 } from '../bytes/encodings.ts'
 import { closeComponents } from '../components/closing.ts'
@@ -37,6 +38,13 @@ import { ofSpace } from './parameters.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
+
+/**
+ * What the function of `db.transaction` gets. If the values are `unknown`, it also fits a parameter `tx: Transaction`.
+ * It is not exported, because the declarations of a program would then have to import it from this file.
+ */
+type TransactionOf<Key, Value> = Transaction<Key, Value> &
+  (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
 
 /**
  * An open database, returned by `open`.
@@ -78,6 +86,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     name: string,
     options?: CallEncodings<AskedKey, AskedValue> & SpaceOptions
   ): Space<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
+  /** Returns the key space with this name, with an explicit type of values: `db.space<User>('users', { valueEncoding: 'json' })`. */
+  space<ItsValue>(
+    name: string,
+    ...options: OptionsFor<ValueEncodingFor<ItsValue, Value> & SpaceOptions>
+  ): Space<Key, ItsValue>
   /**
    * Returns the key space with this name, with explicit types of keys and values:
    * `db.space<string, User>('users', { valueEncoding: 'json' })`.
@@ -310,7 +323,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * })
    */
   async transaction<Result>(
-    work: (transaction: Transaction<Key, Value>) => Promise<Result> | Result,
+    work: (transaction: TransactionOf<Key, Value>) => Promise<Result> | Result,
     options: TransactionOptions = {}
   ): Promise<Result> {
     this.components.checkWritable()
@@ -319,7 +332,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     checkRetries(options.retries)
     const { components } = this
     return components.transactions.run((attempt) => {
-      const result = work(new Transaction<Key, Value>(components, attempt, this))
+      const result = work(new Transaction<Key, Value>(components, attempt, this) as TransactionOf<Key, Value>)
       return unlessInterrupted(Promise.resolve(result), components.byClosing)
     }, options)
   }

@@ -28,7 +28,7 @@ import {
   type ValueEncoding,
   type ValueOf
 } from '../bytes/encodings.ts'
-import type { Input } from '../bytes/input.ts'
+import type { Input, RangeKey } from '../bytes/input.ts'
 import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
 import { spaceBackend } from '../collections/calls/backends.ts'
@@ -272,7 +272,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * the given snapshot. Later writes do not change its results.
    */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, [KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
     readSelection(ofSpace.iterator, options, further)
@@ -281,7 +281,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
+    options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
     ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, KeyOf<AskedKey, Key>> {
     readSelection(ofSpace.keys, options, further)
@@ -290,7 +290,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, ValueOf<AskedValue, Value>> {
     readSelection(ofSpace.values, options, further)
@@ -299,7 +299,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Resolves to the first entry of the range, or to undefined if the range is empty. */
   first<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    options: FirstOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
     readSelection(ofSpace.first, options, further)
@@ -308,7 +308,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Resolves to the last entry of the range, or to undefined if the range is empty. */
   last<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: FirstOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    options: FirstOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
     readSelection(ofSpace.last, options, further)
@@ -336,13 +336,13 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * Returns the approximate number of entries in the range. Up to 1 000 entries are counted exactly, unless that needs
    * the disk. Larger numbers are estimated from the sizes of the tables.
    */
-  estimateCount(range: RangeOptions<Input<Key>> & CollectionsOption = {}, ...further: []): number {
+  estimateCount(range: RangeOptions<RangeKey<Key>> & CollectionsOption = {}, ...further: []): number {
     readSelection(ofSpace.estimateCount, range, further)
     return this.#ranges.estimateCount(range)
   }
 
   /** Returns the approximate number of bytes that the entries of the range take in table files. */
-  approximateSize(range: RangeOptions<Input<Key>> = {}, ...further: []): number {
+  approximateSize(range: RangeOptions<RangeKey<Key>> = {}, ...further: []): number {
     readSelection(ofSpace.approximateSize, range, further)
     return this.#ranges.approximateSize(range)
   }
@@ -369,7 +369,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Returns a feed that reports a write to a hash, a list, a set or a sorted set with the type 'collection'. */
   changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & { readonly collections: boolean }
+    options: ChangesOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & { readonly collections: boolean }
   ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, CollectionChange<KeyOf<AskedKey, Key>>>
   /**
    * Returns a feed of the changes of the space, in the order in which they were written. It yields a change when that
@@ -380,7 +380,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * for await (const change of db.changes({ prefix: 'user:' })) console.log(change.type, change.sequence)
    */
   changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options?: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
+    options?: ChangesOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
   ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
   changes(
     options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
@@ -743,7 +743,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** Removes all keys of a range with one small write, however many keys there are. At least one bound is required. */
   async deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
+    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: WriteOptions<AskedKey, ValueEncoding>,
     ...further: []
   ): Promise<void> {
@@ -760,7 +760,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * Any other condition, such as `where` or `start`, is refused.
    */
   async clear<AskedKey extends KeyEncoding = KeyEncoding>(
-    options: ClearOptions<Input<KeyOf<AskedKey, Key>>, AskedKey> = {},
+    options: ClearOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey> = {},
     ...further: []
   ): Promise<void> {
     this.components.checkWritable()
@@ -945,7 +945,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces,
    * collections and indexes, and leaves nothing that is expired, deleted or dropped unless a snapshot or the history needs it.
    */
-  async compact(range?: RangeOptions<Input<Key>>, ...further: []): Promise<void> {
+  async compact(range?: RangeOptions<RangeKey<Key>>, ...further: []): Promise<void> {
     readSelection(ofSpace.compact, range, further)
     this.components.checkOwner()
     checkNotDropped(this.knownSpace)

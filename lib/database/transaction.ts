@@ -18,7 +18,7 @@ import {
   type ValueOf
 } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
-import type { Input } from '../bytes/input.ts'
+import type { Input, RangeKey } from '../bytes/input.ts'
 import { transactionBackend, transactionCalls } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
 import type { Update } from '../collections/calls/transaction-calls.ts'
@@ -51,10 +51,18 @@ import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './spa
 type UsedSpace = Accessible & Indexed & { readonly scope: Scope }
 
 /**
+ * The values of a `Transaction` without type arguments. Programs rely on reading them as strings, so this is neither
+ * `unknown` nor `any`. The mark lets `put` take any value. It is on a literal, so that a comparison still narrows the
+ * type, and it is no symbol, so that the declarations of a program can spell it.
+ */
+type Unstated = string | ('' & { readonly '~unstated': true })
+type AnyIfUnstated<Value> = Value extends string ? ('~unstated' extends keyof Value ? unknown : never) : never
+
+/**
  * A running transaction, which `db.transaction` passes to its function. Reads see the snapshot of the transaction and
  * its own writes. The writes are stored when the function has returned. After that, all calls fail with VARVE_CLOSED.
  */
-export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
+export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> extends Collections<Key, Value> {
   readonly #components: Components
   readonly #attempt: Attempt
   readonly #space: UsedSpace
@@ -128,7 +136,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   /** Stores a value under a key when the transaction commits. */
   put<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    value: Input<ValueOf<AskedValue, Value>>,
+    value: Input<ValueOf<AskedValue, Value>> | AnyIfUnstated<ValueOf<AskedValue, Value>>,
     options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
   ): void {
     this.#attempt.check()
@@ -154,7 +162,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Removes all keys of a range when the transaction commits. At least one bound is required. */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
+    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: CallEncodings<AskedKey, ValueEncoding>,
     ...further: []
   ): void {
@@ -220,7 +228,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Iterates over the entries of a range in key order. */
   iterator<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): TransactionIterator<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
     readSelection(ofTransaction.iterator, options, further)
@@ -229,7 +237,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
+    options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
     ...further: []
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
     readSelection(ofTransaction.iterator, options, further)
@@ -238,7 +246,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
+    options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): TransactionIterator<ValueOf<AskedValue, Value>> {
     readSelection(ofTransaction.iterator, options, further)
