@@ -370,7 +370,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Uploads at once, and resolves when all earlier writes can be restored from the archive. It looks for lost objects,
    * and waits for the base backup that replaces them. If it rejects, the upload is still repeated in the background.
    *
-   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT,
+   * VARVE_ENCRYPTION_KEY
    */
   flushArchive(): Promise<void> {
     return this.components.admin.flushArchive()
@@ -380,7 +381,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Makes a base backup in the archive at once, and resolves when it can be restored. `incremental: false` uploads all
    * tables again, which replaces those that `verifyBackup` has found damaged.
    *
-   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT,
+   * VARVE_ENCRYPTION_KEY
    */
   async backupToArchive(options: Pick<BackupOptions, 'incremental'> = {}): Promise<Backup> {
     checkOptions('backupToArchive', options, ['incremental'])

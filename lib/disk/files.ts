@@ -14,6 +14,8 @@ const digits = (number: number): string => String(number).padStart(6, '0')
 export const currentName = 'CURRENT'
 export const lockName = 'LOCK'
 export const identityName = 'IDENTITY'
+/** Exists after a decryption (decryption.ts). */
+export const decryptedName = 'DECRYPTED'
 /** The two copies of the key line of an encrypted database (key-files.ts). The second is written first and removed last. */
 export const keyName = 'KEY'
 const secondKeyName = 'MANIFEST-000000'
@@ -55,6 +57,7 @@ const fixed: Readonly<Record<string, FileKind>> = {
   CURRENT: 'current',
   LOCK: 'lock',
   IDENTITY: 'identity',
+  [decryptedName]: 'identity',
   [keyName]: 'key',
   [secondKeyName]: 'key'
 }

@@ -1,7 +1,9 @@
 // What the command line, the console and the simulator need to work on directories and buckets.
 
+export { encryptionOfCopies } from '../backup/archive/calls.ts'
 export { restoreSystemRecord } from '../backup/backups.ts'
 export { openBucket } from '../backup/buckets/bucket.ts'
+export { refusePlainCopyOf } from '../backup/copies/plain-copies.ts'
 export { about } from '../base/addon.ts'
 export { valueEncodingOf } from '../bytes/encodings.ts'
 export { decodeOrdered, encodeOrderedPrefix, type OrderedKey } from '../bytes/ordered.ts'
@@ -14,7 +16,7 @@ export { ReadOnlyInspector, type StoredIndex } from '../database/inspector.ts'
 export { openShared } from '../database/open.ts'
 export { checkNoOtherStore, findOtherStore, type OtherStore } from '../database/other-stores.ts'
 export { TemporaryDirectory } from '../database/temporary-directory.ts'
-export { clusterFileName, isIgnorable } from '../disk/files.ts'
+export { clusterFileName, decryptedName, isIgnorable } from '../disk/files.ts'
 export { Disk } from '../disk/fs.ts'
 export { settleJobs } from '../disk/jobs.ts'
 export { ScratchFile } from '../disk/scratch-file.ts'

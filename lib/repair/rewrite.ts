@@ -14,9 +14,11 @@ import { noop } from '../base/empty.ts'
 import { invalid, isCorruption, isKeyError, VarveError } from '../base/errors.ts'
 import { loadState, numbersOf } from '../components/recovery.ts'
 import { type DataKey, wrap } from '../disk/data-key.ts'
+import { noteDecryption } from '../disk/decryption.ts'
 import { checkPath, lockDirectory, noDatabase } from '../disk/directory.ts'
 import {
   currentName,
+  decryptedName,
   holdsData,
   isAttemptName,
   join,
@@ -52,7 +54,10 @@ export interface ChangedKey {
 
 /** Options of `rewrite`. Without `encryptionKey`, the database is plain before the call. */
 export interface RewriteOptions extends CopyOptions, KeyOption {
-  /** null decrypts the database. The option is required, so that a variable that is not set cannot do that. */
+  /**
+   * null decrypts the database, and lets it write to backups and archives that are encrypted. The option is required, so
+   * that a variable that is not set cannot do that.
+   */
   readonly newEncryptionKey: EncryptionKey | null
 }
 
@@ -177,6 +182,8 @@ class Rewrite {
     await putInForce(to, directory, manifest)
     if (to.key !== undefined) await renewKeyCopies(to, directory)
     else await this.#remove(keyNames.filter((name) => withoutUsersKey(names).includes(name)))
+    if (to.key !== undefined && names.includes(decryptedName)) await this.#remove([decryptedName])
+    if (to.key === undefined) await noteDecryption(to, directory)
     if (copies) await this.#remove(names.filter((name) => isAttemptName(name) || isOfKind(name, 'table', 'wal')))
     await this.#remove(names.filter((name) => isOfKind(name, 'manifest', 'temporary')))
     const tables = copies ? version.levels.flat() : []

@@ -1,6 +1,6 @@
 // The calls that take plain backups or an archive. A place with a log is an archive, also if it is named by a path.
 
-import { invalid } from '../../base/errors.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
 import { isUrl } from '../../base/urls.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
@@ -25,7 +25,7 @@ import { Keyring, storageKeyOptionNames } from '../copies/keyring.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
-import type { ChainKeys } from './log/chain.ts'
+import { type ChainKeys, isDamagedOrCold } from './log/chain.ts'
 import { pruneArchive } from './prune.ts'
 import { baseOf, momentOf, Restoration } from './restore/restore.ts'
 import { listSpans, routeTo } from './restore/spans.ts'
@@ -116,6 +116,43 @@ export function listAny(dest: string, options: ListBackupsOptions): Promise<Back
       archive: ({ chain }) => backupsIn(chain.bucket, realEnvironment, options)
     })
   )
+}
+
+/** What the database has encrypted of its copies in a place. The key of a bucket does not count. */
+export interface CopiesEncryption {
+  /** Whether the newest copy is encrypted. */
+  readonly isEncrypted: boolean
+  readonly hasPlain: boolean
+}
+
+/** Judges the backups, and both ends of an archive's log. Resolves to undefined if the place has no readable copy. */
+export async function encryptionOfCopies(
+  dest: string,
+  options: ListBackupsOptions
+): Promise<CopiesEncryption | undefined> {
+  const ofBackups = (listed: readonly BackupInfo[]): boolean[] =>
+    listed.flatMap(({ error, isEncrypted }) => (error === undefined ? isEncrypted === true : []))
+  const ofArchive = async ({ chain }: Archive): Promise<boolean[]> => {
+    const ofObject = (number: number): Promise<boolean[]> =>
+      chain.read(number).then(
+        ({ link }) => [link.key !== undefined],
+        (error: unknown) => (isDamagedOrCold(error) ? [] : Promise.reject(error))
+      )
+    return [
+      ...(await ofObject((await chain.firstNumber()) ?? 1)),
+      ...ofBackups(await backupsIn(chain.bucket, realEnvironment, options)),
+      ...(await ofObject((await chain.findEnd()).number))
+    ]
+  }
+  const plain = (place: string): Promise<boolean[]> => backupsIn(place, realEnvironment, options).then(ofBackups)
+  const oldestFirst = await withDisk((disk) =>
+    dispatch(disk, dest, options, { what: 'The listing', plain, archive: ofArchive })
+  ).catch((error: unknown): boolean[] => {
+    if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return []
+    throw error
+  })
+  const isEncrypted = oldestFirst.at(-1)
+  return isEncrypted === undefined ? undefined : { isEncrypted, hasPlain: oldestFirst.includes(false) }
 }
 
 export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<ArchiveSpan[]> {

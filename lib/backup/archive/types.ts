@@ -3,8 +3,8 @@
 /**
  * - 'starting': the bucket has not answered yet, or a base backup that the log needs is not complete.
  * - 'ok': the last upload has succeeded, and the last audit has found all that a restore needs.
- * - 'failing': the last upload has failed and is tried again, the archive is damaged and gets a new base backup, or
- *   another copy of the directory claims it.
+ * - 'failing': the last upload has failed and is tried again, the archive is damaged and gets a new base backup,
+ *   another copy of the directory claims it, or it is encrypted and this database has no key.
  * - 'conflict': another database writes to the archive. This one uploads nothing more.
  * - 'standby': this member of a cluster does not lead, so another one uploads.
  */
@@ -31,6 +31,8 @@ export interface ArchiveStats {
   readonly losses?: number
   /** Only until the next base backup is complete: a restore also needs an earlier key, or has to accept plain objects. */
   readonly needsOtherKey?: true
+  /** Only while the archive is encrypted, and this database has no key and was not decrypted. It uploads nothing. */
+  readonly lacksKey?: true
   /** The processed bytes of the base backup that is running, and their total. */
   readonly baseProgress?: { readonly done: number; readonly total: number } | undefined
   /** When the newest log object and the newest base backup were made, in milliseconds since 1970. */

@@ -10,6 +10,7 @@ import { bytesOf, type TableFile, type Version } from '../../engine/tree/version
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
+import { refusePlainCopy } from './plain-copies.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { type CopySource, locationOf, withPinned } from './source.ts'
 import { storedTable } from './tables.ts'
@@ -105,6 +106,9 @@ class BackupRun {
   async run(version: Version, base: BaseOptions = {}): Promise<Backup> {
     await this.#repository.collect()
     const listed = await this.#repository.list()
+    // The log of an archive is newer than its bases, so the uploader decides there.
+    if (base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.sealed)
+      await refusePlainCopy(this.#source, this.#repository.place)
     const known: Known = new Map(
       listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
     )

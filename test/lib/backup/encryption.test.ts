@@ -176,7 +176,7 @@ describe('an archive', () => {
 
     await rewrite(path, { encryptionKey: keyC, newEncryptionKey: null })
     await write(undefined, 'f')
-    expect(errors).toMatchObject([{ ...storageKeyError, message: expect.stringContaining('in plain text') }])
+    expect(errors).toEqual([])
     await pruneBackups(place, { keep: 1 })
     expect(await restored(place, {})).toHaveLength(6)
   })

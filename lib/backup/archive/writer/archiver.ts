@@ -14,6 +14,7 @@ import type { ArchiveSettings } from '../../../options/archive.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import type { Backup } from '../../copies/backup.ts'
 import type { Keyring } from '../../copies/keyring.ts'
+import { refusePlainCopy } from '../../copies/plain-copies.ts'
 import { type CopySource, locationOf } from '../../copies/source.ts'
 import { Chain } from '../log/chain.ts'
 import type { ArchiveState, ArchiveStats } from '../types.ts'
@@ -38,6 +39,9 @@ export interface ArchivingCluster {
   /** Resolves when the member has applied all entries that were committed before the call. */
   catchUp(): Promise<unknown>
 }
+
+/** Rejects if a database without a key must not begin the empty archive at this URL. */
+export type PlainStartCheck = (url: string, signal: AbortSignal) => Promise<void>
 
 /** All that belongs to one URL. */
 interface Place {
@@ -78,6 +82,7 @@ export class Archiver {
   #place: Place
   #cluster: ArchivingCluster | undefined
   #urlOf: (() => Promise<string>) | undefined
+  #checkPlainStart: PlainStartCheck | undefined
   readonly #wakeSignal = new WakeSignal()
   readonly #waiters = new Set<Waiter>()
   readonly #running: Promise<void>
@@ -116,6 +121,10 @@ export class Archiver {
       location: () => locationOf(source, this.#cluster?.addresses()),
       keepMs: settings.keepMs,
       catchUp: () => this.#cluster?.catchUp(),
+      checkKey: async ({ bucket, signal }, isEncrypted) => {
+        if (isEncrypted) await refusePlainCopy(source, bucket.url)
+        else if (isEncrypted === undefined && source.disk.key === undefined) await this.#checkPlainStart?.(url, signal)
+      },
       onTakenBack: (error) => {
         // A running base must not be completed, because the log after it is that of the copy.
         this.#abortWork()
@@ -134,8 +143,9 @@ export class Archiver {
   }
 
   /** Each later round uploads to the URL that the function gives. An archive that is left stays as it is. */
-  locate(urlOf: () => Promise<string>): void {
+  locate(urlOf: () => Promise<string>, checkPlainStart?: PlainStartCheck): void {
     this.#urlOf = urlOf
+    this.#checkPlainStart = checkPlainStart
     this.#wake()
   }
 
@@ -217,6 +227,7 @@ export class Archiver {
       bytes: counts.bytes + bases.counts.bytes,
       baseProgress: bases.progress,
       ...(this.#place.uploader.needsOtherKey && { needsOtherKey: true }),
+      ...(this.#place.uploader.lacksKey && { lacksKey: true }),
       failures: this.#failures,
       lastUploadMs: tail?.createdMs,
       lastBaseMs: bases.newestMs,

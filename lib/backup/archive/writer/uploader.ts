@@ -7,7 +7,7 @@
 // If log objects are lost, it continues after them, and a new base makes them unnecessary. A number that was used twice
 // could join a base with the wrong log.
 
-import { keyError, VarveError } from '../../../base/errors.ts'
+import { isKeyError, VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import { isInHistory, pointAt } from '../../../engine/tree/lineage.ts'
 import { gather } from '../../buckets/chunks.ts'
@@ -32,7 +32,12 @@ export interface UploaderContext extends WritersContext {
   /** Has the key of the database, if there is one. */
   readonly keyring: Keyring
   readonly identity: () => Promise<string>
-  /** Some moments cannot be restored, or are not encrypted. The upload goes on. */
+  /**
+   * Rejects with VARVE_ENCRYPTION_KEY if the database must not write in plain text after an end of the chain that is
+   * encrypted, plain, or undefined in an empty archive.
+   */
+  readonly checkKey: (chain: Chain, isEncrypted: boolean | undefined) => Promise<void>
+  /** Some moments cannot be restored. The upload goes on. */
   readonly onLoss: (error: VarveError) => void
   readonly onTakenBack: (error: VarveError) => void
   /** @see ArchivingCluster.catchUp */
@@ -64,6 +69,7 @@ export class Uploader {
   #audited: { readonly number: number; readonly base: number } | undefined
   /** The last known log object that the key of this database does not open. */
   #otherKeyNumber = 0
+  #lacksKey = false
   #damage: VarveError | undefined
   #restorable: Position | undefined
   readonly #lag: Lag
@@ -102,6 +108,22 @@ export class Uploader {
 
   #noteKeyOf({ number, key }: Link): void {
     if (!this.#context.keyring.accepts(key)) this.#otherKeyNumber = number
+  }
+
+  /** Whether the last look at the archive has shown that this database needs a key to write to it. */
+  get lacksKey(): boolean {
+    return this.#lacksKey
+  }
+
+  // Runs before a log object follows one that this database has not written.
+  async #checkKey(chain: Chain, end: Pick<Link, 'key'> | undefined): Promise<void> {
+    try {
+      await this.#context.checkKey(chain, end && end.key !== undefined)
+      this.#lacksKey = false
+    } catch (error) {
+      if (isKeyError(error) && error.key === 'storage') this.#lacksKey = true
+      throw error
+    }
   }
 
   /** Why the last audit has failed. */
@@ -160,7 +182,10 @@ export class Uploader {
     if (tail === undefined) return
     const { lineage, version } = this.#context.local
     this.writers.noteFollowed(tail)
-    if (tail.lineage.line === lineage.line) this.#reach(tail)
+    if (tail.lineage.line === lineage.line) {
+      this.#reach(tail)
+      await this.#checkKey(chain, tail)
+    }
     // The writer of the archive has become this member. The leader may not know that.
     else if (tail.lineage.line === version.lineage?.line) await this.#begin(chain, tail)
   }
@@ -170,6 +195,7 @@ export class Uploader {
     const database = await identity()
     if (tail !== undefined && this.#tail !== undefined) throw conflict(chain, 'replaced')
     if (tail !== undefined) await checkSuccessor(chain, tail, local, database)
+    await this.#checkKey(chain, tail)
     const start = await startOf(tail, local, { database, openedMs: this.#openedMs, nowMs: clock() })
     return this.#append(chain, start, undefined, tail)
   }
@@ -210,6 +236,7 @@ export class Uploader {
     const { local, clock, identity } = this.#context
     const lost = lacksLog || isDamagedOrCold(cause) ? await findLostEnd(chain, local) : undefined
     if (lost === undefined) throw cause
+    await this.#checkKey(chain, lost)
     const [database, number, nowMs, end] = [await identity(), lost.number + 1, clock(), local.end]
     const start = await startOf(undefined, local, { database, openedMs: nowMs, nowMs })
     await local.sync(end.index)
@@ -273,6 +300,7 @@ export class Uploader {
       if (!(await this.writers.mayContinue(tail))) return this.#answerCopy(chain, tail)
       this.writers.noteShared(tail)
       this.#reach(tail)
+      await this.#checkKey(chain, tail)
     }
     this.#checkedMs = timers.monotonicMs()
     return true
@@ -292,6 +320,7 @@ export class Uploader {
   async #answerCopy(chain: Chain, tail: Link): Promise<false> {
     const { local, clock, identity, onTakenBack } = this.#context
     const writer = await this.writers.answerTo(chain, tail)
+    if (writer !== undefined) await this.#checkKey(chain, tail)
     const nowMs = clock()
     if (writer?.evicted?.number !== tail.number) {
       if (writer && (await chain.create({ ...following(tail, 'base', nowMs), writer })) === undefined) return false
@@ -366,18 +395,11 @@ export class Uploader {
     this.counts.bytes += created.bytes.length
     freeIfLong(created.bytes)
     if (before !== undefined) this.#noteKeyOf(before)
-    if (before?.key !== undefined && created.link.key === undefined) this.#context.onLoss(continuedInPlain(chain))
     this.writers.noteCreated(created.link)
     this.#reach(created.link)
     return true
   }
 }
-
-const continuedInPlain = ({ bucket }: Chain): VarveError =>
-  keyError(
-    bucket.url,
-    'was written by an encrypted database. This one has no key, so it continues the archive in plain text. Encrypt it, unless that is intended.'
-  )
 
 interface LostEnd {
   /** The highest number that is known to be used. */
@@ -385,6 +407,8 @@ interface LostEnd {
   readonly series: number
   /** The last readable log object since the newest base, if there is one. */
   readonly link?: Link
+  /** The wrapped key of that log object, or else of the base. */
+  readonly key: string | undefined
 }
 
 /**
@@ -402,7 +426,7 @@ async function findLostEnd(chain: Chain, local: LocalLog): Promise<LostEnd | und
     if (link === undefined) continue
     // The log object after a fence is usually the start of a successor.
     const isOwn = link.kind !== 'seal' && link.lineage.line === local.lineage.line && (await local.has(link))
-    return isOwn && link.number < number ? { number, series: link.series, link } : undefined
+    return isOwn && link.number < number ? { number, series: link.series, link, key: link.key } : undefined
   }
   if (base === 0 || candidates.length > damagedMax) return undefined
   const catalogue = await readCatalogue(chain, base).catch(unlessDamagedOrCold)
@@ -410,7 +434,7 @@ async function findLostEnd(chain: Chain, local: LocalLog): Promise<LostEnd | und
   const { timeline, lineage, flushed } = catalogue
   const point = pointAt({ line: timeline.line, sessions: lineage?.sessions ?? [] }, flushed.sequence)
   const isOwn = flushed.index <= local.end.index && isInHistory(point, local.lineage, local.end.sequence)
-  return isOwn ? { number, series: timeline.series } : undefined
+  return isOwn ? { number, series: timeline.series, key: catalogue.sealed?.wrapped } : undefined
 }
 
 async function readCatalogue({ bucket, signal }: Chain, id: number): Promise<Catalogue | undefined> {
