@@ -43,14 +43,19 @@ function printStatus(state: ClusterState): void {
   const led = leader === null ? `no leader${last === null ? '' : `, last led by ${last}`}` : `${leader} leads`
   print(`${state.cluster}: ${led} in term ${state.term}`)
   print(`asked ${state.member}: committed ${state.commitIndex}, applied ${state.appliedIndex}`)
-  const rows = members.map(({ name, host, port, role, standing, online, lag }) => [
+  const hasEncrypted = members.some(({ encrypted }) => encrypted)
+  const rows = members.map(({ name, host, port, role, standing, online, encrypted, lag }) => [
     name,
     `${host}:${port}`,
     standing === undefined ? role : `${role} (${standing})`,
     `${online ? 'online' : 'offline'}${name === state.drained ? ', drained' : ''}`,
+    ...(hasEncrypted ? [encrypted === undefined ? 'encryption unknown' : encrypted ? 'encrypted' : 'plain'] : []),
     lag === null ? '' : `lag ${lag}`
   ])
   for (const line of alignedRows(rows)) print(line)
+  const plain = members.filter(({ encrypted }) => encrypted === false).map(({ name }) => name)
+  if (hasEncrypted && plain.length > 0)
+    print(`mixed encryption: stop ${plain.join(', ')} in turn, run "npx --no-install varve encrypt", and set the key`)
   for (const { member, as, expires } of tokens) print(`unused join token for ${member} (${as}), valid until ${expires}`)
   if (version !== undefined && members.some((member) => (member.version ?? 0) > version)) {
     const older = members.filter((member) => (member.version ?? 0) <= version).map(({ name }) => name)

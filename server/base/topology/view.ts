@@ -90,6 +90,8 @@ export interface ClusterView {
   readonly membership?: MembershipControl | undefined
   /** The cluster version, which decides the kinds of records and files that members may write. */
   readonly version?: number
+  /** Whether a member encrypts its files, as far as that is known. */
+  isEncrypted?(id: string): boolean | undefined
   readonly recoveries?: readonly Recovery[]
   readonly invitations?: readonly OpenInvitation[]
   /** A call of `transferLeadership` is in progress. */

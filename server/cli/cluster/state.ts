@@ -15,6 +15,8 @@ export interface MemberState {
   readonly lag: number | null
   readonly standing: string | undefined
   readonly version: number | undefined
+  /** Undefined if the member is offline, or runs a version that does not say. */
+  readonly encrypted: boolean | undefined
 }
 
 /** The cluster as `varve cluster status --json` prints it. */
@@ -76,6 +78,7 @@ function memberIn(reply: ReplyValue): MemberState {
     online: fields.get('online') === 1,
     lag: numberIn(fields.get('lag')) ?? null,
     standing: textIn(fields.get('standing')),
-    version: numberIn(fields.get('version'))
+    version: numberIn(fields.get('version')),
+    encrypted: fields.has('encrypted') ? fields.get('encrypted') === 1 : undefined
   }
 }

@@ -322,6 +322,7 @@ class NodeParts {
     return new Introductions({
       identity: this.#identity(clusterId),
       incarnation: contacts.incarnation,
+      isEncrypted: this.#options.engine.encryptionKey !== undefined,
       acknowledgements: store.participation.acknowledgements,
       status: () => store.raftStatus,
       members: () => contacts.members(),
@@ -364,6 +365,7 @@ class NodeParts {
       applied: () => store.status().commitIndex,
       isConnected: (id) => transport.isConnected(id),
       versionOf: (id) => transport.versionOf(id),
+      isEncrypted: (id) => this.#introductions?.isEncrypted(id),
       memberList: () => memberListOf(this.#member?.applied.membership),
       clock: this.#options.clock,
       lastLeader: () =>

@@ -26,6 +26,7 @@ export interface MemberViewContext {
   /** The member list of the last applied entry. */
   readonly memberList?: () => MemberList
   readonly versionOf?: (id: NodeId) => number | undefined
+  readonly isEncrypted?: (id: NodeId) => boolean | undefined
   readonly status: () => Status
   readonly applied: () => number
   readonly isConnected: (id: NodeId) => boolean
@@ -77,6 +78,10 @@ export class MemberView implements ClusterView {
         version: id === this.#context.ownId ? newestClusterVersion : this.#context.versionOf?.(id)
       }
     })
+  }
+
+  isEncrypted(id: string): boolean | undefined {
+    return this.#context.isEncrypted?.(Number(id))
   }
 
   get version(): number {

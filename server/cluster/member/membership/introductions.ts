@@ -21,6 +21,8 @@ interface Introduction {
   readonly history: TermHistory
   /** The members to which the sender is connected, with their addresses. */
   readonly reached: readonly (readonly [NodeId, string])[]
+  /** Whether the sender encrypts its files. Missing before version 0.6.0. */
+  readonly isEncrypted?: boolean
   /** What the sender knows of the recipient. */
   readonly address?: string | undefined
   readonly acknowledged?: Acknowledgement | undefined
@@ -29,6 +31,7 @@ interface Introduction {
 export interface IntroductionsContext {
   readonly identity: Identity
   readonly incarnation: number
+  readonly isEncrypted: boolean
   readonly acknowledgements: Acknowledgements
   readonly status: () => { readonly term: Term; readonly lastIndex: LogIndex }
   readonly members: () => readonly MemberInfo[]
@@ -67,7 +70,7 @@ export class Introductions {
   }
 
   introductionFor(recipient: NodeId): string {
-    const { incarnation, acknowledgements, status, members, memberListIndex, welcomeOf } = this.#context
+    const { incarnation, isEncrypted, acknowledgements, status, members, memberListIndex, welcomeOf } = this.#context
     const { term, lastIndex } = status()
     const known = members().find(({ id }) => id === recipient)
     const reached = members()
@@ -75,8 +78,14 @@ export class Introductions {
       .map((one) => [one.id, addressOf(one)] as const)
     const ofRecipient = { address: known && addressOf(known), acknowledged: acknowledgements.of(recipient) }
     const ofLog = { term, lastIndex, memberListIndex: memberListIndex(), history: acknowledgements.history }
-    const introduction: Introduction = { incarnation, ...ofLog, reached, ...ofRecipient }
+    const introduction: Introduction = { incarnation, isEncrypted, ...ofLog, reached, ...ofRecipient }
     return JSON.stringify(introduction)
+  }
+
+  /** Whether a member encrypts its files; undefined if it is not connected, or does not say. */
+  isEncrypted(id: NodeId): boolean | undefined {
+    const { identity, isEncrypted, welcomeOf } = this.#context
+    return id === identity.id ? isEncrypted : parseIntroduction(welcomeOf(id)?.introduction)?.isEncrypted
   }
 
   /** Returns why the node must not take part, if so. Stops this member if it turns out to be an old copy. */

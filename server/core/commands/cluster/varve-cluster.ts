@@ -260,6 +260,7 @@ const recoveryReply = (recovery: Recovery): Reply =>
 
 function memberReply(cluster: ServedCluster, member: ClusterMember): Reply {
   const lag = lagOfMember(cluster, member)
+  const isEncrypted = cluster.view.isEncrypted?.(member.id)
   return mapOf([
     ['name', textValue(member.name)],
     ['id', textValue(member.id)],
@@ -270,7 +271,8 @@ function memberReply(cluster: ServedCluster, member: ClusterMember): Reply {
     ['online', integerReply(isOnline(cluster, member) ? 1 : 0)],
     ['lag', lag === undefined ? missing : integerReply(lag)],
     ['standing', member.standing && textValue(member.standing)],
-    ['version', member.version === undefined ? undefined : integerReply(member.version)]
+    ['version', member.version === undefined ? undefined : integerReply(member.version)],
+    ['encrypted', isEncrypted === undefined ? undefined : integerReply(isEncrypted ? 1 : 0)]
   ])
 }
 

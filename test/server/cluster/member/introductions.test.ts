@@ -40,6 +40,7 @@ function sideOf(id: number, side: Side) {
     }
   }
   const introductions = new Introductions({
+    isEncrypted: false,
     identity: identityOf(id),
     incarnation: id,
     acknowledgements: acknowledgements as Acknowledgements,
