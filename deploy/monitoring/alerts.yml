@@ -118,6 +118,12 @@ groups:
         annotations:
           summary: "The archive of {{ $labels.instance }} has another writer, so this node uploads nothing."
           description: "Stop one of them, or give it another archive.url."
+      - alert: VarveArchiveLacksKey
+        expr: varve_archive_lacks_key == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no key, so it cannot upload to its encrypted archive."
+          description: "Stop it, run npx --no-install varve encrypt on its directory, and set storage.encryption_key_file."
       - alert: VarveArchiveGap
         expr: >-
           increase(varve_archive_gaps_total[1h]) > 0

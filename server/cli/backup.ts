@@ -7,6 +7,7 @@ import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import { slotsText } from '../base/topology/shards/slot-set.ts'
 import { below, folderOfShard } from '../cluster/shards/copies/folders.ts'
+import { refusePlainFolder } from '../cluster/shards/copies/plain-folders.ts'
 import type { BackupStatus } from '../core/backup/backups.ts'
 import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { betweenHandovers } from './connection/handovers.ts'
@@ -19,6 +20,7 @@ import { placesIn, unlessMissing } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './local/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag } from './local/copying.ts'
 import { importPhaseAt, warnOfImport } from './local/open-import.ts'
+import { keyFor } from './local/storage-key.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
 import { isBucketUrl } from './terminal/paths.ts'
@@ -94,8 +96,10 @@ async function backUpDirectory(dir: string, place: string, flags: BackupFlags): 
   let dest = place
   const { full, keep, json } = flags
   const bucket = await bucketOptionsOf(dest, flags)
-  const made = await copyingFromServed('backup', dir, (db, options, shard) => {
+  const made = await copyingFromServed('backup', dir, async (db, options, shard) => {
     if (shard !== undefined) dest = below(place, folderOfShard(shard))
+    if (shard !== undefined && (await keyFor(dir)).encryptionKey === undefined)
+      await refusePlainFolder(dir, place, dest, { ...bucket, signal: options.signal })
     return db.backup(dest, { ...options, ...bucket, incremental: full !== true })
   })
   if (made === undefined) return
@@ -220,9 +224,11 @@ interface Listing {
 }
 
 function printListing(dest: string, found: Listing): void {
-  for (const { id, createdMs, tables, bytes, sequence, error } of found.backups) {
+  const hasEncrypted = found.backups.some(({ isEncrypted }) => isEncrypted)
+  for (const { id, createdMs, tables, bytes, sequence, isEncrypted, error } of found.backups) {
+    const form = hasEncrypted ? `  ${isEncrypted ? 'encrypted' : 'plain'}` : ''
     const made = new Date(createdMs).toISOString()
-    print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}`)
+    print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}${form}`)
   }
   for (const span of found.spans) print(`restorable  ${spanText(span)}  series ${span.series}`)
   if (found.backups.length + found.spans.length === 0) say(`${dest} has nothing that can be restored.`)

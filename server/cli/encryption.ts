@@ -70,15 +70,17 @@ export const rekeyCommand = (): Command =>
     })
 
 export const decryptCommand = (): Command =>
-  commandOf('decrypt', 'rewrite an encrypted data directory in plain text', '--storage-key-file second.key').action(
-    async (dir: string, flags: Flags) => {
-      const old = await keyFor(dir)
-      const done = await copying('decrypt', async ({ rewrite }, options) =>
-        tidied(dir, {}, await rewrite(dir, { ...options, ...old, newEncryptionKey: null }))
-      )
-      if (done) report(done, flags, `${dir} is plain: ${sizeOf(done)}`, keepOldKey)
-    }
-  )
+  commandOf(
+    'decrypt',
+    'rewrite a data directory in plain text, and let it write to encrypted backups and archives',
+    '--storage-key-file second.key'
+  ).action(async (dir: string, flags: Flags) => {
+    const old = await keyFor(dir)
+    const done = await copying('decrypt', async ({ rewrite }, options) =>
+      tidied(dir, {}, await rewrite(dir, { ...options, ...old, newEncryptionKey: null }))
+    )
+    if (done) report(done, flags, `${dir} is plain: ${sizeOf(done)}`, keepOldKey)
+  })
 
 function newKeyOf({ newKeyFile }: Flags): Buffer {
   if (newKeyFile !== undefined) return readKeyFile('--new-key-file', newKeyFile)

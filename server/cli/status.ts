@@ -66,6 +66,7 @@ async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
   const health = healthOf(named, hasLeader)
   if (health !== undefined) fields.push({ name: 'health', value: health, line: `Health: ${health}` })
   if (named('encrypted') === '1') fields.push(encryptionField(info))
+  if (named('archive_lacks_key') === '1') fields.push({ name: 'archive', value: 'lacks key', line: lacksKeyLine })
   const phase = phaseNamed(named('import_phase'))
   if (phase !== undefined)
     fields.push({ name: 'importPhase', value: phase, line: `Import: ${phase}. ${openImportNote(phase)}` })
@@ -73,17 +74,29 @@ async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
   return fields
 }
 
+const lacksKeyLine =
+  'Archive: it is encrypted and this server has no key, so it cannot upload. Stop the server, run ' +
+  '"npx --no-install varve encrypt" on its directory, and set storage.encryption_key_file. If you want a plain ' +
+  'archive, run "npx --no-install varve decrypt" instead.'
+
 function encryptionField(info: string): Field {
-  const plainPaths = [...info.matchAll(/^plain_path\d+:(.+)$/gm)].map(([, path]) => path)
+  const listed = (name: string) => [...info.matchAll(new RegExp(`^${name}\\d+:(.+)$`, 'gm'))].map(([, path]) => path)
+  const [plainPaths, uncheckedPaths] = [listed('plain_path'), listed('unchecked_path')]
   const [areAllFilesEncrypted, archiveNeedsOtherKey] = [
-    plainPaths.length === 0,
+    plainPaths.length + uncheckedPaths.length === 0,
     /^archive_needs_other_key:1/m.test(info)
   ]
-  const files = areAllFilesEncrypted ? 'all files' : `all files except ${plainPaths.join(', ')}`
+  const exceptions = [...plainPaths, ...uncheckedPaths.map((path) => `${path} (not checked)`)]
+  const files = areAllFilesEncrypted ? 'all files' : `all files except ${exceptions.join(', ')}`
   const archive = archiveNeedsOtherKey
     ? '. Until its next base backup, the archive also needs an earlier key or --allow-plain.'
     : ''
-  const value = { areAllFilesEncrypted, plainPaths, archiveNeedsOtherKey }
+  const value = {
+    areAllFilesEncrypted,
+    plainPaths,
+    ...(uncheckedPaths.length > 0 && { uncheckedPaths }),
+    archiveNeedsOtherKey
+  }
   return { name: 'encryption', value, line: `Encryption: ${files}${archive}` }
 }
 

@@ -1,34 +1,127 @@
-// PlainPaths: the folders of an encrypted server that have data in plain text: what a repair or a former member has set
-// aside, and earlier backups. A running server adds none, so it looks only at its start and after each backup.
+// PlainPaths: the places of an encrypted server that have data in plain text: what a repair or a former member has set
+// aside, and earlier backups and archives.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { backups, type Database } from '../../lib/index.ts'
+import type { ArchiveStats, BucketOptions, Database } from '../../lib/index.ts'
 import { isUrl } from '../../lib/internal/base.ts'
-import { leftoversOf } from '../../lib/internal/tools.ts'
+import { encryptionOfCopies, leftoversOf } from '../../lib/internal/tools.ts'
+import type { PlainPlaces } from '../core/commands/base/caller.ts'
+
+export interface PlainPathsOptions {
+  readonly database: Pick<Database, 'path' | 'stats'>
+  /** The configured archive. A shard writes to a folder in it. */
+  readonly archiveUrl: string | undefined
+  readonly bucket: BucketOptions
+  readonly onFound: (sentence: string) => void
+}
+
+interface Place {
+  state: 'plain' | 'encrypted' | 'unchecked'
+  /** When it is listed again, by `performance.now`. Only a new backup can make an encrypted place plain. */
+  dueAtMs: number
+  listing?: Promise<void> | undefined
+}
+
+const tickMs = 60_000
+/** The pause between two listings of a place that is plain or has not answered. Those of a bucket cost money. */
+const pauseMs = { disk: 1_000, plainBucket: 600_000, silentBucket: 10_000 } as const
+const isInBucket = (place: string): boolean => /^s3:/i.test(place)
 
 export class PlainPaths {
-  readonly #database: Pick<Database, 'path' | 'stats'>
-  #found: readonly string[] = []
+  readonly #options: PlainPathsOptions
+  readonly #closing = new AbortController()
+  readonly #places = new Map<string, Place>()
+  #leftovers: readonly string[] = []
+  #newestBase = ''
+  /** Is set while an encrypted server runs. */
+  #timer: NodeJS.Timeout | undefined
 
-  constructor(database: Pick<Database, 'path' | 'stats'>) {
-    this.#database = database
+  constructor(options: PlainPathsOptions) {
+    this.#options = options
   }
 
-  readonly list = (): readonly string[] => this.#found.filter((path) => existsSync(path))
+  /** Does not wait for buckets, and never rejects. A directory whose folders cannot be read counts as plain. */
+  async start(backupDirs: readonly string[]): Promise<void> {
+    const { database, archiveUrl, onFound } = this.#options
+    if (!database.stats().encryption.isEncrypted) return
+    this.#timer = setInterval(() => this.#refresh(), tickMs).unref()
+    this.#leftovers = await leftoversOf(database.path).then(
+      (found) => found.flatMap((one) => (one.isPlain ? one.path : [])),
+      () => [database.path]
+    )
+    for (const path of this.#leftovers) onFound(`${path} has data in plain text. Remove it if you do not need it.`)
+    for (const place of [join(database.path, 'backup'), ...backupDirs, archiveUrl]) if (place) this.#expire(place)
+    this.#refresh()
+    await Promise.all([...this.#places].map(([name, { listing }]) => (isInBucket(name) ? undefined : listing)))
+  }
 
-  /** Never rejects. A directory whose folders cannot be read counts as plain. */
-  async look(backupDir: string): Promise<void> {
-    const { path } = this.#database
-    try {
-      if (!this.#database.stats().encryption.isEncrypted) return
-      const found = (await leftoversOf(path)).flatMap((one) => (one.isPlain ? one.path : []))
-      for (const dir of new Set([join(path, 'backup'), backupDir])) {
-        const listed = isUrl(dir) ? [] : await backups(dir).catch(() => [])
-        if (listed.some(({ error, isEncrypted }) => error === undefined && !isEncrypted)) found.push(dir)
-      }
-      this.#found = found
-    } catch {
-      this.#found = [path]
+  close(): void {
+    clearInterval(this.#timer)
+    this.#timer = undefined
+    this.#closing.abort()
+  }
+
+  readonly list = (): PlainPlaces => {
+    this.#refresh()
+    const inState = (state: Place['state']): string[] =>
+      [...this.#places].flatMap(([name, place]) => (place.state === state ? name : []))
+    const plain = [...this.#leftovers, ...inState('plain')].filter((name) => isUrl(name) || existsSync(name))
+    return { plain, unchecked: inState('unchecked') }
+  }
+
+  /** A backup has ended, and may have pruned the last plain one. */
+  noteBackup(place: string): void {
+    if (this.#timer === undefined || this.#places.get(place)?.state === 'encrypted') return
+    this.#expire(place)
+    this.#refresh()
+  }
+
+  #expire(given: string): void {
+    const name = isUrl(given) ? given.trim().replace(/\/+$/, '') : given
+    // The key of a bucket also protects the copies of a plain database.
+    if (isUrl(name) && this.#options.bucket.encryptionKey !== undefined) return
+    const place = this.#places.get(name)
+    if (place === undefined) this.#places.set(name, { state: 'unchecked', dueAtMs: 0 })
+    else place.dueAtMs = 0
+  }
+
+  #refresh(): void {
+    if (this.#timer === undefined) return
+    const [{ archiveUrl }, archive] = [this.#options, this.#archive()]
+    // Another member may have made that base.
+    const newestBase = `${archive?.url} ${archive?.lastBaseMs}`
+    if (archive !== undefined && newestBase !== this.#newestBase) {
+      // Only the program that has opened the database knows the endpoint and the credentials of its own bucket.
+      if (archiveUrl === undefined && isInBucket(archive.url))
+        this.#places.set(archive.url, { state: 'unchecked', dueAtMs: Number.POSITIVE_INFINITY })
+      else this.#expire(archive.url)
     }
+    this.#newestBase = newestBase
+    for (const [name, place] of this.#places)
+      if (performance.now() >= place.dueAtMs) place.listing ??= this.#look(name, place)
+  }
+
+  #archive(): ArchiveStats | undefined {
+    try {
+      return this.#options.database.stats().archive
+    } catch {
+      // The database was closed, and the server is about to stop.
+      return undefined
+    }
+  }
+
+  async #look(name: string, place: Place): Promise<void> {
+    const { bucket, onFound } = this.#options
+    place.dueAtMs = Number.POSITIVE_INFINITY
+    const state = await encryptionOfCopies(name, { ...(isUrl(name) && bucket), signal: this.#closing.signal }).then(
+      (found) => (found?.hasPlain ? 'plain' : 'encrypted'),
+      () => (place.state === 'plain' ? 'plain' : 'unchecked')
+    )
+    if (state === 'plain' && place.state !== 'plain')
+      onFound(`${name} has copies in plain text. They stay until they are pruned or removed.`)
+    const ms = isInBucket(name) ? pauseMs[state === 'plain' ? 'plainBucket' : 'silentBucket'] : pauseMs.disk
+    if (state !== 'encrypted') place.dueAtMs = Math.min(place.dueAtMs, performance.now() + ms)
+    place.state = state
+    place.listing = undefined
   }
 }

@@ -59,6 +59,7 @@ interface ServerComponents {
   served?: ServedStore
   stalls?: WatchedStalls
   backups?: Backups
+  plainPaths?: PlainPaths
   sharding?: Sharding | undefined
   server?: Server
   console?: ConsoleApi | undefined
@@ -100,7 +101,9 @@ export async function runServer(host: Host): Promise<void> {
     components.stopRequests = await answerRequests(source, (err) =>
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
-    const plainPaths = new PlainPaths(database)
+    const { url: archiveUrl, bucket } = config.archive
+    const plainPaths = new PlainPaths({ database, archiveUrl, bucket, onFound: (sentence) => log.warn(sentence) })
+    components.plainPaths = plainPaths
     components.backups = await openBackups(source, served, config, log, plainPaths)
     const lost = rejectable()
     components.sharding = await shardingOf(components, config, log, lost.reject)
@@ -151,6 +154,7 @@ function checkedConfig({ effective, isEmbedded, log }: Host): ServerConfig {
 
 async function stop(components: ServerComponents): Promise<void> {
   components.stalls?.stop()
+  components.plainPaths?.close()
   await Promise.all([components.server?.stop(), components.backups?.close(), components.stopRequests?.()])
   await components.rest?.close()
   await components.sharding?.close()
@@ -190,7 +194,7 @@ const restrictsClients = ({ auth, tls, server }: ServerConfig, isOpen: boolean):
 
 async function openBackups(
   source: BackupSource,
-  { placeIn }: ServedStore,
+  { placeIn, checkPlace }: ServedStore,
   { backup: { dir, keep, everyMs }, archive, shards }: ServerConfig,
   log: Log,
   plainPaths: PlainPaths
@@ -199,7 +203,7 @@ async function openBackups(
   const onEnd = ({ backup, error, durationMs }: BackupOutcome, place: string): void => {
     if (error === undefined) log.info({ dir: place, ...backup, durationMs }, 'a backup is complete')
     else log.error({ dir: place, why: error }, 'a backup failed')
-    if (plainPaths.list().length > 0) void plainPaths.look(place)
+    plainPaths.noteBackup(place)
   }
   const bucket = isUrl(path) ? archive.bucket : {}
   const backups = await Backups.open({
@@ -207,14 +211,14 @@ async function openBackups(
     dir: path,
     bucket,
     placeIn,
+    checkPlace,
     isShared: shards.etcd.endpoints.length > 0,
     keep,
     everyMs,
     onEnd,
     onWarning: (sentence) => log.warn({ event: 'backup-conflict' }, sentence)
   })
-  await plainPaths.look(backups.status.dir)
-  for (const plain of plainPaths.list()) log.warn(`${plain} has data in plain text. Remove it if you do not need it.`)
+  await plainPaths.start([path, backups.status.dir])
   return backups
 }
 

@@ -11,6 +11,8 @@ import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
 import { groupPlace } from '../cluster/shards/copies/folders.ts'
+import { refusePlainFolder } from '../cluster/shards/copies/plain-folders.ts'
+import type { PlaceCheck } from '../core/backup/backups.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { DatabaseStoreOptions } from '../core/store/stand-alone.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
@@ -25,6 +27,8 @@ export interface ServedStore {
   readonly node?: ClusterNode
   /** Where a member keeps its copies, in a place that shards may share. */
   readonly placeIn?: (place: string) => Promise<string>
+  /** Keeps a group without a key from beginning a folder among encrypted ones. */
+  readonly checkPlace?: PlaceCheck
   /** Rejects after an error that ends the store, so that the server has to stop. */
   readonly failed: Promise<never>
   /** Transfers leadership to another member if this one leads and another can take over. */
@@ -123,9 +127,17 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard, key) : undefined
   const checkData = () => refuseUnassigned(directory, key)
   let placeIn = async (place: string): Promise<string> => place
+  const checkPlace: PlaceCheck = async (place, folder, access) => {
+    if (key.encryptionKey === undefined && (mayBeShard || folder !== place))
+      await refusePlainFolder(directory, place, folder, access)
+  }
   const onOpen: NodeOptions['onOpen'] = ({ database, identity, archiver }) => {
     placeIn = groupPlace(database, identity.clusterId, mayBeShard)
-    if (archive !== undefined) archiver?.locate(() => placeIn(archive.url))
+    if (archive === undefined) return
+    archiver?.locate(
+      () => placeIn(archive.url),
+      (url, signal) => checkPlace(archive.url, url, { ...config.archive.bucket, signal })
+    )
   }
   const engine = { ...options.engine, ...(archive && { archive }) }
   try {
@@ -138,6 +150,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
       node,
       events,
       placeIn,
+      checkPlace,
       database: store.database,
       failed,
       handOver: () => uploadRest(store.database).then(() => node.handOver()),

@@ -4,6 +4,7 @@ import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
 import { openBucket } from '../../../lib/internal/tools.ts'
 import { spanText } from '../local/bucket.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
+import { placeFindings } from './copies.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 
 /** Rejects if the URL or an option is invalid. */
@@ -19,5 +20,7 @@ export async function bucketFindings(url: string, options: BucketOptions): Promi
     (spans) => (spans.length === 0 ? [empty] : spans.map((span) => well('archive', spanText(span)))),
     (error: unknown) => [codeOf(error) === 'VARVE_NOT_FOUND' ? empty : bad('archive', messageOf(error))]
   )
-  return [await writes.finally(() => bucket.close()), ...(await archive)]
+  // The check of the archive reports why it cannot be read.
+  const encryption = placeFindings(url, options).catch(() => [])
+  return [await writes.finally(() => bucket.close()), ...(await archive), ...(await encryption)]
 }

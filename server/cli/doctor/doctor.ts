@@ -1,6 +1,6 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
 // file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve,
-// or a bucket. With the configuration of a server, it checks its data directory, its shards and its etcd.
+// or a bucket. With the configuration of a server, it checks its data directory, its copies, its shards and its etcd.
 import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Command, InvalidArgumentError, Option } from 'commander'
@@ -101,12 +101,14 @@ async function checkDirectory(dir: string, flags: DoctorFlags, shardFile?: strin
 async function checkConfigured(file: string, flags: DoctorFlags): Promise<Result> {
   const { config } = await effectiveConfig(file, { opensSecrets: true, secretsOf: 'shards' })
   const { etcdFindings } = await import('./etcd.ts')
+  const { configuredCopyFindings } = await import('./copies.ts')
   const result = await checkDirectory(
     config.storage.dataDir,
     flags,
     config.shards.etcd.endpoints.length > 0 ? file : undefined
   )
-  return { ...result, findings: [...result.findings, ...(await etcdFindings(config.shards.etcd))] }
+  const others = [await configuredCopyFindings(file, config), await etcdFindings(config.shards.etcd)]
+  return { ...result, findings: [...result.findings, ...others.flat()] }
 }
 
 async function checkBucket(url: string, flags: DoctorFlags): Promise<Result> {

@@ -9,6 +9,7 @@ import {
   type BucketOptions,
   backups,
   type Database,
+  type ListBackupsOptions,
   pruneBackups
 } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
@@ -22,6 +23,9 @@ export interface BackupSource {
   catchUp(): Promise<unknown>
 }
 
+/** `folder` is the place of this server in the configured `dir`. */
+export type PlaceCheck = (dir: string, folder: string, options: ListBackupsOptions) => Promise<void>
+
 export interface BackupsOptions {
   readonly source: BackupSource
   /** A path, or the URL of a bucket. */
@@ -29,6 +33,8 @@ export interface BackupsOptions {
   readonly bucket?: BucketOptions
   /** Where in `dir` the next backup goes. Default: into `dir` itself. */
   readonly placeIn?: ((dir: string) => Promise<string>) | undefined
+  /** Rejects if no backup may be written to that place. */
+  readonly checkPlace?: PlaceCheck | undefined
   /** Other groups may write into `dir` itself, so only the backups of this database are removed there. */
   readonly isShared?: boolean
   /** The number of backups that stay after each new one. */
@@ -181,10 +187,11 @@ export class Backups {
   }
 
   async #copy(isFull: boolean, abort: AbortController): Promise<Backup> {
-    const { source, dir: root, bucket, placeIn } = this.#options
+    const { source, dir: root, bucket, placeIn, checkPlace } = this.#options
     await source.catchUp()
     const dir = (await placeIn?.(root)) ?? root
     this.#update({ dir })
+    await checkPlace?.(root, dir, { ...bucket, signal: abort.signal })
     await checkSpace(source, dir)
     const onProgress = (done: number, total: number): void => {
       this.#update({ running: { done, total } })

@@ -14,6 +14,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, onAbort } from '../../../lib/internal/base.ts'
 import { afterChange } from '../../../lib/internal/store.ts'
+import { decryptedName } from '../../../lib/internal/tools.ts'
 import type { BackupSource } from './backups.ts'
 
 const pollMs = 250
@@ -118,6 +119,8 @@ async function answer(source: BackupSource, path: string, signal: AbortSignal): 
     await source.database.checkpoint(path, { signal })
     // A backup names the database that it was made of.
     await copyFile(join(source.database.path, 'IDENTITY'), join(path, 'IDENTITY'))
+    const decrypted = join(source.database.path, decryptedName)
+    if (existsSync(decrypted)) await copyFile(decrypted, join(path, decryptedName))
   } catch (error) {
     fault = messageOf(error)
   }

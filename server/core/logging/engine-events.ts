@@ -33,11 +33,13 @@ export function logEngineEvents(database: Emitter, log: Log): () => void {
 }
 
 function logArchiveError(detail: unknown, log: Log): void {
-  const { code, message: why } = (detail as { readonly error: NodeJS.ErrnoException }).error
+  const { code, key, message: why } = (detail as { readonly error: NodeJS.ErrnoException & { key?: string } }).error
   if (code === 'VARVE_ARCHIVE_CONFLICT') log.error({ event: 'archive-conflict', why }, 'the archive has another writer')
   else if (code === 'VARVE_HISTORY_GONE') log.error({ event: 'archive-gap', why }, 'the archive has a gap')
   else if (code === 'VARVE_CORRUPTION')
     log.error({ event: 'archive-damaged', why }, 'a file that the archive needs is damaged')
+  else if (code === 'VARVE_ENCRYPTION_KEY' && key === 'storage')
+    log.error({ event: 'archive-lacks-key', why }, 'the archive is encrypted, and this node has no key')
   else log.error({ event: 'archive-failed', why }, 'an upload to the archive failed')
 }
 

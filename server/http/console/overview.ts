@@ -43,8 +43,8 @@ export function overviewOf(server: ServerView, access: Access): object {
 function archiveOf(server: ServerView, access: Access): object | undefined {
   const archive = server.engineStats()?.archive
   if (archive === undefined || canRun(access, backupStatus)) return archive
-  const { state, lagMs, failures, gaps, bytes, lastBaseMs } = archive
-  return { state, lagMs, failures, gaps, bytes, lastBaseMs }
+  const { state, lagMs, lacksKey, failures, gaps, bytes, lastBaseMs } = archive
+  return { state, lagMs, lacksKey, failures, gaps, bytes, lastBaseMs }
 }
 
 const membersOf = (cluster: ServedCluster, access: Access): object[] =>

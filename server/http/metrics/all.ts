@@ -5,6 +5,7 @@ import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { ClusterEvents } from '../../base/topology/events.ts'
 import { type ClusterView, leaderOf } from '../../base/topology/view.ts'
 import type { BackupStatus } from '../../core/backup/backups.ts'
+import type { PlainPlaces } from '../../core/commands/base/caller.ts'
 import { type ClusterFigures, exposeCluster, exposeEvents, exposeShards } from './cluster.ts'
 import { exposeEngine } from './engine.ts'
 import { Exposition } from './exposition.ts'
@@ -26,8 +27,7 @@ export interface MetricSources {
   /** What a starting server waits for. */
   readonly waiting?: () => string
   readonly backups?: BackupStatus | undefined
-  /** The folders of an encrypted server that have data in plain text. */
-  readonly plainPaths?: (() => readonly string[]) | undefined
+  readonly plainPaths?: (() => PlainPlaces) | undefined
   readonly process: ProcessMetrics
   readonly nodeId: number
   readonly version: string
@@ -64,14 +64,14 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   return to.text
 }
 
-/** `plainPaths` is undefined while the server is starting. */
-function exposeEncryption(to: Exposition, { encryption }: Stats, plainPaths: readonly string[] | undefined): void {
+/** `places` is undefined while the server is starting. */
+function exposeEncryption(to: Exposition, { encryption }: Stats, places: PlainPlaces | undefined): void {
   to.gauge('varve_storage_encrypted', 'Whether the database is encrypted.', encryption.isEncrypted ? 1 : 0)
-  if (plainPaths === undefined) return
+  if (places === undefined) return
   to.gauge(
     'varve_storage_all_files_encrypted',
-    'Whether the database, the files that were set aside and the backups on disk are all encrypted.',
-    encryption.isEncrypted && plainPaths.length === 0 ? 1 : 0
+    'Whether the database, the files that were set aside, the backups and the archive are all known to be encrypted.',
+    encryption.isEncrypted && places.plain.length + places.unchecked.length === 0 ? 1 : 0
   )
 }
 

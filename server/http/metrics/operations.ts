@@ -34,6 +34,11 @@ export function exposeArchive(to: Exposition, archive: ArchiveStats): void {
     'The age of the oldest write that is not uploaded; 0 on followers.',
     lagMs / 1000
   )
+  to.gauge(
+    'varve_archive_lacks_key',
+    'Whether the archive is encrypted and this node has no key, so that it cannot upload.',
+    archive.lacksKey ? 1 : 0
+  )
   to.counter('varve_archive_failures_total', 'Uploads that failed.', failures)
   to.counter('varve_archive_gaps_total', 'How often the log was removed before it was uploaded.', gaps)
   to.counter('varve_archive_losses_total', 'How often an object was found missing, truncated or cold.', losses)

@@ -182,6 +182,20 @@ tests:
               summary: "The archive of varve1:9080 has another writer, so this node uploads nothing."
               description: "Stop one of them, or give it another archive.url."
 
+  - name: a member without the key of its archive
+    interval: 1m
+    input_series:
+      - { series: 'varve_archive_lacks_key{job="varve", instance="varve1:9080"}', values: "0 1 0" }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: VarveArchiveLacksKey
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve, instance: "varve1:9080" }
+            exp_annotations:
+              summary: "varve1:9080 has no key, so it cannot upload to its encrypted archive."
+              description: "Stop it, run npx --no-install varve encrypt on its directory, and set storage.encryption_key_file."
+      - { eval_time: 2m, alertname: VarveArchiveLacksKey, exp_alerts: [] }
+
   - name: a member without an archive comes to lead
     interval: 1m
     input_series:

@@ -3,7 +3,7 @@ import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { open } from '../../../lib/index.ts'
+import { open, rewrite } from '../../../lib/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { archiveVariables } from '../../server/support/archive.ts'
 import { callOnce } from '../../server/support/decoding-client.ts'
@@ -48,7 +48,7 @@ test.runIf(skipUnless(...needsShell))('the steps of the page undo a FLUSHALL', a
 
   const metrics = await (await fetch(/http:\S+\/metrics/.exec(second.output)?.[0] ?? '')).text()
   const names = `${metrics}${await callOnce(second, 'INFO')}`.match(/(?<=^varve_archive_)\w+|^archive_\w+/gm) ?? []
-  expect(new Set(names).size).toBe(16)
+  expect(new Set(names).size).toBe(18)
   expect(names.filter((name) => !page.text.includes(`\`${name}\``))).toEqual([])
 })
 
@@ -116,6 +116,22 @@ if (isLong) {
       await prometheus.raises(['VarveArchiveConflict'], () =>
         startAlone(archiveVariables(s3)).then(() => writeWith(undefined))
       )
+    })
+
+    test('while a member lacks the key of its archive', async () => {
+      const { cluster, members, httpPorts } = await startCluster()
+      const prometheus = await Prometheus.start(httpPorts)
+      const [member, key] = [members[2], '1a'.repeat(32)]
+      await cluster.kill(member)
+      await rewrite(member.directory, { newEncryptionKey: key })
+      cluster.configure(member, (text) => text.replace(/^storage: \{/m, `storage: { encryption_key: "${key}",`))
+      await cluster.restart(member)
+      const transfer = async () =>
+        run(['cluster', 'transfer', '3', '--host', '127.0.0.1', '--port', String((await cluster.leader()).port)])
+      await prometheus.raises(['VarveArchiveLacksKey'], async () => {
+        await expect.poll(transfer, patiently).toMatchObject({ code: 0 })
+        await expect.poll(() => callOnce(member, 'SET', 'a', '1'), patiently).toBe('OK')
+      })
     })
 
     test('while a member without an archive leads', async () => {

@@ -232,6 +232,12 @@ export class Caller implements Subscriber, ObservedClient {
   }
 }
 
+/** The folders and URLs of an encrypted server that have data in plain text, and those that could not be read yet. */
+export interface PlainPlaces {
+  readonly plain: readonly string[]
+  readonly unchecked: readonly string[]
+}
+
 export interface ServerView {
   readonly nodeId: number
   /** A random id of this process. */
@@ -249,8 +255,7 @@ export interface ServerView {
   /** The time for commands in place of that of the store, while an import replays the log of Redis. */
   readonly loadingMs?: number | undefined
   readonly stalls?: { readonly reason: string | undefined } | undefined
-  /** The folders of an encrypted server that have data in plain text. */
-  readonly plainPaths?: (() => readonly string[]) | undefined
+  readonly plainPaths?: (() => PlainPlaces) | undefined
   readonly clients: ReadonlyMap<number, Caller>
   readonly commands: ReadonlyMap<string, CommandDescription>
   readonly broker: Broker

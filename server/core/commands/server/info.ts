@@ -11,7 +11,7 @@ import type { Reply } from '../../../base/protocol/reply.ts'
 import { readsAllKeys } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
-import type { Caller, ServerView } from '../base/caller.ts'
+import type { Caller, PlainPlaces, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { knownWords, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { backupFields } from './backup.ts'
@@ -91,10 +91,14 @@ function percentileOf({ durations }: Readonly<Tally>, percent: number): number {
   return 2 ** (durations.length - 1)
 }
 
-const encryptionFields = ({ encryption: { isEncrypted }, archive }: Stats, plainPaths: readonly string[]): Fields => [
+const numbered = (name: string, texts: readonly string[] = []): Fields =>
+  texts.map((text, i) => [`${name}${i}`, text.replace(/\p{Cc}/gu, ' ')])
+
+const encryptionFields = ({ encryption: { isEncrypted }, archive }: Stats, places: PlainPlaces | undefined): Fields => [
   ['encrypted', isEncrypted ? 1 : 0],
-  ['all_files_encrypted', isEncrypted && plainPaths.length === 0 ? 1 : 0],
-  ...plainPaths.map((path, i) => [`plain_path${i}`, path.replace(/\p{Cc}/gu, ' ')] as const),
+  ['all_files_encrypted', isEncrypted && !places?.plain.length && !places?.unchecked.length ? 1 : 0],
+  ...numbered('plain_path', places?.plain),
+  ...numbered('unchecked_path', places?.unchecked),
   ...(archive?.needsOtherKey ? [['archive_needs_other_key', 1] as const] : [])
 ]
 
@@ -118,8 +122,8 @@ function engine(view: ServerView): Fields {
   return [
     ...node,
     ['health', health],
-    ...(stats.stoppedWork ?? []).map((reason, i) => [`stopped_work${i}`, reason.replace(/\p{Cc}/gu, ' ')] as const),
-    ...encryptionFields(stats, view.plainPaths?.() ?? []),
+    ...numbered('stopped_work', stats.stoppedWork),
+    ...encryptionFields(stats, view.plainPaths?.()),
     ['disk_free_bytes', disk.freeBytes ?? ''],
     ['log_last_sequence', log.lastSequence],
     ['log_synced_index', log.syncedIndex],
@@ -154,6 +158,7 @@ function archiveFields(archive: ArchiveStats | undefined): Fields {
     ['archive_failures', archive.failures],
     ['archive_gaps', archive.gaps],
     ['archive_losses', archive.losses ?? 0],
+    ['archive_lacks_key', archive.lacksKey ? 1 : 0],
     ['archive_last_base_time', Math.floor((archive.lastBaseMs ?? 0) / 1000)]
   ]
 }

@@ -12,17 +12,20 @@ const stateTexts = {
   standby: 'The leader uploads to the archive.'
 }
 
+const lacksKeyText = 'The archive is encrypted and this node has no key, so it cannot upload.'
+
 /** A few words for the tile of the health; undefined if nothing is wrong. */
-export function archiveFault({ state, lagMs } = {}) {
+export function archiveFault({ state, lagMs, lacksKey } = {}) {
+  if (lacksKey) return 'This node lacks the key for its archive'
   if (state === 'conflict') return 'The archive has another writer'
   if (lagMs > lagMsMax) return `The archive is ${period(lagMs)} behind`
   return state === 'failing' ? 'Uploads to the archive fail' : undefined
 }
 
-function stateOf({ state, lagMs, error = '' }) {
+function stateOf({ state, lagMs, lacksKey, error = '' }) {
   if (state === 'ok' && lagMs === 0) return 'The archive has all writes.'
   const lag = lagMs > 0 ? `The oldest write that is not uploaded is ${period(lagMs)} old.` : ''
-  return [stateTexts[state], lag, error].filter(Boolean).join(' ')
+  return [lacksKey ? lacksKeyText : stateTexts[state], lag, error].filter(Boolean).join(' ')
 }
 
 function noteOf({ url, lastBaseMs, bytes, failures, gaps }, nowMs) {
