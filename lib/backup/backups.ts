@@ -2,7 +2,15 @@
 
 import { storedKey } from '../bytes/codec.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
-import { listAny, pruneAny, restoreAny, spansOfAny, verifyAny } from './archive/calls.ts'
+import {
+  type CopiesEncryption,
+  encryptionOfAny,
+  listAny,
+  pruneAny,
+  restoreAny,
+  spansOfAny,
+  verifyAny
+} from './archive/calls.ts'
 import type { ArchiveSpan } from './archive/types.ts'
 import type {
   BackupInfo,
@@ -12,6 +20,8 @@ import type {
   VerifiedBackup,
   VerifyBackupOptions
 } from './copies/backups.ts'
+import { withDisk } from './copies/environment.ts'
+import { refusePlainCopy } from './copies/plain-copies.ts'
 import type { Restored, RestoreOptions } from './copies/restore.ts'
 
 /**
@@ -38,6 +48,16 @@ export async function restoreSystemRecord(
   options: RestoreOptions
 ): Promise<Restored> {
   return restoreAny(dest, directory, options, storedKey(systemSpace, Buffer.from(key)))
+}
+
+/** Resolves to undefined if the place has no readable copy. @internal */
+export function encryptionOfCopies(dest: string, options: ListBackupsOptions): Promise<CopiesEncryption | undefined> {
+  return encryptionOfAny(dest, options)
+}
+
+/** `refusePlainCopy` for the directory of a database without a key. @internal */
+export function refusePlainCopyOf(directory: string, place: string): Promise<void> {
+  return withDisk((disk) => refusePlainCopy({ disk, directory: disk.absolute(directory) }, place))
 }
 
 /**

@@ -5,13 +5,12 @@ import { join } from 'node:path'
 import type { ArchiveStats, BucketOptions, Database } from '../../lib/index.ts'
 import { isUrl } from '../../lib/internal/base.ts'
 import { encryptionOfCopies, leftoversOf } from '../../lib/internal/tools.ts'
-import type { PlainPlaces } from '../core/commands/base/caller.ts'
+import type { PlainPlaces } from '../core/backup/backups.ts'
 
 export interface PlainPathsOptions {
   readonly database: Pick<Database, 'path' | 'stats'>
-  /** The configured archive. A shard writes to a folder in it. */
-  readonly archiveUrl: string | undefined
-  readonly bucket: BucketOptions
+  /** The configured archive. A shard writes to a folder in it. Its bucket is also that of the backups. */
+  readonly archive: { readonly url: string | undefined; readonly bucket: BucketOptions }
   readonly onFound: (sentence: string) => void
 }
 
@@ -42,7 +41,7 @@ export class PlainPaths {
 
   /** Does not wait for buckets, and never rejects. A directory whose folders cannot be read counts as plain. */
   async start(backupDirs: readonly string[]): Promise<void> {
-    const { database, archiveUrl, onFound } = this.#options
+    const { database, archive, onFound } = this.#options
     if (!database.stats().encryption.isEncrypted) return
     this.#timer = setInterval(() => this.#refresh(), tickMs).unref()
     this.#leftovers = await leftoversOf(database.path).then(
@@ -50,7 +49,7 @@ export class PlainPaths {
       () => [database.path]
     )
     for (const path of this.#leftovers) onFound(`${path} has data in plain text. Remove it if you do not need it.`)
-    for (const place of [join(database.path, 'backup'), ...backupDirs, archiveUrl]) if (place) this.#expire(place)
+    for (const place of [join(database.path, 'backup'), ...backupDirs, archive.url]) if (place) this.#expire(place)
     this.#refresh()
     await Promise.all([...this.#places].map(([name, { listing }]) => (isInBucket(name) ? undefined : listing)))
   }
@@ -79,7 +78,7 @@ export class PlainPaths {
   #expire(given: string): void {
     const name = isUrl(given) ? given.trim().replace(/\/+$/, '') : given
     // The key of a bucket also protects the copies of a plain database.
-    if (isUrl(name) && this.#options.bucket.encryptionKey !== undefined) return
+    if (isUrl(name) && this.#options.archive.bucket.encryptionKey !== undefined) return
     const place = this.#places.get(name)
     if (place === undefined) this.#places.set(name, { state: 'unchecked', dueAtMs: 0 })
     else place.dueAtMs = 0
@@ -87,12 +86,12 @@ export class PlainPaths {
 
   #refresh(): void {
     if (this.#timer === undefined) return
-    const [{ archiveUrl }, archive] = [this.#options, this.#archive()]
+    const archive = this.#archive()
     // Another member may have made that base.
     const newestBase = `${archive?.url} ${archive?.lastBaseMs}`
     if (archive !== undefined && newestBase !== this.#newestBase) {
       // Only the program that has opened the database knows the endpoint and the credentials of its own bucket.
-      if (archiveUrl === undefined && isInBucket(archive.url))
+      if (this.#options.archive.url === undefined && isInBucket(archive.url))
         this.#places.set(archive.url, { state: 'unchecked', dueAtMs: Number.POSITIVE_INFINITY })
       else this.#expire(archive.url)
     }
@@ -111,9 +110,10 @@ export class PlainPaths {
   }
 
   async #look(name: string, place: Place): Promise<void> {
-    const { bucket, onFound } = this.#options
+    const { archive, onFound } = this.#options
     place.dueAtMs = Number.POSITIVE_INFINITY
-    const state = await encryptionOfCopies(name, { ...(isUrl(name) && bucket), signal: this.#closing.signal }).then(
+    const options = { ...(isUrl(name) && archive.bucket), signal: this.#closing.signal }
+    const state = await encryptionOfCopies(name, options).then(
       (found) => (found?.hasPlain ? 'plain' : 'encrypted'),
       () => (place.state === 'plain' ? 'plain' : 'unchecked')
     )

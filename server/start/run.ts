@@ -101,10 +101,8 @@ export async function runServer(host: Host): Promise<void> {
     components.stopRequests = await answerRequests(source, (err) =>
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
-    const { url: archiveUrl, bucket } = config.archive
-    const plainPaths = new PlainPaths({ database, archiveUrl, bucket, onFound: (sentence) => log.warn(sentence) })
-    components.plainPaths = plainPaths
-    components.backups = await openBackups(source, served, config, log, plainPaths)
+    components.plainPaths = new PlainPaths({ archive: config.archive, database, onFound: (text) => log.warn(text) })
+    components.backups = await openBackups(source, served, config, log, components.plainPaths)
     const lost = rejectable()
     components.sharding = await shardingOf(components, config, log, lost.reject)
     if (components.sharding) await untilAborted(Promise.race([lost.promise, components.sharding.ready]), signal)
@@ -114,7 +112,7 @@ export async function runServer(host: Host): Promise<void> {
       users,
       backups: components.backups,
       stalls: components.stalls,
-      plainPaths: plainPaths.list,
+      plainPaths: components.plainPaths.list,
       configFile,
       ...(onShutdown && { onShutdown })
     }

@@ -125,8 +125,8 @@ export interface CopiesEncryption {
   readonly hasPlain: boolean
 }
 
-/** Judges the backups, and both ends of an archive's log. Resolves to undefined if the place has no readable copy. */
-export async function encryptionOfCopies(
+/** Judges the backups, and both ends of an archive's log. */
+export async function encryptionOfAny(
   dest: string,
   options: ListBackupsOptions
 ): Promise<CopiesEncryption | undefined> {

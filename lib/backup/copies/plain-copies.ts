@@ -3,7 +3,6 @@
 
 import { keyError } from '../../base/errors.ts'
 import { wasDecrypted } from '../../disk/decryption.ts'
-import { withDisk } from './environment.ts'
 import type { CopySource } from './source.ts'
 
 const refusal =
@@ -18,7 +17,3 @@ export async function refusePlainCopy(
 ): Promise<void> {
   if (disk.key === undefined && !(await wasDecrypted(disk, directory))) throw keyError(place, refusal)
 }
-
-/** The same for the directory of a database without a key. */
-export const refusePlainCopyOf = (directory: string, place: string): Promise<void> =>
-  withDisk((disk) => refusePlainCopy({ disk, directory: disk.absolute(directory) }, place))

@@ -71,6 +71,12 @@ export interface BackupStatus {
   readonly failures: number
 }
 
+/** The folders and URLs of an encrypted server that have data in plain text, and those that could not be read yet. */
+export interface PlainPlaces {
+  readonly plain: readonly string[]
+  readonly unchecked: readonly string[]
+}
+
 export interface BackupRun {
   readonly run: number
   /** Never rejects. */

@@ -14,7 +14,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, onAbort } from '../../../lib/internal/base.ts'
 import { afterChange } from '../../../lib/internal/store.ts'
-import { decryptedName } from '../../../lib/internal/tools.ts'
 import type { BackupSource } from './backups.ts'
 
 const pollMs = 250
@@ -119,8 +118,9 @@ async function answer(source: BackupSource, path: string, signal: AbortSignal): 
     await source.database.checkpoint(path, { signal })
     // A backup names the database that it was made of.
     await copyFile(join(source.database.path, 'IDENTITY'), join(path, 'IDENTITY'))
-    const decrypted = join(source.database.path, decryptedName)
-    if (existsSync(decrypted)) await copyFile(decrypted, join(path, decryptedName))
+    // It may also be plain beside encrypted ones, if that database was decrypted.
+    const decrypted = join(source.database.path, 'DECRYPTED')
+    if (existsSync(decrypted)) await copyFile(decrypted, join(path, 'DECRYPTED'))
   } catch (error) {
     fault = messageOf(error)
   }

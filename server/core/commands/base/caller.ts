@@ -11,7 +11,7 @@ import type { ShardsView } from '../../../base/topology/shards/view.ts'
 import type { ClusterView } from '../../../base/topology/view.ts'
 import { type Access, noAccess } from '../../auth/access.ts'
 import { type Identity, loginFault, type Users } from '../../auth/users.ts'
-import type { Backups } from '../../backup/backups.ts'
+import type { Backups, PlainPlaces } from '../../backup/backups.ts'
 import type { Scripts } from '../../lua/scripts.ts'
 import type { Activity } from '../../services/activity.ts'
 import type { CursorTable } from '../../services/cursors.ts'
@@ -230,12 +230,6 @@ export class Caller implements Subscriber, ObservedClient {
     this.watched.clear()
     void this.keptSnapshot?.close()
   }
-}
-
-/** The folders and URLs of an encrypted server that have data in plain text, and those that could not be read yet. */
-export interface PlainPlaces {
-  readonly plain: readonly string[]
-  readonly unchecked: readonly string[]
 }
 
 export interface ServerView {
