@@ -55,7 +55,9 @@ function printStatus(state: ClusterState): void {
   for (const line of alignedRows(rows)) print(line)
   const plain = members.filter(({ encrypted }) => encrypted === false).map(({ name }) => name)
   if (hasEncrypted && plain.length > 0)
-    print(`mixed encryption: stop ${plain.join(', ')} in turn, run "npx --no-install varve encrypt", and set the key`)
+    print(
+      `mixed encryption: plain data on ${plain.join(', ')}; stop one such member at a time, run "npx --no-install varve encrypt", and set its key`
+    )
   for (const { member, as, expires } of tokens) print(`unused join token for ${member} (${as}), valid until ${expires}`)
   if (version !== undefined && members.some((member) => (member.version ?? 0) > version)) {
     const older = members.filter((member) => (member.version ?? 0) <= version).map(({ name }) => name)

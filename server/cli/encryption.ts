@@ -80,6 +80,7 @@ export const decryptCommand = (): Command =>
       tidied(dir, {}, await rewrite(dir, { ...options, ...old, newEncryptionKey: null }))
     )
     if (done) report(done, flags, `${dir} is plain: ${sizeOf(done)}`, keepOldKey)
+    if (done) say('This database may write plain copies to backups and archives that are encrypted.')
   })
 
 function newKeyOf({ newKeyFile }: Flags): Buffer {

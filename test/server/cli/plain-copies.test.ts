@@ -106,7 +106,7 @@ test('a server without its key writes no copy, says so everywhere, and continues
   await server.close()
   expect([...findMarks(place, [mark]), ...findMarks(dir, [mark])]).toEqual([])
 
-  expect(await run(['decrypt', path])).toMatchObject({ code: 0 })
+  expect(await run(['decrypt', path])).toMatchObject({ code: 0, stderr: expect.stringContaining('plain copies') })
   expect(await doctor()).not.toMatch(/^\w+ +encryption/m)
   const [other, again] = [scratch(), await start()]
   {
@@ -142,7 +142,7 @@ test('a member without its key serves and is shown, and the next leader uploads 
   await at(first, () => first.database.backupToArchive())
   await expect
     .poll(() => output('cluster', 'status', '--port', first.port))
-    .toMatch(/^1 .* encrypted.*^mixed encryption: stop 3 /ms)
+    .toMatch(/^1 .* encrypted.*^mixed encryption: plain data on 3;/ms)
   expect(await output('cluster', 'status', '--port', first.port)).toMatch(/^3 .* plain/m)
 
   await at(plain, async () => {
