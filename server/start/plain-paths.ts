@@ -24,6 +24,8 @@ interface Place {
 const tickMs = 60_000
 /** The pause between two listings of a place that is plain or has not answered. Those of a bucket cost money. */
 const pauseMs = { disk: 1_000, plainBucket: 600_000, silentBucket: 10_000 } as const
+/** On a disk it lasts at least this many times as long as the listing, so that frequent calls of INFO cause little work. */
+const pauseFactor = 20
 const isInBucket = (place: string): boolean => /^s3:/i.test(place)
 
 export class PlainPaths {
@@ -113,13 +115,16 @@ export class PlainPaths {
     const { archive, onFound } = this.#options
     place.dueAtMs = Number.POSITIVE_INFINITY
     const options = { ...(isUrl(name) && archive.bucket), signal: this.#closing.signal }
+    const beganMs = performance.now()
     const state = await encryptionOfCopies(name, options).then(
       (found) => (found?.hasPlain ? 'plain' : 'encrypted'),
       () => (place.state === 'plain' ? 'plain' : 'unchecked')
     )
     if (state === 'plain' && place.state !== 'plain')
       onFound(`${name} has copies in plain text. They stay until they are pruned or removed.`)
-    const ms = isInBucket(name) ? pauseMs[state === 'plain' ? 'plainBucket' : 'silentBucket'] : pauseMs.disk
+    const ms = isInBucket(name)
+      ? pauseMs[state === 'plain' ? 'plainBucket' : 'silentBucket']
+      : Math.max(pauseMs.disk, pauseFactor * (performance.now() - beganMs))
     if (state !== 'encrypted') place.dueAtMs = Math.min(place.dueAtMs, performance.now() + ms)
     place.state = state
     place.listing = undefined
