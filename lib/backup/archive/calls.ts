@@ -122,20 +122,26 @@ export function listAny(dest: string, options: ListBackupsOptions): Promise<Back
 export interface CopiesEncryption {
   /** Whether the newest copy is encrypted. */
   readonly isEncrypted: boolean
+  /** When the newest copy was made, in milliseconds since 1970. */
+  readonly createdMs: number
   readonly hasPlain: boolean
 }
+
+type Copy = Omit<CopiesEncryption, 'hasPlain'>
 
 /** Judges the backups, and both ends of an archive's log. */
 export async function encryptionOfAny(
   dest: string,
   options: ListBackupsOptions
 ): Promise<CopiesEncryption | undefined> {
-  const ofBackups = (listed: readonly BackupInfo[]): boolean[] =>
-    listed.flatMap(({ error, isEncrypted }) => (error === undefined ? isEncrypted === true : []))
-  const ofArchive = async ({ chain }: Archive): Promise<boolean[]> => {
-    const ofObject = (number: number): Promise<boolean[]> =>
+  const ofBackups = (listed: readonly BackupInfo[]): Copy[] =>
+    listed.flatMap(({ error, isEncrypted = false, createdMs }) =>
+      error === undefined ? { isEncrypted, createdMs } : []
+    )
+  const ofArchive = async ({ chain }: Archive): Promise<Copy[]> => {
+    const ofObject = (number: number): Promise<Copy[]> =>
       chain.read(number).then(
-        ({ link }) => [link.key !== undefined],
+        ({ link }) => [{ isEncrypted: link.key !== undefined, createdMs: link.createdMs }],
         (error: unknown) => (isDamagedOrCold(error) ? [] : Promise.reject(error))
       )
     return [
@@ -144,15 +150,15 @@ export async function encryptionOfAny(
       ...(await ofObject((await chain.findEnd()).number))
     ]
   }
-  const plain = (place: string): Promise<boolean[]> => backupsIn(place, realEnvironment, options).then(ofBackups)
+  const plain = (place: string): Promise<Copy[]> => backupsIn(place, realEnvironment, options).then(ofBackups)
   const oldestFirst = await withDisk((disk) =>
     dispatch(disk, dest, options, { what: 'The listing', plain, archive: ofArchive })
-  ).catch((error: unknown): boolean[] => {
+  ).catch((error: unknown): Copy[] => {
     if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return []
     throw error
   })
-  const isEncrypted = oldestFirst.at(-1)
-  return isEncrypted === undefined ? undefined : { isEncrypted, hasPlain: oldestFirst.includes(false) }
+  const newest = oldestFirst.at(-1)
+  return newest && { ...newest, hasPlain: oldestFirst.some(({ isEncrypted }) => !isEncrypted) }
 }
 
 export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<ArchiveSpan[]> {

@@ -122,9 +122,9 @@ describe('an archive', () => {
 
   test('has plain copies until they are pruned', async () => {
     const { place } = await world()
-    expect(await encryptionOfCopies(place, {})).toEqual({ isEncrypted: true, hasPlain: true })
+    expect(await encryptionOfCopies(place, {})).toMatchObject({ isEncrypted: true, hasPlain: true })
     await pruneBackups(place, { keep: 1 })
-    expect(await encryptionOfCopies(place, {})).toEqual({ isEncrypted: true, hasPlain: false })
+    expect(await encryptionOfCopies(place, {})).toMatchObject({ isEncrypted: true, hasPlain: false })
     expect(await encryptionOfCopies(join(place, 'missing'), {})).toBeUndefined()
   })
 })

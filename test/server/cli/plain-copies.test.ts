@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { backups, open, pruneBackups, restore, rewrite } from '../../../lib/index.ts'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { loadConfig } from '../../../server/base/config/load.ts'
+import { refusePlainFolder } from '../../../server/cluster/shards/copies/plain-folders.ts'
 import { logToLogger } from '../../../server/core/logging/log.ts'
 import { keysAsNames } from '../../../server/start/listen.ts'
 import { runServer, type Serving } from '../../../server/start/run.ts'
@@ -176,6 +177,26 @@ test('a new shard without its key begins no folder beside encrypted ones', async
   for (const root of [place, dir]) rmSync(join(root, `shards-${'c'.repeat(12)}`), { recursive: true })
   await database.flushArchive()
   expect(await callOnce({ port }, 'SAVE')).toBe('OK')
+})
+
+test('the newest copy decides on a new folder, and not those that earlier shards have left', async () => {
+  const [place, path] = [scratch(), scratch()]
+  const folder = (set: string, shard: string) => join(place, `shards-${set.repeat(12)}`, `s-${shard.repeat(12)}`)
+  let nowMs = Date.now()
+  const backUp = async (dest: string, key?: string): Promise<void> => {
+    nowMs += 60_000
+    await using db = await open(scratch(), { encryptionKey: key, clock: () => nowMs })
+    await db.backup(dest)
+  }
+  const check = (dest: string) => refusePlainFolder(path, place, dest, {})
+  const [added, restored] = [folder('c', 'd'), folder('e', 'd')]
+  await refusePlainFolder(path, join(place, 'missing'), join(place, 'missing', 'empty-1'), {})
+  await backUp(place, encryptionKey)
+  await backUp(folder('c', 'a'), encryptionKey)
+  await backUp(folder('c', 'b'))
+  for (const dest of [added, restored]) await check(dest)
+  await backUp(folder('c', 'c'), encryptionKey)
+  for (const dest of [added, restored]) await expect(check(dest)).rejects.toThrow(refusal)
 })
 
 test('the status, the doctor and the list show the plain copies of an archive until they are pruned', async () => {

@@ -1,11 +1,12 @@
-// A group that begins a new folder has no copies of its own that show whether its key was forgotten. So the folders
-// beside it decide: those of its set, or all others in the place if its set has none.
+// A group that begins a new folder has no copies of its own that show whether its key was forgotten. So the newest copy
+// beside it decides: in its set, or in the whole place if its set has none. Older ones do not count, because a folder
+// that a group has left keeps its encryption for ever.
 import { type ListBackupsOptions, VarveError } from '../../../../lib/index.ts'
 import { encryptionOfCopies, refusePlainCopyOf } from '../../../../lib/internal/tools.ts'
 import { below, foldersIn, isSet, isShardFolder } from './folders.ts'
 
 /**
- * Rejects with VARVE_ENCRYPTION_KEY if `folder` would be the first plain one among encrypted copies in `place`.
+ * Rejects with VARVE_ENCRYPTION_KEY if `folder` is new, and the newest copy beside it in `place` is encrypted.
  * REQUIRES: the database in `directory` has no key.
  */
 export async function refusePlainFolder(
@@ -17,9 +18,10 @@ export async function refusePlainFolder(
   if ((await encryptionOfCopies(folder, options)) !== undefined) return
   const sets = (await foldersIn(place, options)).filter(isSet).map((name) => below(place, name))
   const own = sets.filter((set) => folder.startsWith(set))
-  const inSet = await statesOf(await shardsIn(own, options), options)
-  const states = inSet.size > 0 ? inSet : await statesOf([place, ...(await shardsIn(sets, options))], options)
-  for (const [other, isEncrypted] of states) if (isEncrypted) return refusePlainCopyOf(directory, other)
+  const newest =
+    (await newestOf(await shardsIn(own, options), options)) ??
+    (await newestOf([place, ...(await shardsIn(sets, options))], options))
+  if (newest?.isEncrypted) await refusePlainCopyOf(directory, newest.folder)
 }
 
 async function shardsIn(sets: readonly string[], options: ListBackupsOptions): Promise<string[]> {
@@ -29,9 +31,15 @@ async function shardsIn(sets: readonly string[], options: ListBackupsOptions): P
   return folders
 }
 
-/** Whether each folder that has readable copies is encrypted. */
-async function statesOf(folders: readonly string[], options: ListBackupsOptions): Promise<Map<string, boolean>> {
-  const states = new Map<string, boolean>()
+interface Copy {
+  readonly folder: string
+  readonly isEncrypted: boolean
+  readonly createdMs: number
+}
+
+/** Resolves to undefined if no folder has a readable copy. */
+async function newestOf(folders: readonly string[], options: ListBackupsOptions): Promise<Copy | undefined> {
+  let newest: Copy | undefined
   for (const folder of folders) {
     const found = await encryptionOfCopies(folder, options).catch((error: unknown) => {
       const code = error instanceof VarveError ? error.code : undefined
@@ -40,7 +48,7 @@ async function statesOf(folders: readonly string[], options: ListBackupsOptions)
         code === 'VARVE_ENCRYPTION_KEY' ? options.encryptionKey !== undefined : code === 'VARVE_CORRUPTION'
       if (!isHarmless) throw error
     })
-    if (found !== undefined) states.set(folder, found.isEncrypted)
+    if (found && (newest === undefined || found.createdMs > newest.createdMs)) newest = { ...found, folder }
   }
-  return states
+  return newest
 }
