@@ -228,6 +228,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** The names of all existing spaces, sorted by their bytes. The default space has no name and is not included. */
   spaces(): string[] {
     this.components.checkOpen()
+    this.components.writer.drainDeferred()
     return this.components.spaces.names()
   }
 

@@ -22,10 +22,10 @@ import { diskNeeded, isHead, ManyRead, Reader, type RespOutput, tiers } from '..
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import { checkTarget, copyInto, fitting } from '../engine/read/target.ts'
 import { weightOf } from '../engine/read/turn.ts'
-import { blockedAt } from '../engine/write/blocked-writes.ts'
+import type { Target } from '../engine/write/blocked-writes.ts'
 import { never } from '../engine/write/expiry.ts'
 import { firstProvisionalId } from '../engine/write/spaces/space-records.ts'
-import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
+import { checkNotDropped, type KnownSpace, mayBeDelayed } from '../engine/write/spaces/spaces.ts'
 import { limits } from '../options/options.ts'
 import type { Entry, ReadIntoOptions, ReadOptions } from './space-options.ts'
 
@@ -61,7 +61,7 @@ export class PointReads {
     checkNotDropped(this.#space)
   }
 
-  get<Found>(key: unknown, options: AnyReadOptions | undefined): Promise<Found | undefined> {
+  get<Found>(key: unknown, options: AnyReadOptions | undefined, isDue = false): Promise<Found | undefined> {
     try {
       this.#components.checkOpen()
       checkNotDropped(this.#space)
@@ -70,8 +70,10 @@ export class PointReads {
       const snapshot = options?.snapshot
       const sequence = snapshot === undefined ? -1 : snapshot.check()
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-      const blocked = snapshot === undefined ? blockedAt(this.#space, keyed) : undefined
-      if (blocked !== undefined) return blocked.then(() => this.get(key, options))
+      if (mayBeDelayed(this.#space) && snapshot === undefined && !isDue) {
+        const delayed = this.#delay([keyed], (isDue) => this.get<Found>(key, options, isDue))
+        if (delayed !== undefined) return delayed
+      }
       this.#space.usage?.touch(encodedKeyHash(keyed))
       const { writer } = this.#components
       if (writer.drain() !== undefined) {
@@ -85,10 +87,9 @@ export class PointReads {
     }
   }
 
-  // Waits for the writes to the space that wait for the build of a unique index.
-  async #afterBlocked(): Promise<void> {
-    await this.#space.blocked?.last
-    this.checkReadable()
+  /** @see BlockedWrites.delayRead */
+  #delay<Result>(keys: Target['keys'], read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
+    return this.#components.spaces.blocked.delayRead({ space: this.#space, keys }, read)
   }
 
   /** The reader for a snapshot. It differs from the usual one only after all tables were replaced. */
@@ -153,15 +154,17 @@ export class PointReads {
     return entry && toEntry<Found>(keyed, entry as StoredEntry, valueEncoding).value
   }
 
-  getInto(key: unknown, target: Uint8Array, options: AnyIntoOptions | undefined): Promise<number | undefined> {
+  getInto(key: unknown, target: Uint8Array, options: AnyIntoOptions | undefined, isDue = false): Promise<number | undefined> {
     try {
       this.checkReadable()
       const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
       checkTarget(target)
       const snapshot = options?.snapshot
       const { sequence, nowMs } = pointOf(options)
-      const blocked = snapshot === undefined ? blockedAt(this.#space, keyed) : undefined
-      if (blocked !== undefined) return blocked.then(() => this.getInto(key, target, options))
+      if (mayBeDelayed(this.#space) && snapshot === undefined && !isDue) {
+        const delayed = this.#delay([keyed], (isDue) => this.getInto(key, target, options, isDue))
+        if (delayed !== undefined) return delayed
+      }
       this.#space.usage?.touch(encodedKeyHash(keyed))
       const { writer, turn } = this.#components
       const read = (): Promise<number | undefined> => {
@@ -252,7 +255,8 @@ export class PointReads {
     method: string,
     keys: readonly unknown[],
     options: AnyReadOptions | undefined,
-    read: SliceRead<Found>
+    read: SliceRead<Found>,
+    isDue = false
   ): Promise<Found[]> {
     this.checkReadable()
     if (!Array.isArray(keys)) throw invalid(`${method} takes an array of keys, not ${describeType(keys)}.`)
@@ -262,9 +266,11 @@ export class PointReads {
     // The caller may change the array after the call, so it is copied here. The keys of a long array are encoded later.
     const slices = isLong ? slicesOf(keys) : [encodeKeys(keyEncoding, keys)]
     const at = pointOf(options)
-    if (this.#space.blocked !== undefined && at === latest) {
-      const isBlocked = isLong || (slices[0] as (string | Uint8Array)[]).some((key) => blockedAt(this.#space, key))
-      if (isBlocked) await this.#afterBlocked()
+    if (mayBeDelayed(this.#space) && at === latest && !isDue) {
+      const kept = keys.slice()
+      const again = (isDue: boolean): Promise<Found[]> => this.#eachSlice(method, kept, options, read, isDue)
+      const delayed = this.#delay(isLong ? undefined : (slices[0] as (string | Uint8Array)[]), again)
+      if (delayed !== undefined) return delayed
     }
     const { turn, writer } = this.#components
     const waiting = writer.drain()
@@ -317,10 +323,13 @@ export class PointReads {
     return this.#reader.getRespEncoded(keys, respOutput)
   }
 
-  async has(key: unknown, options: AnyReadOptions | undefined): Promise<boolean> {
+  async has(key: unknown, options: AnyReadOptions | undefined, isDue = false): Promise<boolean> {
     this.checkReadable()
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
-    if (options?.snapshot === undefined && blockedAt(this.#space, keyed) !== undefined) await this.#afterBlocked()
+    if (mayBeDelayed(this.#space) && options?.snapshot === undefined && !isDue) {
+      const delayed = this.#delay([keyed], (isDue) => this.has(key, options, isDue))
+      if (delayed !== undefined) return delayed
+    }
     const { sequence, nowMs } = pointOf(options)
     const { writer, turn } = this.#components
     const read = (): Promise<boolean> => {
@@ -351,11 +360,15 @@ export class PointReads {
   async storedEntry(
     key: string | Uint8Array,
     snapshot: Snapshot | undefined,
-    wanted: boolean | 'head'
+    wanted: boolean | 'head',
+    isDue = false
   ): Promise<StoredEntry | undefined> {
     const { writer, time, turn } = this.#components
     this.checkReadable()
-    if (snapshot === undefined && blockedAt(this.#space, key) !== undefined) await this.#afterBlocked()
+    if (snapshot === undefined && mayBeDelayed(this.#space) && !isDue) {
+      const delayed = this.#delay([key], (isDue) => this.storedEntry(key, snapshot, wanted, isDue))
+      if (delayed !== undefined) return delayed
+    }
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const read = (wantsValue = wanted === true): Promise<StoredEntry | undefined> => {
       const { id } = this.#space

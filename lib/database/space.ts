@@ -64,6 +64,7 @@ import type {
 } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
 import { limits } from '../options/options.ts'
+import { clearSome } from './limited-clear.ts'
 import { EntryLoad } from './load.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
@@ -714,22 +715,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     if (limitOf(limit) === Number.MAX_SAFE_INTEGER) {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
     }
-    if (this.knownSpace.blocked !== undefined) await this.knownSpace.blocked.last
-    // An iterator of an attached thread sees only the writes that the owner has answered.
-    if (this.components.settings.attach) await this.components.writer.drain()
-    const scan = this.scan({ start, end }, reverse === true, undefined, true)
-    try {
-      for (let left = limitOf(limit); left > 0; ) {
-        const some = await scan.nextv(Math.min(left, limits.slicedOperations))
-        if (some.length === 0) return
-        await this.#write((batch) => {
-          for (const [key] of some) batch.del(id, key as Buffer)
-        }, sync === true)
-        left -= some.length
-      }
-    } finally {
-      await scan.close()
-    }
+    return clearSome(this.components, this.knownSpace, { start, end }, limitOf(limit), reverse === true, sync === true)
   }
 
   /**

@@ -18,10 +18,9 @@
 // A waiter is a call that waits for an element, such as a pop with `waitMs` (waits.ts). After a write of its key it is
 // served before the next call runs, so that this call cannot take its element.
 import { noBytes, noop } from '../../base/empty.ts'
-import { textOf } from '../../base/key-text.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
-import { blockedAt } from '../../engine/write/blocked-writes.ts'
+import { isWriteBehind, lastWriteOf } from '../../engine/write/blocked-writes.ts'
 import { fetchesMax } from '../../engine/write/decisions.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
@@ -50,6 +49,8 @@ export interface Call {
   readonly begin?: typeof begin | undefined
   /** Only for a call that is sent to the owner of a shared database, and waits there. */
   readonly wait?: WaitLimits
+  /** Only for a blocked write: resolves when the manifest states the format that it needs, or that has failed. */
+  formatted?: Promise<void>
 }
 
 /** The cost of a call in point reads. */
@@ -63,6 +64,12 @@ const fetchesMaxOf = ({ name, items, flags }: CollectionRequest): number =>
 /** This many calls still run at once after the time of a turn is used up. */
 const lateCallsMax = 100
 const resolved = Promise.resolve()
+
+/** Whether the call has to stay behind a blocked write. */
+function isBehind({ kind, space, request: { keys } }: Call): boolean {
+  if (space.blocked === undefined) return false
+  return kind === 'write' ? isWriteBehind({ space, keys }) : lastWriteOf({ space, keys }) !== undefined
+}
 
 export class CollectionCalls {
   readonly waits: LibraryWaits
@@ -217,14 +224,7 @@ export class CollectionCalls {
     return new Promise((resolve, reject) => {
       const call: Call = { kind, space, request, sync, resolve, reject }
       if (more !== undefined) Object.assign(call, more)
-      const { blocked } = space
-      // A call stays behind the blocked writes of its keys. A write also stays behind a blocked put, delete or batch
-      // anywhere in its space, because those keep their order.
-      const isBehind =
-        blocked !== undefined &&
-        ((kind === 'write' && blocked.write !== undefined) ||
-          request.keys.some((key) => blockedAt(space, key) !== undefined))
-      if (isBehind || !this.start(call)) this.#block(call)
+      if (isBehind(call) || !this.start(call)) this.#block(call)
     })
   }
 
@@ -236,17 +236,20 @@ export class CollectionCalls {
       this.#blocked = { calls, ended: blocked.hold(() => this.#startBlocked(calls)) }
     }
     this.#blocked.calls.push(call)
-    blocked.claim(call.space, call.request.keys.map(textOf))
+    blocked.claim({ space: call.space, keys: call.request.keys })
     // The first collection raises the format version. That has to begin within the call, so that a `close` right after
     // it waits for the change. `startLong` reports its error.
-    if (call.kind === 'write') this.context.prepareFormat(formatFor(call.request)).catch(() => undefined)
+    if (call.kind === 'write') call.formatted = this.context.prepareFormat(formatFor(call.request)).catch(noop)
   }
 
   async #startBlocked(calls: readonly Call[]): Promise<void> {
     if (this.#blocked?.calls === calls) this.#blocked = undefined
     for (const call of calls) {
       try {
-        if (!this.start(call)) await this.startLong(call)
+        if (!this.start(call)) {
+          await call.formatted
+          await this.startLong(call)
+        }
       } catch (error) {
         call.reject(error)
       }

@@ -10,7 +10,7 @@
 // 2. A batch is also blocked if it touches a space that has a blocked write. So the writes of a space keep their order.
 // 3. A read of a key waits for the blocked writes and the held work on that key (`blockedAt`).
 // 4. Writes within `pass` are never blocked. Held work writes in this way. So does a decision, which must write at
-//    once, and therefore waits before it reads (decisions.ts).
+//    once, and therefore waits before it reads (`inOrder`).
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'
@@ -26,7 +26,7 @@ export interface Blocked {
   last: Promise<void>
   /** For each key, the last of them that writes it. */
   readonly keys: Map<string, Promise<void>>
-  /** The last of them that deletes a range. */
+  /** The last of them that may write any key, such as the deletion of a range. */
   range: Promise<void> | undefined
   /** The last blocked write. Undefined if there is only held work, which writes of other keys may overtake. */
   write: Promise<void> | undefined
@@ -36,6 +36,15 @@ export interface Blocked {
 export interface Blockable {
   readonly id: number
   blocked: Blocked | undefined
+}
+
+/** What a call concerns whose operations are not known yet. */
+export interface Target {
+  readonly space: Blockable
+  /** Undefined: any key of the space. */
+  readonly keys: readonly (string | Uint8Array)[] | undefined
+  /** It reads these keys, and may write any key of any space. */
+  readonly isOpen?: true
 }
 
 /** The keys of one blocked write, or of held work. */
@@ -116,8 +125,45 @@ export class BlockedWrites {
   }
 
   /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
-  claim(space: Blockable, keys: readonly string[]): void {
-    this.#claim(this.#held?.claims as Claims, space, keys)
+  claim({ space, keys }: Target): void {
+    const blocked = this.#claim(this.#held?.claims as Claims, space, keys?.map(textOfKey) ?? [])
+    if (keys === undefined) blocked.range = blocked.last
+  }
+
+  /** `hold` and `claim` for one call. Resolves to its result. */
+  holdCall<Result>(target: Target, work: () => Promise<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      void this.hold(() => work().then(resolve, reject))
+      this.claim(target)
+    })
+  }
+
+  /**
+   * `write` for a call that reads before it writes. `begin` is called at once, or after the blocked writes and the guards
+   * that concern the target. It has to take its place in the order of the Writer before it returns.
+   */
+  inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
+    if (!this.isActive) return begin()
+    const { space, keys, isOpen } = target
+    const guard = (): Promise<void> | undefined => this.guardOf(isOpen ? undefined : [space])
+    const isBehind = isOpen ? this.#last !== undefined : isWriteBehind(target)
+    if (!isBehind && guard() === undefined) return begin()
+    const claims: Claims = new Map()
+    const answer = this.#block(claims, 1, guard, begin)
+    const blocked = this.#claim(claims, space, keys?.map(textOfKey) ?? [])
+    // A build may take minutes. It must not stop a whole space that has nothing to do with it.
+    if (isOpen && this.guardOf() !== undefined) return answer
+    blocked.write = blocked.last
+    if (isOpen || keys === undefined) blocked.range = blocked.last
+    return answer
+  }
+
+  /**
+   * Returns undefined if a read of the target may begin at once. Otherwise it calls `read` after the earlier writes that
+   * concern it. With `isDue`, that must not ask again, or it would also wait for later writes.
+   */
+  delayRead<Result>(target: Target, read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
+    return lastWriteOf(target)?.then(() => read(true))
   }
 
   /** Runs `work`, whose writes are not blocked. */
@@ -143,12 +189,27 @@ export class BlockedWrites {
     const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
     const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))
     if (guard() === undefined && !isBehind(batch, spaces)) return pass()
+    const claims: Claims = new Map()
+    const written = this.#block(claims, batch.operations, guard, pass)
+    this.#claimBatch(claims, batch, spaces)
+    return written
+  }
+
+  /** Appends a blocked write to the chain. */
+  #block<Result>(
+    claims: Claims,
+    operations: number,
+    guard: () => Promise<void> | undefined,
+    submit: () => Promise<Result>
+  ): Promise<Result> {
     const submitted = Promise.resolve(this.#last).then(async () => {
-      await this.#turn.spend(batch.operations * operationWeight)
+      await this.#turn.spend(operations * operationWeight)
       for (let waiting = guard(); waiting !== undefined; waiting = guard()) await waiting
-      return { written: pass() }
+      // If each caller were answered at once, concurrent loops of writes would never let the chain end.
+      const rest = this.#held === undefined && this.#guards.size === 0 ? this.#last : undefined
+      return { written: submit().finally(() => rest) }
     })
-    this.#note(batch, spaces, submitted)
+    void this.#add(claims, submitted)
     return submitted.then(({ written }) => written)
   }
 
@@ -186,10 +247,9 @@ export class BlockedWrites {
     return space.blocked
   }
 
-  /** Appends a blocked write to the chain, and claims its keys. */
-  #note(batch: Batch, spaces: readonly Blockable[], submitted: Promise<unknown>): void {
-    const claims: Claims = new Map()
-    const last = this.#add(claims, submitted)
+  /** Claims the keys of a batch for the last element of the chain. */
+  #claimBatch(claims: Claims, batch: Batch, spaces: readonly Blockable[]): void {
+    const last = this.#last
     for (const space of spaces) this.#claim(claims, space, []).write = last
     for (const operation of operationsOf(batch.openPayload())) {
       const space = spaces.find(({ id }) => id === operation.space) as Blockable
@@ -217,6 +277,17 @@ function isBehind(batch: Batch, spaces: readonly Blockable[]): boolean {
     if (operation.type === 'deleteRange' || blockedAt(space, operation.key) !== undefined) return true
   }
   return false
+}
+
+/** Whether a write of the target has to wait. Blocked writes keep their order within their space. */
+export const isWriteBehind = (target: Target): boolean =>
+  target.space.blocked?.write !== undefined || lastWriteOf(target) !== undefined
+
+/** `blockedAt` for a target. */
+export function lastWriteOf({ space, keys }: Target): Promise<void> | undefined {
+  if (space.blocked === undefined) return undefined
+  if (keys?.length === 1) return blockedAt(space, keys[0] as string | Uint8Array)
+  return keys?.some((key) => blockedAt(space, key) !== undefined) === false ? undefined : space.blocked.last
 }
 
 /** For a read of a key: resolves when the blocked writes to it have been submitted; undefined if there are none. */

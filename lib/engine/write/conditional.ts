@@ -45,11 +45,6 @@ export interface Increment {
   readonly expiresAtMs: number
 }
 
-interface Decided<Result> {
-  readonly result: Result
-  readonly done?: Promise<void>
-}
-
 export class Conditional {
   readonly #context: ConditionalContext
 
@@ -82,36 +77,30 @@ export class Conditional {
   async #writeIf({ space, key }: SpaceKey, expected: Expected, write: () => Promise<void>): Promise<boolean> {
     const { decisions } = this.#context
     const check = { type: 'key', space: space.id, key, expected } as const
-    return this.#whenWritten(
-      await decisions.run([space], (tier): CacheMiss | Decided<boolean> => {
-        checkNotDropped(space)
-        const failed = decisions.firstFailed([check], tier)
-        if (failed instanceof CacheMiss) return failed
-        return failed === undefined ? { result: true, done: write() } : { result: false }
-      })
-    )
+    return decisions.write({ space, keys: [key] }, (tier) => {
+      checkNotDropped(space)
+      const failed = decisions.firstFailed([check], tier)
+      if (failed instanceof CacheMiss) return failed
+      return failed === undefined ? this.#answer(true, write()) : this.#answer(false)
+    })
   }
 
   /** Adds to the whole number at a key and resolves to the sum. */
   async increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
     checkAddend(increment.by)
-    return this.#whenWritten(
-      await this.#onEntry(place, (entry): Decided<number> => {
-        const { sum, value, expiresAtMs } = incremented(place.key, entry, increment)
-        return { result: sum, done: this.#put(place, value, expiresAtMs, sync) }
-      })
-    )
+    return this.#onEntry(place, (entry) => {
+      const { sum, value, expiresAtMs } = incremented(place.key, entry, increment)
+      return this.#answer(sum, this.#put(place, value, expiresAtMs, sync))
+    })
   }
 
   /** Sets the expiry of an entry (`never`: none). Resolves to whether the entry exists. */
   async expireAt(place: SpaceKey, expiresAtMs: number, sync: boolean): Promise<boolean> {
-    return this.#whenWritten(
-      await this.#onEntry(place, (entry): Decided<boolean> => {
-        const put = entry && touched(entry, expiresAtMs)
-        if (put === undefined) return { result: entry !== undefined }
-        return { result: true, done: this.#put(place, put.value, put.expiresAtMs, sync, put.flags) }
-      })
-    )
+    return this.#onEntry(place, (entry) => {
+      const put = entry && touched(entry, expiresAtMs)
+      if (put === undefined) return this.#answer(entry !== undefined)
+      return this.#answer(true, this.#put(place, put.value, put.expiresAtMs, sync, put.flags))
+    })
   }
 
   /**
@@ -124,23 +113,20 @@ export class Conditional {
     sync: boolean
   ): Promise<Result> {
     const { spaces, decisions, time } = this.#context
-    return this.#whenWritten(
-      await decisions.run(undefined, (tier): CacheMiss | Decided<Result> => {
-        checkNotDropped(space)
-        const nowMs = time.now()
-        const entries = this.#entriesOf(keys, nowMs, tier)
-        if (entries instanceof CacheMiss) return entries
-        const { result, writeTo } = decide(entries, nowMs)
-        if (writeTo === undefined) return { result }
-        return { result, done: encodeApart(writeTo, (each, prepared) => spaces.write(each, sync, prepared)) }
-      })
-    )
+    return decisions.write({ space, keys: keys.map(({ key }) => key), isOpen: true }, (tier) => {
+      checkNotDropped(space)
+      const nowMs = time.now()
+      const entries = this.#entriesOf(keys, nowMs, tier)
+      if (entries instanceof CacheMiss) return entries
+      const { result, writeTo } = decide(entries, nowMs)
+      const done = writeTo && encodeApart(writeTo, (each, prepared) => spaces.write(each, sync, prepared))
+      return this.#answer(result, done)
+    })
   }
 
   // Writes take their own pauses. A loop of calls that write nothing needs them, too.
-  async #whenWritten<Result>({ result, done }: Decided<Result>): Promise<Result> {
-    await (done ?? this.#context.turn.spend(1))
-    return result
+  #answer<Result>(result: Result, done?: Promise<void>): Promise<Result> {
+    return done === undefined ? this.#context.turn.answer(result) : done.then(() => result)
   }
 
   #entriesOf(keys: readonly SpaceKey[], nowMs: number, tier: Tier): (StoredEntry | undefined)[] | CacheMiss {
@@ -170,9 +156,9 @@ export class Conditional {
     }, sync)
   }
 
-  #onEntry<Result>({ space, key }: SpaceKey, decide: (entry: StoredEntry | undefined) => Result): Promise<Result> {
+  #onEntry<Result>({ space, key }: SpaceKey, decide: (entry: StoredEntry | undefined) => Promise<Result>): Promise<Result> {
     const { decisions, entries, time } = this.#context
-    return decisions.run([space], (tier: Tier): CacheMiss | Result => {
+    return decisions.write({ space, keys: [key] }, (tier) => {
       checkNotDropped(space)
       const entry = entries.get(space.id, key, -1, time.now(), tier, true)
       if (entry === diskNeeded) return new CacheMiss(() => entries.getFromDisk(space.id, key, -1, time.now()))

@@ -3,12 +3,15 @@
 // A *decision* is a synchronous function that reads the latest state and writes depending on it. It needs no lock: it
 // runs when all earlier writes are applied, and no other code can write before it returns. For the same reason it
 // cannot wait for the disk. If a block is not in memory, it returns a CacheMiss without having written. The block is
-// then fetched into the cache, and the function runs again from its start. Other writes may happen between two
-// attempts.
+// then fetched into the cache, and the function runs again from its start.
+//
+// A decision that a user has called keeps its place among the other calls while it waits (`write`). Any other one lets
+// later calls pass (`run`).
 
+import { noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
-import type { Blockable, BlockedWrites } from './blocked-writes.ts'
+import type { Blockable, BlockedWrites, Target } from './blocked-writes.ts'
 import type { Check, Checker } from './checks.ts'
 import type { Writer } from './writer.ts'
 
@@ -17,6 +20,12 @@ import type { Writer } from './writer.ts'
  * before they are used.
  */
 export const fetchesMax = 4
+
+/** For at most this many keys, a waiting decision fetches the blocks in advance. */
+const prefetchedKeysMax = 64
+
+/** With `isForced` it must not return a CacheMiss. */
+export type OrderedDecision<Result> = (tier: Tier, isForced: boolean) => Promise<Result> | CacheMiss
 
 export class Decisions {
   readonly #writer: Writer
@@ -53,6 +62,59 @@ export class Decisions {
       const decided = blocked.pass(() => decide(fetches < fetchesMax ? tiers.noWait : tiers.mayBlock))
       if (!(decided instanceof CacheMiss)) return decided
       await decided.fetch()
+    }
+  }
+
+  /**
+   * `run` that keeps the order of calls: later reads and writes wait for the decision, and so does `close`. May throw
+   * instead of rejecting.
+   */
+  write<Result>(target: Target, decide: OrderedDecision<Result>): Promise<Result> {
+    return this.#blocked.inOrder(target, () => {
+      this.#writer.checkOpen()
+      if (this.#writer.drain() !== undefined) return this.#defer(decide, this.#prefetch(target))
+      const decided = this.#blocked.pass(() => decide(tiers.noWait, false))
+      return decided instanceof CacheMiss ? this.#defer(decide, decided.fetch()) : decided
+    })
+  }
+
+  #defer<Result>(decide: OrderedDecision<Result>, first: Promise<unknown> | undefined): Promise<Result> {
+    // The last attempt reads synchronously, and so reports the error of a fetch.
+    let fetching = first?.catch(noop)
+    let fetches = 0
+    const decided = new Promise<Result>((resolve, reject) => {
+      const attempt = (isForced: boolean): Promise<unknown> | undefined => {
+        try {
+          const tier = isForced || ++fetches >= fetchesMax ? tiers.mayBlock : tiers.noWait
+          const outcome = this.#blocked.pass(() => decide(tier, isForced))
+          if (outcome instanceof CacheMiss) return outcome.fetch().catch(noop)
+          resolve(outcome)
+        } catch (error) {
+          reject(error)
+        }
+        return undefined
+      }
+      this.#writer.deferDecision((isForced) => {
+        const waiting = isForced ? undefined : fetching
+        fetching = undefined
+        return waiting ?? attempt(isForced)
+      })
+    })
+    // If each caller were answered at once, concurrent loops of calls would never let the write queue become empty.
+    return decided.finally(() => this.#writer.drain())
+  }
+
+  /** Lets the decisions in the write queue wait for the disk together, instead of one after the other. */
+  #prefetch({ space, keys = [] }: Target): Promise<unknown> | undefined {
+    try {
+      const missing = keys
+        .slice(0, prefetchedKeysMax)
+        .map((key): Check => ({ type: 'key', space: space.id, key, expected: 'present' }))
+        .filter((check) => this.checker.holds(check, tiers.noWait) === diskNeeded)
+      return missing.length === 0 ? undefined : Promise.allSettled(missing.map((check) => this.checker.fetch(check)))
+    } catch {
+      // An earlier write may replace a damaged entry. Otherwise the decision reports it.
+      return undefined
     }
   }
 

@@ -8,9 +8,9 @@
 // - It waits in the write queue (write-queue.ts) if it is so large that a thread has to write it, or if that queue is
 //   not empty.
 //
-// Some writes have to read first: those into a space with indexes, and the calls of collections. If they cannot read at
-// once, they are *deferred*: they take a place in the write queue, and compute their operations when they reach its
-// front.
+// Some writes have to read first: those into a space with indexes, conditional writes, and the calls of collections. If
+// they cannot read at once, they are *deferred*: they take a place in the write queue, and compute their operations when
+// they reach its front.
 //
 // A *synchronous write* applies all earlier writes at once, as a synchronous read does, and is then a record by itself.
 
@@ -41,6 +41,12 @@ const deferredWeight = 8
 const isLarge = ({ operations, payloadBytes }: Batch): boolean =>
   operations > limits.slicedOperations || payloadBytes > limits.slicedBytes
 
+interface FrontDecision {
+  readonly isForced: boolean
+  /** Its last record, if that needs a thread or the disk. It takes over the decision's place in the write queue. */
+  successor: QueuedRecord | undefined
+}
+
 export class Writer {
   readonly #context: WriterContext
   #batch = new Batch()
@@ -60,6 +66,8 @@ export class Writer {
   /** True while the work of `defer` runs. It is at the front of the write queue, so its own writes skip the queue. */
   #isAtFront = false
   #frontBatch: Batch | undefined
+  /** Set while the work of `deferDecision` runs. */
+  #decision: FrontDecision | undefined
   #syncBatch: Batch | undefined
   /**
    * The number of batches that are being filled or completed. Codecs and the functions of indexes run meanwhile, and a
@@ -187,7 +195,7 @@ export class Writer {
       if (full !== undefined && batch.puts > 0) throw full
       if (spaces !== undefined) {
         const completion = new Completion(batch, spaces, this.#context.turn)
-        if (!this.#isAtFront && (completion.prepare(isNext) !== undefined || !isNext))
+        if (this.#mayQueue && (completion.prepare(isNext) !== undefined || !isNext))
           return this.#defer(completion, sync)
         completion.finish()
       }
@@ -205,7 +213,7 @@ export class Writer {
   /** `derivedBatch` that returns when the batch has its durability, or throws. */
   batchSync(each: (batch: Batch) => ReadonlyMap<number, Deriving> | undefined, sync: boolean): void {
     const { health, turn, durability } = this.#context
-    if (this.#unfinished > 0 || this.#isAtFront)
+    if (this.#unfinished > 0 || (this.#isAtFront && this.#decision === undefined))
       throw wouldBlock('A synchronous write was called within another write, by a codec, an index or a listener.')
     this.drainSync()
     const refusal = this.#refusal()
@@ -291,10 +299,38 @@ export class Writer {
     }
     // The queue keeps the old batch. The new one starts small, because many deferred batches may wait at once.
     this.#batch = new Batch(512)
-    this.#queuedSequence = this.#submittedSequence()
-    this.#deferred++
-    this.#recordWriter.track(this.#queue.add(queued))
+    this.#countDeferred()
+    this.#add(queued)
     return result
+  }
+
+  #countDeferred(): void {
+    if (!this.#isAtFront) this.#queuedSequence = this.#submittedSequence()
+    this.#deferred++
+  }
+
+  /** Whether a record may wait for a thread or for the disk. */
+  get #mayQueue(): boolean {
+    return !this.#isAtFront || this.#decision?.isForced === false
+  }
+
+  /** REQUIRES: `#mayQueue`. */
+  #add(queued: QueuedRecord): void {
+    if (this.#decision === undefined) this.#recordWriter.track(this.#queue.add(queued))
+    else {
+      this.#decision.successor = queued
+      // The record may have that batch.
+      this.#frontBatch = undefined
+    }
+  }
+
+  /** Precedes each further read or write of a decision at the front. */
+  #writeSuccessor(): undefined {
+    const decision = this.#decision
+    if (decision?.successor === undefined) return
+    const { successor } = decision
+    decision.successor = undefined
+    successor.writeNow()
   }
 
   /**
@@ -304,13 +340,45 @@ export class Writer {
    */
   defer(work: (isForced: boolean) => Promise<unknown> | undefined): void {
     this.drain()
-    this.#queuedSequence = this.#submittedSequence()
-    this.#deferred++
+    this.#countDeferred()
     const writeNow = (): void => {
       this.#deferred--
       this.#atFront(() => work(true))
     }
     this.#recordWriter.track(this.#queue.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
+  }
+
+  /**
+   * `defer` for work that writes once. It is not called again after it has returned undefined, and its record is written
+   * like any other: a large one on a thread, and one with indexes after its fetches.
+   */
+  deferDecision(work: (isForced: boolean) => Promise<unknown> | undefined): void {
+    this.drain()
+    this.#countDeferred()
+    let decided: FrontDecision | undefined
+    const decide = (isForced: boolean): Promise<unknown> | undefined => {
+      if (decided !== undefined) return undefined
+      const decision: FrontDecision = { isForced, successor: undefined }
+      this.#decision = decision
+      const waiting = this.#atFront(() => work(isForced))
+      this.#decision = undefined
+      if (waiting !== undefined) return waiting
+      decided = decision
+      this.#deferred--
+      return undefined
+    }
+    const queued: QueuedRecord = {
+      weight: deferredWeight,
+      prepare: () => decide(false) ?? decided?.successor?.prepare?.(),
+      get start() {
+        return decided?.successor?.start
+      },
+      writeNow: () => {
+        decide(true)
+        decided?.successor?.writeNow()
+      }
+    }
+    this.#recordWriter.track(this.#queue.add(queued))
   }
 
   /** Deferred work has installed loaded tables, which took this many sequences. They count as one record. */
@@ -353,7 +421,7 @@ export class Writer {
     this.interrupt()
     this.#recordWriter.hasRead = true
     if (this.#record !== undefined) this.#submit()
-    return this.#isAtFront ? undefined : this.#queue.last
+    return this.#isAtFront ? this.#writeSuccessor() : this.#queue.last
   }
 
   /**
@@ -374,6 +442,7 @@ export class Writer {
     this.interrupt()
     this.#recordWriter.hasRead = true
     if (this.#record !== undefined) this.#submit()
+    if (this.#isAtFront) this.#writeSuccessor()
     if (this.#queue.last === undefined || this.#isAtFront) return
     native.waitForWrites(this.#context.engine)
     this.#queue.writeNow()
@@ -461,20 +530,26 @@ export class Writer {
       this.#recordWriter.answer(record)
       return
     }
-    if (this.#isAtFront) this.#queuedSequence += batch.operations
-    if (!this.#isAtFront && (isLarge(batch) || this.#queue.last !== undefined)) this.#enqueue(record, batch)
+    if (this.#isAtFront) this.#submitAtFront(record, batch)
+    else if (isLarge(batch) || this.#queue.last !== undefined) this.#enqueue(record, batch)
+    else this.#recordWriter.write(record, batch)
+  }
+
+  #submitAtFront(record: PendingRecord, batch: Batch): void {
+    this.#writeSuccessor()
+    this.#queuedSequence += batch.operations
+    if (this.#mayQueue && isLarge(batch)) this.#enqueue(record, batch)
     else this.#recordWriter.write(record, batch)
   }
 
   #enqueue(record: PendingRecord, batch: Batch): void {
     this.#batch = new Batch()
-    this.#queuedSequence = this.#submittedSequence() + batch.operations
-    const written = this.#queue.add({
+    if (!this.#isAtFront) this.#queuedSequence = this.#submittedSequence() + batch.operations
+    this.#add({
       weight: batch.operations,
       start: isLarge(batch) ? () => this.#recordWriter.writeOnThread(record, batch) : undefined,
       writeNow: () => this.#recordWriter.write(record, batch)
     })
-    this.#recordWriter.track(written)
   }
 
   /** Refuses all further writes. Returns the error to report to callers. */

@@ -6,6 +6,7 @@ import type { Batch } from '../../bytes/batch.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { StoredEntry } from '../../engine/read/entry.ts'
+import type { Target } from '../../engine/write/blocked-writes.ts'
 import type { Expected } from '../../engine/write/checks.ts'
 import {
   type ConditionalContext,
@@ -36,7 +37,6 @@ export interface OptimisticWrites {
 interface RemoteContext extends ConditionalContext, ExistenceContext, OptimisticWrites {
   readonly spaces: RemoteSpaces
   readonly writer: Writer
-  checkOpen(): void
 }
 
 type Into = (space: KnownSpace) => void
@@ -75,7 +75,6 @@ export function commitRemotely(
 
 export class RemoteConditional implements ConditionalWrites {
   readonly #context: RemoteContext
-  #deciding: Promise<unknown> = Promise.resolve()
 
   constructor(context: RemoteContext) {
     this.#context = context
@@ -104,7 +103,7 @@ export class RemoteConditional implements ConditionalWrites {
     const before = this.#context.snapshot(this.delMany)
     try {
       const reported = await this.#request<string | undefined>(
-        space,
+        { space, keys: keys.map(({ key }) => key) },
         { type: 'write', reportsExistence: true },
         each,
         false
@@ -127,7 +126,7 @@ export class RemoteConditional implements ConditionalWrites {
       write(batch)
       if (isValue) batch.put(space.id, key, expected.value)
     }
-    return this.#request(space, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
+    return this.#request({ space, keys: [key] }, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
   }
 
   increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
@@ -147,16 +146,11 @@ export class RemoteConditional implements ConditionalWrites {
   /** Computes the sum in this thread. Its later calls on the key wait meanwhile, and so does `close`. */
   #incrementHere(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
     const { space, key } = place
-    const { blocked } = this.#context.spaces
-    const text = textOfKey(key)
     const add: Decide<number> = ([entry]) => {
       const { sum, value, expiresAtMs } = incremented(key, entry, increment)
       return { result: sum, writeTo: (batch) => batch.put(space.id, key, value, expiresAtMs) }
     }
-    return new Promise((resolve, reject) => {
-      void blocked.hold(() => this.#decide(space, [place], add, sync, this.#context.checkView).then(resolve, reject))
-      blocked.claim(space, [text])
-    })
+    return this.#context.spaces.blocked.holdCall({ space, keys: [key] }, () => this.#decide(space, [place], add, sync))
   }
 
   expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
@@ -168,41 +162,33 @@ export class RemoteConditional implements ConditionalWrites {
       into(space)
       batch.del(space.id, key)
     }
-    return this.#request(space, call, each, sync)
+    return this.#request({ space, keys: [key] }, call, each, sync)
   }
 
   #request<Answer>(
-    space: KnownSpace,
+    target: Target,
     call: Call,
     each: (batch: Batch, into: Into) => void,
     sync: boolean
   ): Promise<Answer> {
     const { spaces } = this.#context
-    const request = (): Promise<Answer> => spaces.request(call, each, sync)
-    return spaces.blocked.lastOf([space])?.then(request) ?? request()
+    return spaces.blocked.inOrder(target, () => spaces.request<Answer>(call, each, sync))
   }
 
-  /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
+  /**
+   * Calls `decide` again if another thread has changed an entry. Later calls of this thread on the keys wait meanwhile,
+   * also those of the function itself, which therefore cause no conflict.
+   */
   decide<Result>(space: KnownSpace, keys: readonly SpaceKey[], decide: Decide<Result>, sync: boolean): Promise<Result> {
-    const decided = this.#deciding.then(async () => {
-      await this.#context.spaces.blocked.lastOf()
-      return this.#decide(space, keys, decide, sync, this.#context.checkOpen)
-    })
-    this.#deciding = decided.catch(() => undefined)
-    return decided
+    const target = { space, keys: keys.map(({ key }) => key), isOpen: true } as const
+    return this.#context.spaces.blocked.holdCall(target, () => this.#decide(space, keys, decide, sync))
   }
 
-  #decide<Result>(
-    space: KnownSpace,
-    keys: readonly SpaceKey[],
-    decide: Decide<Result>,
-    sync: boolean,
-    beforeRead: () => void
-  ): Promise<Result> {
-    const { spaces, writer, time, turn } = this.#context
+  #decide<Result>(space: KnownSpace, keys: readonly SpaceKey[], decide: Decide<Result>, sync: boolean): Promise<Result> {
+    const { spaces, writer, time, turn, checkView } = this.#context
     const once = async (): Promise<{ readonly result: Result } | undefined> => {
       await writer.drain()
-      beforeRead()
+      checkView()
       checkNotDropped(space)
       const nowMs = time.now()
       const entries = await this.#read(keys, nowMs)

@@ -25,7 +25,6 @@ interface OwnerConnection extends OptimisticWrites {
 export function remoteFactories(components: Components, connection: OwnerConnection): Factories {
   const { link, source, checkView, withCommitLease } = connection
   const spaces = (): RemoteSpaces => components.spaces as RemoteSpaces
-  const checkOpen = (): void => components.checkOpen()
   return {
     ...localFactories(components),
     writer: (context) => new RemoteWriter(context, link, checkView),
@@ -36,7 +35,6 @@ export function remoteFactories(components: Components, connection: OwnerConnect
         spaces: spaces(),
         writer: components.writer,
         snapshot: (opened) => components.snapshot(opened),
-        checkOpen,
         checkView,
         withCommitLease
       }),

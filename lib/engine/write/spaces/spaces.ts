@@ -418,6 +418,7 @@ export class Spaces {
   drop(name: unknown, sync: boolean): Promise<void> {
     checkName(name)
     this.#checkLoaded()
+    this.#context.writer.drainDeferred()
     const space = this.#known.get(name)
     if (space === undefined) return Promise.resolve()
     const { state } = space
@@ -493,6 +494,9 @@ export function checkNotDropped(space: KnownSpace): void {
     `The space '${space.name}' was dropped. db.space('${space.name}') gives a new one of that name.`
   )
 }
+
+/** Whether a read has to ask `BlockedWrites.delayRead`. */
+export const mayBeDelayed = ({ blocked }: KnownSpace): boolean => blocked !== undefined
 
 /** Whether a write needs nothing of `Spaces.write`. */
 export const isPlain = ({ state, derived, blocked }: KnownSpace): boolean =>
