@@ -23,6 +23,7 @@ export const errorCodes = {
   VARVE_CLOSED: 'The database, snapshot or iterator was closed, or the space dropped.',
   VARVE_TOO_LARGE: 'A key, value or batch is over its limit, or a value does not fit into the given buffer.',
   VARVE_CONFLICT: 'A transaction conflicted with other writes more often than it may be retried.',
+  VARVE_SELF_CONFLICT: 'The function of a transaction keeps writing through the database what it reads.',
   VARVE_TRANSACTION_TOO_LARGE: 'A transaction read more entries than it may.',
   VARVE_DUPLICATE_KEY: 'Two entries would have the same key in a unique index.',
   VARVE_WRONG_TYPE: 'The key holds another type than the call works on.',

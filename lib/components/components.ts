@@ -391,6 +391,7 @@ export class Components {
 
   /** Refuses further calls, ends those that wait, and cancels the running copies. */
   beginClosing(): void {
+    this.spaces.blocked.gate?.close()
     this.isClosed = true
     this.#collections?.endWaits()
     this.#history?.wake()

@@ -124,6 +124,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
+    this.components.spaces.blocked.gate?.force()
     return new StoredSource(this.components, options)
   }
 
@@ -228,7 +229,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** The names of all existing spaces, sorted by their bytes. The default space has no name and is not included. */
   spaces(): string[] {
     this.components.checkOpen()
-    this.components.writer.drainDeferred()
+    this.components.spaces.settle()
     return this.components.spaces.names()
   }
 
@@ -249,6 +250,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * compaction keeps all entries that the snapshot can see.
    */
   snapshot(): Snapshot {
+    this.components.spaces.blocked.gate?.force()
     return this.components.snapshot(this.snapshot)
   }
 
@@ -300,7 +302,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * together, or none if it throws. The function reads from a snapshot and sees its own writes. If another write
    * changes an entry or range that it has read, the function runs again. So it should have no other side effects.
    *
-   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
+   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_SELF_CONFLICT (if the function keeps
+   *   writing through the database what it reads through the transaction), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
    *   if the database is closed while the function runs)
    * @example
    * await db.transaction(async (tx) => {
@@ -328,6 +331,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * also does this by itself.
    */
   flush(): Promise<void> {
+    this.components.spaces.blocked.gate?.force()
     return this.components.admin.flush()
   }
 
@@ -350,6 +354,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
   async checkpoint(directory: string, options: CopyOptions = {}): Promise<Checkpoint> {
+    this.components.spaces.blocked.gate?.force()
     return this.components.admin.copy((source) => checkpoint(source, directory, options))
   }
 
@@ -364,6 +369,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
+    this.components.spaces.blocked.gate?.force()
     return this.components.admin.copy((source) => backup(source, dest, options))
   }
 
@@ -374,6 +380,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
    */
   flushArchive(): Promise<void> {
+    this.components.spaces.blocked.gate?.force()
     return this.components.admin.flushArchive()
   }
 

@@ -47,6 +47,7 @@ export class EntryLoad {
 
   async run(entries: Iterable<unknown> | AsyncIterable<unknown>): Promise<number> {
     this.#check()
+    this.#components.spaces.blocked.gate?.force()
     if (
       typeof entries !== 'object' ||
       entries === null ||

@@ -145,6 +145,7 @@ export class PointReads {
     const snapshot = options?.snapshot
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
+    if (snapshot === undefined) this.#components.spaces.blocked.gate?.force({ space: this.#space, keys: [keyed] })
     this.#components.writer.drainSync()
     this.#space.usage?.touch(encodedKeyHash(keyed))
     const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
@@ -154,7 +155,12 @@ export class PointReads {
     return entry && toEntry<Found>(keyed, entry as StoredEntry, valueEncoding).value
   }
 
-  getInto(key: unknown, target: Uint8Array, options: AnyIntoOptions | undefined, isDue = false): Promise<number | undefined> {
+  getInto(
+    key: unknown,
+    target: Uint8Array,
+    options: AnyIntoOptions | undefined,
+    isDue = false
+  ): Promise<number | undefined> {
     try {
       this.checkReadable()
       const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
@@ -187,6 +193,7 @@ export class PointReads {
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     checkTarget(target)
     const { sequence, nowMs } = pointOf(options)
+    if (sequence < 0) this.#components.spaces.blocked.gate?.force({ space: this.#space, keys: [keyed] })
     this.#components.writer.drainSync()
     this.#space.usage?.touch(encodedKeyHash(keyed))
     const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
@@ -319,6 +326,7 @@ export class PointReads {
    */
   getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
     this.checkReadable()
+    this.#components.spaces.blocked.gate?.force({ space: this.#space, keys: undefined })
     if (this.#components.writer.drain() !== undefined) return undefined
     return this.#reader.getRespEncoded(keys, respOutput)
   }

@@ -828,6 +828,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     const { valueEncoding } = this.encodings
     const keyed = keys.map((key) => this.#place(key, this.encodings))
     for (const { key } of keyed) this.#points.noteUse(key)
+    const note = this.components.spaces.blocked.gate?.noteLater()
     return this.components.conditional.decide(
       this.knownSpace,
       keyed,
@@ -841,6 +842,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
           result,
           writeTo: (batch, into) => {
             for (const operation of operations) this.#writeTo(batch, into, operation)
+            note?.((written) =>
+              written.addBatch(
+                batch,
+                operations.map(({ space = this }) => this.#ownSpace(space).knownSpace)
+              )
+            )
           }
         }
       },

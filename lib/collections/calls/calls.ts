@@ -221,6 +221,13 @@ export class CollectionCalls {
     sync: boolean,
     more?: Partial<Call>
   ): Promise<unknown> {
+    const { gate } = space.owner.blocked
+    if (gate !== undefined) {
+      const target = { space, keys: request.keys }
+      const again = (): Promise<unknown> => this.#call(kind, space, request, sync, more)
+      const gated = kind === 'write' ? gate.write((written) => written.add(target), again) : gate.read(target, again)
+      if (gated !== undefined) return gated
+    }
     return new Promise((resolve, reject) => {
       const call: Call = { kind, space, request, sync, resolve, reject }
       if (more !== undefined) Object.assign(call, more)

@@ -11,6 +11,8 @@
 // 3. A read of a key waits for the blocked writes and the held work on that key (`blockedAt`).
 // 4. Writes within `pass` are never blocked. Held work writes in this way. So does a decision, which must write at
 //    once, and therefore waits before it reads (`inOrder`).
+//
+// Before all of this, a call may have to wait for a transaction (transactions/write-gate.ts).
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'
@@ -19,6 +21,7 @@ import { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { Turn } from '../read/turn.ts'
+import type { WriteGate } from './transactions/write-gate.ts'
 
 /** The blocked writes and the held work of one space. Each is represented by a promise of its end. */
 export interface Blocked {
@@ -54,6 +57,8 @@ type Claims = Map<Blockable, string[]>
 const operationWeight = 8
 
 export class BlockedWrites {
+  /** Is set only while a transaction conflicts with plain writes. */
+  gate: WriteGate | undefined = undefined
   readonly #turn: Turn
   readonly #guards = new Map<Promise<void>, Blockable>()
   /** The end of the chain; undefined if nothing is blocked or held. */
@@ -68,7 +73,11 @@ export class BlockedWrites {
 
   /** Whether a write might be blocked. If not, its caller can skip `write` and use the Writer directly. */
   get isActive(): boolean {
-    return (this.#guards.size > 0 || this.#last !== undefined) && !this.#isPassing
+    return (this.#guards.size > 0 || this.#last !== undefined || this.gate !== undefined) && !this.#isPassing
+  }
+
+  get isPassing(): boolean {
+    return this.#isPassing
   }
 
   /** Blocks the puts into a space until `build` has settled. */
@@ -132,6 +141,11 @@ export class BlockedWrites {
 
   /** `hold` and `claim` for one call. Resolves to its result. */
   holdCall<Result>(target: Target, work: () => Promise<Result>): Promise<Result> {
+    const gated = this.gate?.write(
+      (written) => written.add(target),
+      () => this.holdCall(target, work)
+    )
+    if (gated !== undefined) return gated
     return new Promise((resolve, reject) => {
       void this.hold(() => work().then(resolve, reject))
       this.claim(target)
@@ -144,6 +158,11 @@ export class BlockedWrites {
    */
   inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
     if (!this.isActive) return begin()
+    const gated = this.gate?.write(
+      (written) => written.add(target),
+      () => this.inOrder(target, begin)
+    )
+    if (gated !== undefined) return gated
     const { space, keys, isOpen } = target
     const guard = (): Promise<void> | undefined => this.guardOf(isOpen ? undefined : [space])
     const isBehind = isOpen ? this.#last !== undefined : isWriteBehind(target)
@@ -163,7 +182,7 @@ export class BlockedWrites {
    * concern it. With `isDue`, that must not ask again, or it would also wait for later writes.
    */
   delayRead<Result>(target: Target, read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
-    return lastWriteOf(target)?.then(() => read(true))
+    return this.gate?.read(target, () => read(false)) ?? lastWriteOf(target)?.then(() => read(true))
   }
 
   /** Runs `work`, whose writes are not blocked. */
@@ -186,6 +205,11 @@ export class BlockedWrites {
     const batch = prepared ?? new Batch(512)
     if (prepared === undefined) batch.beginBatch()
     const spaces = fill(batch)
+    const gated = this.gate?.write(
+      (written) => written.addBatch(batch, spaces),
+      () => this.write(() => spaces, submit, batch)
+    )
+    if (gated !== undefined) return gated
     const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
     const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))
     if (guard() === undefined && !isBehind(batch, spaces)) return pass()
@@ -219,6 +243,7 @@ export class BlockedWrites {
       throw wouldBlock('A synchronous put cannot wait for the build of a unique index.')
     if (isBehind(batch, spaces))
       throw wouldBlock('A synchronous write cannot wait for an earlier write that is blocked, or runs in slices.')
+    this.gate?.note((written) => written.addBatch(batch, spaces))
   }
 
   /** Appends to the chain. The claims are released when `submitted` settles. */

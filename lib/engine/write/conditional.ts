@@ -156,7 +156,10 @@ export class Conditional {
     }, sync)
   }
 
-  #onEntry<Result>({ space, key }: SpaceKey, decide: (entry: StoredEntry | undefined) => Promise<Result>): Promise<Result> {
+  #onEntry<Result>(
+    { space, key }: SpaceKey,
+    decide: (entry: StoredEntry | undefined) => Promise<Result>
+  ): Promise<Result> {
     const { decisions, entries, time } = this.#context
     return decisions.write({ space, keys: [key] }, (tier) => {
       checkNotDropped(space)

@@ -4,7 +4,7 @@
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
-import { bytesOf } from '../../base/key-text.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
@@ -14,6 +14,7 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Accessible } from '../../engine/write/transactions/access.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { entryOfPending, type FrozenWrites, type PendingWrites } from '../../engine/write/transactions/pending.ts'
+import type { ScannedIndex } from '../../engine/write/transactions/read-set.ts'
 import { StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import type { IndexedSpace } from '../local/indexed-space.ts'
 import type { LiveIndex } from '../local/live-index.ts'
@@ -22,7 +23,7 @@ import { noTerms } from '../model/attribute.ts'
 import { type Document, documentOf, type HashDocument, type IndexSource } from '../model/document.ts'
 import { markKey } from '../model/records.ts'
 import { beyond, type Span } from '../model/spans.ts'
-import type { StoredIndex } from '../model/stored-index.ts'
+import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { Condition } from '../query/query.ts'
 import {
   awaited,
@@ -90,6 +91,10 @@ export class LocalReader implements QueryReader {
     let own: Partial<FrozenWrites> | undefined
     if (transaction !== undefined)
       own = coverHashes(indexes) ? await transaction.freeze() : { pending: transaction.attempt.pendingOf(space).copy() }
+    const { gate } = space.owner.blocked
+    const again = (): Promise<LocalReader> => LocalReader.open(scope, indexes, options)
+    const delayed = given === undefined ? gate?.read({ space, keys: undefined }, again) : undefined
+    if (delayed !== undefined) return delayed
     if (given === undefined && space.blocked !== undefined) await space.blocked.last
     for (;;) {
       for (const live of indexes) if (!live.isComplete) await live.whenBuilt()
@@ -203,7 +208,8 @@ export class LocalReader implements QueryReader {
 
   track(extent: Extent, reverse: boolean): TrackedScan | undefined {
     if (this.#transaction === undefined) return undefined
-    const tracked = new TrackedScan(this.#scanOf(extent, reverse), this.snapshot.sequence)
+    const index = extent.index && scannedIndex(this.store, this.#knownSpace, extent.index)
+    const tracked = new TrackedScan(this.#scanOf(extent, reverse), this.snapshot.sequence, index)
     this.#transaction.attempt.readSet.noteScan(tracked)
     return tracked
   }
@@ -305,15 +311,30 @@ function noteIndex(attempt: Attempt, live: LiveIndex): void {
   attempt.readSet.noteKey(systemSpace, key, bytesOf(key), live.completeSequence, false)
 }
 
+function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex): ScannedIndex {
+  const keysIn = async ({ space, start, end }: RangeCheck): Promise<string[]> => {
+    const span = { start: start === null ? '' : textOf(start), end: end === null ? undefined : textOf(end) }
+    const keys: string[] = []
+    for await (const page of store.pages({ space, span })) {
+      for (const [key, value] of page) keys.push(primaryOf(index, key, value))
+      if (keys.length > 2 * store.context.settings.limits.checkedEntriesMax) break
+    }
+    return keys
+  }
+  return { space, keysIn }
+}
+
 /** The part of a scan that a transaction has used, which its commit checks. */
 class TrackedScan implements Tracker {
+  readonly index: ScannedIndex | undefined
   readonly #scan: Scan
   readonly #sequence: number
   #last: string | undefined
   #entries = 0
   #isAtEnd = false
 
-  constructor(scan: Scan, sequence: number) {
+  constructor(scan: Scan, sequence: number, index: ScannedIndex | undefined) {
+    this.index = index
     this.#scan = scan
     this.#sequence = sequence
   }

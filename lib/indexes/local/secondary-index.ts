@@ -17,6 +17,7 @@ import {
 } from '../../bytes/encodings.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
+import { mayBeDelayed } from '../../engine/write/spaces/spaces.ts'
 import type { Document } from '../model/document.ts'
 import { exactTermsOf, needsDigits } from '../model/exact-terms.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
@@ -82,7 +83,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const live = this.#live
     const { store } = live
     live.check()
-    if (!live.isComplete || !live.isOrphanFree || live.space.blocked !== undefined) return diskNeeded
+    if (!live.isComplete || !live.isOrphanFree || mayBeDelayed(live.space)) return diskNeeded
     if (store.context.writer.drain() !== undefined) return diskNeeded
     const term = this.#termOf(key)
     if (term === undefined) return diskNeeded

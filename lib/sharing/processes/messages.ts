@@ -34,7 +34,9 @@ export interface IndexClaim extends IndexName {
  * or cannot be built. `takeTurn` and `endTurn` take and end a commit lease.
  */
 export type Task =
-  | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'takeTurn' | 'endTurn' }
+  | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'endTurn' }
+  /** With `holdMs`, the lease lasts that long and stops all writes of other processes. Version 0.5.0 ignores it. */
+  | { readonly type: 'takeTurn'; readonly holdMs?: number | undefined }
   /** Version 0.3.0 neither sends nor reads `format`, and means 3. */
   | { readonly type: 'prepareCollections'; readonly format?: DataFormat }
   | CacheCall

@@ -48,7 +48,7 @@ interface Peer extends Declarer {
   receivedBytes: number
   isClosing: boolean
   isGone: boolean
-  /** The messages that wait for the declaration or drop of an index. */
+  /** The messages that wait for the declaration or drop of an index, or for the lease of another process. */
   held: [ToOwner, Buffer][] | undefined
 }
 
@@ -195,6 +195,8 @@ export class Owner {
   }
 
   #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
+    const leaseEnded = 'calls' in message && peer.held === undefined ? this.#commitLeases.waitToWrite(peer) : undefined
+    if (leaseEnded !== undefined) this.#hold(peer, leaseEnded)
     if ('notice' in message) this.#note(peer, message)
     else if (peer.isGone) return
     else if (peer.held !== undefined) peer.held.push([message, bytes])
@@ -242,14 +244,14 @@ export class Owner {
       this.leaveInBackground()
     peer.rank = message.rank
     peer.durability = message.durability
+    // A write that passed the declaration of an index would leave it incomplete, or break its uniqueness.
     this.#hold(peer, this.#indexes.greet(peer, message.claims))
   }
 
-  // A write that passed the declaration of an index would leave it incomplete, or break its uniqueness.
-  #hold(peer: Peer, declaring: Promise<unknown>): void {
+  #hold(peer: Peer, until: Promise<unknown>): void {
     const held: Peer['held'] = []
     peer.held = held
-    void declaring
+    void until
       .catch(noop)
       .then(() => {
         peer.held = undefined
@@ -281,7 +283,7 @@ export class Owner {
       case 'prepareCollections':
         return components.prepareFormat(dataFormatOf(task.format ?? features.collections.format))
       case 'takeTurn':
-        return this.#commitLeases.take(peer)
+        return this.#takeLease(peer, task.holdMs)
       case 'endTurn':
         return this.#commitLeases.end(peer)
       case 'compact':
@@ -308,6 +310,14 @@ export class Owner {
       case 'dropIndex':
         return this.#indexes.drop(task, peer)
     }
+  }
+
+  /** Resolves when the holder can see the writes that the lease has not stopped. */
+  async #takeLease(peer: Peer, holdMs: number | undefined): Promise<void> {
+    await this.#commitLeases.take(peer, holdMs)
+    if (holdMs === undefined) return
+    await this.#requests.begun
+    await this.components.writer.drain()
   }
 
   async #unpin({ pinned }: Peer, copy: number): Promise<void> {

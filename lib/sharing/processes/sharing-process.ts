@@ -123,7 +123,7 @@ class SharingProcess implements AccessRules, MirrorUser {
         source: this.#source,
         caches: this.#caches,
         checkView: () => this.checkView(),
-        withCommitLease: (attempt) => this.#withCommitLease(attempt)
+        withCommitLease: (attempt, holdMs) => this.#withCommitLease(attempt, holdMs)
       }),
       access: this,
       admin: this.#admin,
@@ -289,8 +289,8 @@ class SharingProcess implements AccessRules, MirrorUser {
     this.#components.checkNotClosed()
   }
 
-  async #withCommitLease<Result>(attempt: () => Promise<Result>): Promise<Result> {
-    await this.ask({ type: 'takeTurn' })
+  async #withCommitLease<Result>(attempt: () => Promise<Result>, holdMs: number | undefined): Promise<Result> {
+    await this.ask({ type: 'takeTurn', holdMs })
     return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
   }
 

@@ -2,6 +2,7 @@
 // indexes as it does for the owner's own writes.
 
 import { type DataFormat, dataFormatOf } from '../../base/data-format.ts'
+import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, putFlags } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -201,6 +202,8 @@ export class OwnerCalls {
 
   // A decision could wait for the disk, and then delete what a later request has stored.
   async #delMany(request: ReceivedRequest, copied: Copied | undefined): Promise<string> {
+    const gated = this.#context.spaces.blocked.gate?.write(noop, () => this.#delMany(request, copied))
+    if (gated !== undefined) return gated
     const before = this.#context.snapshot(this.#delMany)
     try {
       await this.#write(request, copied)

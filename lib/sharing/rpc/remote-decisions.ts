@@ -20,7 +20,8 @@ import { never } from '../../engine/write/expiry.ts'
 import { encodeApart } from '../../engine/write/spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
+import { holdMs } from '../../engine/write/transactions/contest.ts'
+import { conflictsMax, type WithCommitLease } from '../../engine/write/transactions/transactions.ts'
 import type { Writer } from '../../engine/write/writer.ts'
 import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
@@ -41,7 +42,6 @@ interface RemoteContext extends ConditionalContext, ExistenceContext, Optimistic
 
 type Into = (space: KnownSpace) => void
 type Decide<Result> = (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>
-type WithCommitLease = <Result>(attempt: () => Promise<Result>) => Promise<Result>
 
 /** Repeats an attempt, which resolves to undefined after a conflict. */
 export async function untilCommitted<Result>(
@@ -49,7 +49,9 @@ export async function untilCommitted<Result>(
   withCommitLease: WithCommitLease
 ): Promise<Result> {
   for (let conflicts = 0; ; conflicts++) {
-    const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once))
+    // A conflict during a lease comes from a plain write.
+    const ms = conflicts > conflictsMax ? holdMs.least : undefined
+    const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once, ms))
     if (outcome !== undefined) return outcome.result
   }
 }
@@ -126,7 +128,12 @@ export class RemoteConditional implements ConditionalWrites {
       write(batch)
       if (isValue) batch.put(space.id, key, expected.value)
     }
-    return this.#request({ space, keys: [key] }, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
+    return this.#request(
+      { space, keys: [key] },
+      { type: 'writeIf', expected: isValue ? 'value' : expected },
+      each,
+      sync
+    )
   }
 
   increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
@@ -184,7 +191,12 @@ export class RemoteConditional implements ConditionalWrites {
     return this.#context.spaces.blocked.holdCall(target, () => this.#decide(space, keys, decide, sync))
   }
 
-  #decide<Result>(space: KnownSpace, keys: readonly SpaceKey[], decide: Decide<Result>, sync: boolean): Promise<Result> {
+  #decide<Result>(
+    space: KnownSpace,
+    keys: readonly SpaceKey[],
+    decide: Decide<Result>,
+    sync: boolean
+  ): Promise<Result> {
     const { spaces, writer, time, turn, checkView } = this.#context
     const once = async (): Promise<{ readonly result: Result } | undefined> => {
       await writer.drain()

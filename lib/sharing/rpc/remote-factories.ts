@@ -41,6 +41,7 @@ export function remoteFactories(components: Components, connection: OwnerConnect
     transactions: (context) =>
       new Transactions({
         ...context,
+        checkView,
         withCommitLease,
         commit: (attempt, sync, prepared) => commitRemotely(spaces(), attempt, sync, prepared)
       }),

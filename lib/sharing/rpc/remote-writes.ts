@@ -107,6 +107,7 @@ export class RemoteSpaces extends Spaces {
   }
 
   override drop(name: unknown, sync: boolean): Promise<void> {
+    this.settle()
     return this.link.request({ type: 'drop', name: this.of(name).name }, sync)
   }
 }

@@ -362,6 +362,7 @@ export class Spaces {
 
   /** `write` that returns when the batch has its durability, or throws. */
   writeSync(each: Parameters<Spaces['write']>[0], sync: boolean): void {
+    this.blocked.gate?.force()
     const unstored: KnownSpace[] = []
     try {
       this.#context.writer.batchSync((batch) => {
@@ -414,11 +415,17 @@ export class Spaces {
     putName(batch, name, id, this.#nextId)
   }
 
+  /** Precedes a call that cannot wait, and depends on which spaces the earlier writes have created. */
+  settle(): void {
+    this.blocked.gate?.force()
+    this.#context.writer.drainDeferred()
+  }
+
   /** Removes a space with its name and all entries. Does nothing if the space does not exist. */
   drop(name: unknown, sync: boolean): Promise<void> {
     checkName(name)
     this.#checkLoaded()
-    this.#context.writer.drainDeferred()
+    this.settle()
     const space = this.#known.get(name)
     if (space === undefined) return Promise.resolve()
     const { state } = space
@@ -496,11 +503,12 @@ export function checkNotDropped(space: KnownSpace): void {
 }
 
 /** Whether a read has to ask `BlockedWrites.delayRead`. */
-export const mayBeDelayed = ({ blocked }: KnownSpace): boolean => blocked !== undefined
+export const mayBeDelayed = ({ blocked, owner }: KnownSpace): boolean =>
+  blocked !== undefined || owner.blocked.gate !== undefined
 
 /** Whether a write needs nothing of `Spaces.write`. */
-export const isPlain = ({ state, derived, blocked }: KnownSpace): boolean =>
-  state === 'stored' && derived === undefined && blocked === undefined
+export const isPlain = ({ state, derived, blocked, owner }: KnownSpace): boolean =>
+  state === 'stored' && derived === undefined && blocked === undefined && owner.blocked.gate === undefined
 
 function exists({ state }: KnownSpace): boolean {
   return state === 'stored' || state === 'begun'

@@ -2,11 +2,20 @@
 // have not changed.
 
 import { VarveError } from '../../../base/errors.ts'
+import type { Blockable } from '../blocked-writes.ts'
 import type { Check, KeyCheck, RangeCheck } from '../checks.ts'
 
 /** A scan that may still continue. It returns one check for each consumed part of the range. */
 export interface Scanned {
   checks(): readonly RangeCheck[]
+  readonly index?: ScannedIndex | undefined
+}
+
+export interface ScannedIndex {
+  /** The space whose entries it indexes. */
+  readonly space: Blockable
+  /** Resolves to the keys of that space, as latin1 text, to which a part of the index leads at present. */
+  keysIn(part: RangeCheck): Promise<string[]>
 }
 
 export class ReadSet {
@@ -59,5 +68,11 @@ export class ReadSet {
   *checks(): Generator<Check> {
     yield* this.#keys.values()
     for (const scan of this.#scans) yield* scan.checks()
+  }
+
+  /** Those of the checks that concern a part of an index. */
+  *indexChecks(): Generator<[RangeCheck, ScannedIndex]> {
+    for (const scan of this.#scans)
+      if (scan.index !== undefined) for (const check of scan.checks()) yield [check, scan.index]
   }
 }

@@ -1,7 +1,6 @@
 // Transactions: runs functions as transactions, and repeats them after conflicts. After three conflicts a transaction
-// runs exclusively (`Admission`).
+// runs exclusively (`Admission`, contest.ts).
 
-import { VarveError } from '../../../base/errors.ts'
 import { textOf } from '../../../base/key-text.ts'
 import { CacheMiss } from '../../../base/source.ts'
 import { timers } from '../../../base/timers.ts'
@@ -12,7 +11,9 @@ import type { Decisions } from '../decisions.ts'
 import type { KnownSpace, Spaces } from '../spaces/spaces.ts'
 import type { Writer } from '../writer.ts'
 import { Attempt } from './attempt.ts'
+import { Contest, conflictError } from './contest.ts'
 import { ReadSet } from './read-set.ts'
+import { WriteGate } from './write-gate.ts'
 
 /** After this many conflicts a transaction runs exclusively. @internal */
 export const conflictsMax = 3
@@ -21,7 +22,7 @@ export const conflictsMax = 3
 export interface TransactionOptions {
   /**
    * How often the transaction may be repeated after a conflict, before it rejects with VARVE_CONFLICT. Default: until
-   * it succeeds.
+   * it succeeds, or turns out to conflict with itself.
    */
   readonly retries?: number
   /** true: resolves only when the writes are on disk, whatever the durability of the database. */
@@ -41,8 +42,17 @@ export interface TransactionsContext {
   readonly entriesMax: number
   /** In an attached thread: lets the owner check and write an attempt. Resolves to false after a conflict. */
   readonly commit?: (attempt: Attempt, sync: boolean, prepared: Batch | undefined) => Promise<boolean>
-  /** Runs an exclusive attempt while other processes do not commit. */
-  readonly withCommitLease?: <Result>(attempt: () => Promise<Result>) => Promise<Result>
+  readonly withCommitLease?: WithCommitLease
+  /** Lets reads see what other threads and processes have written. */
+  readonly checkView?: () => void
+}
+
+/** Runs an attempt while other processes do not commit. With `holdMs` they do not write at all, for at most that long. @internal */
+export type WithCommitLease = <Result>(attempt: () => Promise<Result>, holdMs?: number) => Promise<Result>
+
+interface Committed<Result> {
+  readonly result: Result
+  readonly attempt: Attempt
 }
 
 /** @internal */
@@ -55,9 +65,10 @@ export interface TransactionCounts {
 /** @internal */
 export class Transactions {
   readonly #context: TransactionsContext
-  readonly #admission = new Admission()
-  /** For each exclusive transaction, what its latest attempt has read. */
-  readonly #contested = new Set<{ readSet?: ReadSet }>()
+  readonly #admission = new Admission(() => this.#gate?.isOwn === true)
+  /** It is created for the first transaction that runs exclusively. */
+  #gate: WriteGate | undefined
+  readonly #contested = new Set<Contest<unknown>>()
   readonly counts: TransactionCounts = { committed: 0, conflicts: 0, alone: 0 }
 
   constructor(context: TransactionsContext) {
@@ -66,28 +77,55 @@ export class Transactions {
 
   async run<Result>(work: (attempt: Attempt) => Promise<Result>, options: TransactionOptions): Promise<Result> {
     const retriesMax = options.retries ?? Number.POSITIVE_INFINITY
-    for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
-      const outcome = await this.#once(work, options.sync === true, this.#admission)
-      if (outcome !== undefined) return outcome.result
-      if (conflicts >= retriesMax) throw conflict(conflicts)
+    const sync = options.sync === true
+    let committed: Committed<Result> | undefined
+    for (let conflicts = 0; committed === undefined; conflicts++) {
+      if (conflicts > retriesMax) throw conflictError(conflicts)
+      committed = await (conflicts < conflictsMax
+        ? this.#once(work, sync, this.#admission)
+        : this.#contest(work, sync, retriesMax))
     }
+    if (this.#gate !== undefined) this.#noteNested(committed.attempt)
+    return committed.result
+  }
+
+  /** The commit is an own write of the watched attempts whose functions have begun this transaction. */
+  #noteNested(attempt: Attempt): void {
+    this.#context.spaces.blocked.gate?.note((own) => {
+      for (const space of attempt.spaces) own.addTexts(space, attempt.pendingOf(space).keys())
+    })
+  }
+
+  #contest<Result>(
+    work: (attempt: Attempt) => Promise<Result>,
+    sync: boolean,
+    retriesMax: number
+  ): Promise<Committed<Result>> {
+    const { spaces, decisions, turn, withCommitLease, checkView } = this.#context
     this.counts.alone++
-    const latest: { readSet?: ReadSet } = {}
+    this.#gate ??= new WriteGate(spaces.blocked, turn)
     const noting = async (attempt: Attempt): Promise<Result> => {
       const result = await work(attempt)
-      latest.readSet = attempt.readSet
+      contest.readSet = attempt.readSet
       return result
     }
-    this.#contested.add(latest)
-    const committed = this.#admission.exclusively(async () => {
-      for (let conflicts = conflictsMax; ; conflicts++) {
-        const once = () => this.#once(noting, options.sync === true, undefined)
-        const outcome = await (this.#context.withCommitLease?.(once) ?? once())
-        if (outcome !== undefined) return outcome.result
-        if (conflicts >= retriesMax) throw conflict(conflicts)
-      }
-    })
-    return committed.finally(() => this.#contested.delete(latest))
+    const contest: Contest<Committed<Result>> = new Contest(
+      {
+        gate: this.#gate,
+        checker: decisions.checker,
+        once: (onConflict) =>
+          this.#once(noting, sync, undefined, async (attempt) => {
+            checkView?.()
+            await onConflict?.(attempt)
+          }),
+        inTurn: (attempts, holdMs) =>
+          this.#admission.exclusively(() => withCommitLease?.(attempts, holdMs) ?? attempts(), holdMs)
+      },
+      conflictsMax,
+      retriesMax
+    )
+    this.#contested.add(contest)
+    return contest.run().finally(() => this.#contested.delete(contest))
   }
 
   /** Whether a transaction that keeps conflicting reads this key. Background work should then leave it unchanged. */
@@ -102,10 +140,12 @@ export class Transactions {
   async #once<Result>(
     work: (attempt: Attempt) => Promise<Result>,
     sync: boolean,
-    admission: Admission | undefined
-  ): Promise<{ readonly result: Result } | undefined> {
+    admission: Admission | undefined,
+    onConflict?: (attempt: Attempt) => Promise<void>
+  ): Promise<Committed<Result> | undefined> {
     await admission?.wait()
     const { writer, spaces, now, entriesMax, turn } = this.#context
+    if (spaces.blocked.gate !== undefined) await spaces.blocked.gate.read(undefined, () => Promise.resolve())
     if (spaces.blocked.held !== undefined) await spaces.blocked.held
     for (let waiting = writer.drain(); waiting !== undefined; waiting = writer.drain()) {
       await waiting
@@ -125,14 +165,14 @@ export class Transactions {
         await attempt.end()
       }
       if (!attempt.isOutdated) {
-        if (!(await this.#commit(attempt, sync, admission))) return undefined
+        if (!(await this.#commit(attempt, sync, admission))) return void (await onConflict?.(attempt))
         this.counts.committed++
-        return { result: result as Result }
+        return { result: result as Result, attempt }
       }
     } finally {
       snapshot.close()
     }
-    return this.#once(work, sync, admission)
+    return this.#once(work, sync, admission, onConflict)
   }
 
   async #commit(attempt: Attempt, sync: boolean, admission: Admission | undefined): Promise<boolean> {
@@ -166,30 +206,28 @@ export class Transactions {
   }
 }
 
-function conflict(retries: number): VarveError {
-  return new VarveError(
-    'VARVE_CONFLICT',
-    `The transaction conflicted with other writes ${retries + 1} times. Allow more retries.`
-  )
-}
-
 const exclusiveMsMax = 1000
 
 /**
- * Guarantees that a transaction succeeds even if others keep changing the entries that it reads. Transactions normally
+ * Lets a transaction succeed even if other transactions keep changing the entries that it reads. Transactions normally
  * run concurrently. After too many conflicts a transaction runs exclusively: no other transaction starts or commits
  * until it has ended.
  *
  * Exclusive access is limited in time, because the function of the transaction may itself wait for another transaction,
- * which cannot start meanwhile. After the time limit the transaction continues concurrently with others, and still
- * retries until it succeeds.
+ * which cannot start meanwhile. After the time limit the transaction continues concurrently with others.
  */
 class Admission {
+  readonly #isNested: () => boolean
   #last: Promise<void> | undefined
 
-  /** Resolves when no transaction runs exclusively. Returns undefined if there is none at the call. */
+  /** `isNested`: whether the caller is known to descend from the function of the exclusive transaction. */
+  constructor(isNested: () => boolean) {
+    this.#isNested = isNested
+  }
+
+  /** Resolves when no transaction runs exclusively. Returns undefined if the caller need not wait. */
   wait(): Promise<void> | undefined {
-    return this.#last === undefined ? undefined : this.#whileExclusive()
+    return this.#last === undefined || this.#isNested() ? undefined : this.#whileExclusive()
   }
 
   async #whileExclusive(): Promise<void> {
@@ -197,7 +235,7 @@ class Admission {
   }
 
   /** Runs `work` exclusively, after the exclusive transactions that were requested before. */
-  async exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+  async exclusively<Result>(work: () => Promise<Result>, msMax = exclusiveMsMax): Promise<Result> {
     const before = this.#last
     let resolve: () => void = () => {}
     const mine = new Promise<void>((accept) => {
@@ -209,7 +247,7 @@ class Admission {
       resolve()
     }
     await before
-    const cancelTimer = timers.after(exclusiveMsMax, leave, true)
+    const cancelTimer = timers.after(msMax, leave, true)
     try {
       return await work()
     } finally {

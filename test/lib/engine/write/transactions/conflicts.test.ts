@@ -1,4 +1,5 @@
 // Which changes by other writers are a conflict for a transaction, and which are not.
+import { AsyncResource } from 'node:async_hooks'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../../lib/database/database.ts'
@@ -176,9 +177,11 @@ describe('conflicts', () => {
     }
     expect(await db.get('never')).toBeUndefined()
     let attempts = 0
+    // A synchronous write of other code cannot be held up.
+    const disturbed = new AsyncResource('other code')
     await db.transaction(async (tx) => {
       await tx.get('key')
-      if (++attempts < 20) await db.put('key', 'again')
+      if (++attempts < 20) disturbed.runInAsyncScope(() => db.putSync('key', 'again'))
       tx.put('at last', 'x')
     })
     expect([attempts, await db.get('at last')]).toEqual([20, 'x'])

@@ -1,0 +1,65 @@
+// Finds out whether an attempt has conflicted with a write that its own function has made outside of the transaction.
+// Such a transaction would repeat, and make that write, for ever.
+
+import { VarveError } from '../../../base/errors.ts'
+import { bytesOf } from '../../../base/key-text.ts'
+import { textOfKey } from '../../../bytes/codec.ts'
+import { shownKey } from '../../../bytes/explained.ts'
+import { diskNeeded, tiers } from '../../read/reader.ts'
+import type { Check, Checker } from '../checks.ts'
+import type { KnownSpace } from '../spaces/spaces.ts'
+import type { ReadSet } from './read-set.ts'
+import { firstIn, type WrittenKeys } from './written-keys.ts'
+
+/** @internal */
+export interface SelfConflict {
+  readonly space: KnownSpace
+  /** As latin1 text. */
+  readonly key: string
+}
+
+/** Resolves to an own write to something that the attempt has read, and that has changed since. @internal */
+export async function findSelfConflict(
+  readSet: ReadSet,
+  own: WrittenKeys,
+  checker: Checker
+): Promise<SelfConflict | undefined> {
+  for (const [space, keys] of own.listed as ReadonlyMap<KnownSpace, ReadonlySet<string>>) {
+    for (const check of readSet.checks()) {
+      const key = check.space === space.id ? keyOf(check, keys) : undefined
+      if (key !== undefined && (await hasFailed(check, checker))) return { space, key }
+    }
+    for (const [check, index] of readSet.indexChecks()) {
+      if (index.space !== space || !(await hasFailed(check, checker))) continue
+      const key = (await index.keysIn(check)).find((one) => keys.has(one))
+      if (key !== undefined) return { space, key }
+    }
+  }
+  return undefined
+}
+
+function keyOf(check: Check, keys: ReadonlySet<string>): string | undefined {
+  if (check.type === 'range') return firstIn(keys, check)
+  const key = textOfKey(check.key)
+  return keys.has(key) ? key : undefined
+}
+
+async function hasFailed(check: Check, checker: Checker): Promise<boolean> {
+  const holds = checker.holds(check, tiers.noWait)
+  if (holds !== diskNeeded) return !holds
+  await checker.fetch(check)
+  return checker.holds(check, tiers.mayBlock) === false
+}
+
+/** The cause of the conflict, and its cure. @internal */
+export function describeSelfConflict({ space, key }: SelfConflict): string {
+  const place = `${shownKey(bytesOf(key))}${space.name === '' ? '' : ` of the space '${space.name}'`}`
+  return `Its function writes the key ${place} through the database or another transaction, which changes what it reads through tx. Those writes are not undone. Make the write through tx, and pass tx to the functions that you call.`
+}
+
+/** @internal */
+export const selfConflictError = (conflict: SelfConflict, runs: number): VarveError =>
+  new VarveError(
+    'VARVE_SELF_CONFLICT',
+    `The transaction conflicts with itself, and was given up after ${runs} runs. ${describeSelfConflict(conflict)}`
+  )

@@ -1,0 +1,68 @@
+// WrittenKeys: the keys that some write calls concern, as latin1 text.
+
+import { textOf } from '../../../base/key-text.ts'
+import type { Batch } from '../../../bytes/batch.ts'
+import { operationsOf } from '../../../bytes/batch-reader.ts'
+import { textOfKey } from '../../../bytes/codec.ts'
+import type { Bounds } from '../../read/bounds.ts'
+import type { Blockable, Target } from '../blocked-writes.ts'
+
+/** Further keys of a space are not listed. */
+const keysMax = 50_000
+
+/** @internal */
+export class WrittenKeys {
+  readonly #listed = new Map<Blockable, Set<string>>()
+  /** The spaces in which other keys than the listed ones may be written. */
+  readonly #unlisted = new Set<Blockable>()
+  /** Whether any key of any space may be written. */
+  #isOpen = false
+
+  add({ space, keys, isOpen }: Target): void {
+    if (isOpen) this.#isOpen = true
+    else if (keys === undefined) this.#unlisted.add(space)
+    else this.addTexts(space, keys.map(textOfKey))
+  }
+
+  addTexts(space: Blockable, texts: Iterable<string>): void {
+    const listed = this.#listed.get(space) ?? new Set()
+    this.#listed.set(space, listed)
+    for (const text of texts) {
+      if (listed.size === keysMax) return void this.#unlisted.add(space)
+      listed.add(text)
+    }
+  }
+
+  /** REQUIRES: the batch is begun, and has no operations of other calls. */
+  addBatch(batch: Batch, spaces: readonly Blockable[]): void {
+    for (const operation of operationsOf(batch.openPayload())) {
+      const space = spaces.find(({ id }) => id === operation.space)
+      if (space === undefined) continue
+      if (operation.type === 'deleteRange') this.#unlisted.add(space)
+      else this.addTexts(space, [textOf(operation.key)])
+    }
+  }
+
+  /** Whether a key of the target may be written. */
+  mayHave({ space, keys }: Target): boolean {
+    if (this.#isOpen || this.#unlisted.has(space)) return true
+    const listed = this.#listed.get(space)
+    return listed !== undefined && (keys?.some((key) => listed.has(textOfKey(key))) ?? true)
+  }
+
+  /** Whether a key of the range may be written. */
+  mayHaveIn(space: Blockable, bounds: Bounds): boolean {
+    return this.#isOpen || this.#unlisted.has(space) || firstIn(this.#listed.get(space) ?? [], bounds) !== undefined
+  }
+
+  get listed(): ReadonlyMap<Blockable, ReadonlySet<string>> {
+    return this.#listed
+  }
+}
+
+/** @internal */
+export function firstIn(texts: Iterable<string>, { start, end }: Bounds): string | undefined {
+  const [first, behind] = [start === null ? '' : textOf(start), end && textOf(end)]
+  for (const text of texts) if (text >= first && (behind === null || text < behind)) return text
+  return undefined
+}
