@@ -316,7 +316,7 @@ function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex):
     const span = { start: start === null ? '' : textOf(start), end: end === null ? undefined : textOf(end) }
     const keys: string[] = []
     for await (const page of store.pages({ space, span })) {
-      for (const [key, value] of page) keys.push(primaryOf(index, key, value))
+      for (const [key, value] of page) keys.push(primaryOf(index, key, bytesOf(value)))
       if (keys.length > 2 * store.context.settings.limits.checkedEntriesMax) break
     }
     return keys

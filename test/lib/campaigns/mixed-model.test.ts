@@ -14,6 +14,7 @@ const outcomes = [
   'the files are replaced by an older copy',
   'a time is restored after a jump',
   'a duplicate is refused',
+  'an increment is not awaited',
   'a build reports old duplicates',
   'an index by field is declared again',
   'an index by function is declared again',

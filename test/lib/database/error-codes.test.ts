@@ -168,6 +168,13 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(scratch())
     return await db.put('k'.repeat(65_536), 'v')
   },
+  async VARVE_SELF_CONFLICT() {
+    await using db = await open(scratch())
+    return await db.transaction(async (tx) => {
+      await tx.increment('a')
+      await db.increment('a')
+    })
+  },
   async VARVE_CONFLICT() {
     await using db = await open(scratch())
     return await db.transaction(

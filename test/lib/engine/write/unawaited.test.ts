@@ -62,14 +62,19 @@ describe.each(modes)('in %s', (mode) => {
   test.each(Object.entries(obstacles))('a read sees each kind of write behind %s', async (_, obstruct) => {
     const { db } = await filled(mode)
     const found: Record<string, unknown> = {}
-    for (const [key, [write, read]] of kinds) found[key] = (await Promise.all([obstruct(db), write(db, key), read(db, key)]))[2]
+    for (const [key, [write, read]] of kinds)
+      found[key] = (await Promise.all([obstruct(db), write(db, key), read(db, key)]))[2]
     expect(found).toEqual(wanted)
   })
 
   test.each(Object.entries(obstacles))('a later put follows each kind of write behind %s', async (_, obstruct) => {
     const { db } = await filled(mode)
-    await Promise.all([obstruct(db), ...kinds.flatMap(([key, [write]]) => [write(db, key), db.put(key, 7, { ttl: 2 * hourMs })])])
-    for (const [key] of kinds) expect([key, await db.get(key), Number(await db.ttl(key)) > hourMs]).toEqual([key, 7, true])
+    await Promise.all([
+      obstruct(db),
+      ...kinds.flatMap(([key, [write]]) => [write(db, key), db.put(key, 7, { ttl: 2 * hourMs })])
+    ])
+    for (const [key] of kinds)
+      expect([key, await db.get(key), Number(await db.ttl(key)) > hourMs]).toEqual([key, 7, true])
   })
 
   test.each(Object.entries(obstacles))('close completes each kind of write behind %s', async (_, obstruct) => {

@@ -76,6 +76,13 @@ export const mixedMutants: readonly MixedMutant[] = [
     'if (false)'
   ),
   mutant(
+    'lets later calls overtake a conditional write',
+    ['calls keep their order', unique, 'the database equals the model', 'no call fails'],
+    'lib/engine/write/decisions.ts',
+    'return this.#defer(decide, this.#prefetch(target))',
+    'return this.run([], (tier) => decide(tier, false)).then((result) => result)'
+  ),
+  mutant(
     'accepts duplicates during a build',
     [unique],
     'lib/indexes/local/indexed-space.ts',

@@ -6,6 +6,7 @@ export type Promised =
   | 'an index equals a scan'
   | 'a unique index refuses exactly the duplicates'
   | 'a declared index holds or rejects'
+  | 'calls keep their order'
   | 'a transaction is serializable'
   | 'stored options stay in force'
   | 'a cache keeps its bound'

@@ -11,6 +11,7 @@ import type { Mirror } from './mirror.ts'
 import { type Stored, spaceIn } from './model.ts'
 import { check, Violation } from './promises.ts'
 import { overlapReleases, shareProcesses } from './sharing.ts'
+import { closeUnawaited, leaveUnawaited } from './unawaited.ts'
 import { type Crash, historyBytes, World } from './world.ts'
 import {
   burst,
@@ -49,6 +50,7 @@ const KiB = 1024
 /** Work that a crash may interrupt. */
 const works: readonly (readonly [weight: number, name: string, work: Work])[] = [
   [45, 'write', burst],
+  [8, 'leave each kind of write unawaited', leaveUnawaited],
   [3, 'touch or persist', changeExpiry],
   [6, 'set fields of a hash', setFields],
   [4, 'touch, persist or delete a field', changeField],
@@ -84,6 +86,7 @@ const steps: readonly Step[] = [
   [1, 'share between processes', shareProcesses],
   [1, 'overlap two releases', overlapReleases],
   [4, 'restart', restart],
+  [2, 'close with unawaited writes', closeUnawaited],
   [1, 'start many times', startManyTimes],
   [3, 'kill', (world) => crash(world, 'kill')],
   [4, 'power cut', (world) => crash(world, 'power cut')],

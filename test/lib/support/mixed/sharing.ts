@@ -5,6 +5,7 @@ import { checkIndex, transact } from './indexes.ts'
 import { asText, type Db, spaceOf } from './mirror.ts'
 import { entryOf, fieldIndexes, functionIndexes, type Index, liveIn, type Person, spaceIn, withSpace } from './model.ts'
 import { check, checkSame, codeOf } from './promises.ts'
+import { leaveUnawaited } from './unawaited.ts'
 import type { World } from './world.ts'
 import { burst, changeExpiry, clear, somePerson, write } from './writes.ts'
 
@@ -69,6 +70,7 @@ export function shareProcesses(world: World): Promise<void> {
         world.oneOf([burst, burst, burst, transact, transact, changeExpiry, clear, setFields, changeField])
       )
     }
+    await world.through(world.oneOf(processes), leaveUnawaited)
     await checkProcess(world, other)
     world.tell('the owner ends')
     await Promise.all([owner.close(), world.through(other, burst)])

@@ -144,8 +144,7 @@ export function clear(world: World): Promise<void> {
   return world.change(next, spaceOf(world.db, space).clear())
 }
 
-export async function changeExpiry(world: World): Promise<void> {
-  const space = someSpace(world)
+export async function changeExpiry(world: World, space: string = someSpace(world)): Promise<void> {
   const found = world.oneOf(liveIn(world.state, space))
   if (found === undefined) return
   const [key, entry] = found

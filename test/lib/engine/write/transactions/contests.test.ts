@@ -1,10 +1,11 @@
 // Transactions that keep conflicting: with the plain writes of other code, and with their own.
 import { AsyncResource } from 'node:async_hooks'
+import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Transaction } from '../../../../../lib/index.ts'
 import { scratch } from '../../../../support/directory.ts'
-import { runNode } from '../../../../support/varve.ts'
+import { root, runNode } from '../../../../support/varve.ts'
 import { failureOf } from '../../../support/databases.ts'
 import { type JsonDb, type Mode, modes, openAs } from '../../../support/modes.ts'
 
@@ -64,7 +65,7 @@ describe.each(modes)('in %s', (mode) => {
     expect([runs > 4, await db.get('result')]).toEqual([true, runs])
   })
 
-  test.each(kinds)('a transaction that conflicts with its own %s is given up', async (_, read, write, key) => {
+  test.each(kinds)('a transaction that conflicts with itself by %s is given up', async (_, read, write, key) => {
     const { db } = await opened(mode)
     let runs = 0
     const { code, message } = await failureOf(() =>
@@ -226,7 +227,7 @@ test.each<[string, (db: JsonDb) => unknown]>([
 })
 
 test('promises are tracked only while a transaction is watched', async () => {
-  const program = `const { open } = require(${JSON.stringify(`${import.meta.dirname}/../../../../../dist/lib/index.cjs`)})
+  const program = `const { open } = require(${JSON.stringify(join(root, 'dist/lib/index.cjs'))})
     const hooks = require('node:async_hooks')
     const { AsyncLocalStorage: { prototype } } = hooks
     const calls = []
