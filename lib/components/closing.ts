@@ -36,6 +36,7 @@ async function closeOnce(components: Components): Promise<void> {
   await health.close()
   components.applier?.end()
   scheduler.end()
+  await components.transactions.finishCommits()
   await components.spaces.blocked.lastOf()
   await Promise.all(components.orphanGcPasses)
   await writer.close()

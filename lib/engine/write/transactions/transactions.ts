@@ -69,6 +69,9 @@ export class Transactions {
   /** It is created for the first transaction that runs exclusively. */
   #gate: WriteGate | undefined
   readonly #contested = new Set<Contest<unknown>>()
+  /** The number of attempts whose function has returned, and whose commit has not ended. */
+  #committing = 0
+  #afterCommits: (() => void) | undefined
   readonly counts: TransactionCounts = { committed: 0, conflicts: 0, alone: 0 }
 
   constructor(context: TransactionsContext) {
@@ -128,6 +131,11 @@ export class Transactions {
     return contest.run().finally(() => this.#contested.delete(contest))
   }
 
+  /** For `close`: resolves when the attempts whose functions have returned are stored, or have failed. */
+  finishCommits(): Promise<void> | undefined {
+    return this.#committing === 0 ? undefined : new Promise((resolve) => (this.#afterCommits = resolve))
+  }
+
   /** Whether a transaction that keeps conflicting reads this key. Background work should then leave it unchanged. */
   isContested(spaceName: string, key: Uint8Array): boolean {
     if (this.#contested.size === 0) return false
@@ -154,11 +162,14 @@ export class Transactions {
       writer.drainDeferred()
     }
     const snapshot = this.#context.snapshot()
+    let hasReturned = false
     try {
       const attempt = new Attempt(new ReadSet(entriesMax), snapshot, spaces, now, turn)
       let result: Result | undefined
       try {
         result = await work(attempt)
+        hasReturned = true
+        this.#committing++
       } catch (error) {
         if (!attempt.isOutdated) throw error
       } finally {
@@ -170,6 +181,7 @@ export class Transactions {
         return { result: result as Result, attempt }
       }
     } finally {
+      if (hasReturned && --this.#committing === 0) this.#afterCommits?.()
       snapshot.close()
     }
     return this.#once(work, sync, admission, onConflict)

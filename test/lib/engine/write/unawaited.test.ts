@@ -84,6 +84,22 @@ describe.each(modes)('in %s', (mode) => {
     const { db: next } = await openAs('the owner', {}, db.path)
     expect(await byKind(kinds.map(([key, [, read]]) => read(next, key)))).toEqual(wanted)
   })
+
+  test('close completes a transaction whose function has returned', async () => {
+    const { db, owner } = await filled(mode)
+    let closed: Promise<void> | undefined
+    await db.transaction(async (tx) => {
+      await tx.increment('increment')
+      for (const i of many) tx.put(`key:${i}`, i)
+      setImmediate(() => (closed = db.close()))
+      void db.put('upload', 'x'.repeat(2_000_000))
+    })
+    await expect.poll(() => closed !== undefined).toBe(true)
+    await closed
+    await owner.close()
+    const { db: next } = await openAs('the owner', {}, db.path)
+    expect([await next.get('increment'), await next.count({ prefix: 'key:' })]).toEqual([2, many.length])
+  })
 })
 
 describe('a conditional write that waits', () => {
