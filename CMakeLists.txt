@@ -4,6 +4,8 @@
 #   node scripts/native-tests.mjs [--sanitize=…]    the tests of the core, in build-dev/<variant>/
 #   npm run lint -- --only=units                    the target varve_check_units, in build-dev/units/
 #
+# Every variant has the assertions of core/util/assertion.h and of the C++ library turned on.
+#
 # Options:
 #   VARVE_SANITIZE   "address,undefined" or "thread"
 #   VARVE_COVERAGE   counts executed lines for gcov
@@ -12,7 +14,7 @@
 #   VARVE_UNITS      compiles many sources as one unit, as binding.gyp does, which is several times faster
 #   VARVE_CHECK      adds the target varve_check_units; no other target can be built then
 #   VARVE_WERROR     warnings are errors
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 3.19)
 project(varve LANGUAGES CXX)
 
 set(VARVE_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
@@ -57,6 +59,7 @@ endfunction()
 add_library(varve_flags INTERFACE)
 target_include_directories(varve_flags INTERFACE native)
 target_link_libraries(varve_flags INTERFACE Threads::Threads)
+target_compile_definitions(varve_flags INTERFACE VARVE_ASSERTIONS _GLIBCXX_ASSERTIONS)
 if(MSVC)
   target_compile_options(varve_flags INTERFACE /W3 /utf-8)
   target_compile_definitions(varve_flags INTERFACE NOMINMAX WIN32_LEAN_AND_MEAN)
@@ -137,10 +140,11 @@ if(VARVE_ADDON)
     varve_node_print("require('node-api-headers').include_dir" CMAKE_JS_INC)
   endif()
   varve_node_print("path.resolve(require('node-addon-api').include_dir)" node_addon_api)
-  # The loop that the reactor is polled by: the headers of Node-API alone do not have it, those of this Node do.
-  varve_node_print("path.resolve(process.execPath, '../../include/node')" node_headers)
-  find_path(UV_INCLUDE_DIR uv.h HINTS ${CMAKE_JS_INC} ${node_headers} REQUIRED)
-  target_include_directories(varve_addon_flags SYSTEM INTERFACE ${CMAKE_JS_INC} ${node_addon_api} ${UV_INCLUDE_DIR})
+  # The package node-api-headers does not have the headers of libuv.
+  set(node_headers ${CMAKE_BINARY_DIR}/headers)
+  execute_process(COMMAND ${NODE_COMMAND} native/headers.cjs ${node_headers} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+                  OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
+  target_include_directories(varve_addon_flags SYSTEM INTERFACE ${CMAKE_JS_INC} ${node_addon_api} ${node_headers})
   target_compile_definitions(varve_addon_flags INTERFACE NAPI_VERSION=9 NAPI_DISABLE_CPP_EXCEPTIONS
                              NODE_ADDON_API_DISABLE_DEPRECATED NODE_GYP_MODULE_NAME=varve BUILDING_NODE_EXTENSION)
   if(NOT MSVC)

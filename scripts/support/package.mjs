@@ -15,7 +15,8 @@ const quiet = ['--loglevel=error', '--no-audit', '--no-fund']
 export function packPackage(folder) {
   // The errors of npm and of the hooks go to the terminal.
   const stdio = ['ignore', 'pipe', 'inherit']
-  const report = output('npm', ['pack', '--json', '--pack-destination', folder, ...quiet], { stdio })
+  const args = ['pack', '--ignore-scripts=false', '--json', '--pack-destination', folder, ...quiet]
+  const report = output('npm', args, { stdio })
   if (!report) throw new CheckError('npm pack failed')
   const { filename, files, size, unpackedSize } = readPackReport(report)
   return { path: join(folder, filename), files: files.map(({ path }) => path), size, unpackedSize }
@@ -69,6 +70,9 @@ const program = /```js\n([\s\S]*?)```/.exec(readFileSync(inRoot('README.md'), 'u
 const promised = [...program.matchAll(/^.*console\.log\(.*\/\/ (.*)$/gm)].map((match) => match[1])
 if (promised.length === 0) throw new Error('the first program of README.md does not say what it prints')
 
+/** What the README says that its quick start prints. */
+export const quickStartOutput = promised.join('\n')
+
 /** The quick start of the README as an ES module and as a CommonJS module, by file name. */
 export const quickStarts = {
   'import.mjs': program,
@@ -79,10 +83,9 @@ export const quickStarts = {
 export function playQuickStarts(project, node = process.execPath) {
   for (const [name, text] of Object.entries(quickStarts)) {
     writeFileSync(join(project, name), text.replaceAll("'./data'", `'./data-${name}'`))
-    const printed = runIn(project, node, [name]).trimEnd().split('\n')
-    if (printed.join('\n') !== promised.join('\n')) {
-      throw new CheckError(`${name} printed\n${printed.join('\n')}\ninstead of\n${promised.join('\n')}`)
-    }
+    const printed = runIn(project, node, [name]).trimEnd()
+    if (printed !== quickStartOutput)
+      throw new CheckError(`${name} printed\n${printed}\ninstead of\n${quickStartOutput}`)
   }
 }
 

@@ -1,20 +1,22 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
 
 import type { Database } from '../../lib/index.ts'
-import { invalid, messageOf, VarveError } from '../../lib/internal/base.ts'
+import { messageOf, VarveError } from '../../lib/internal/base.ts'
 import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
+import { isWildcard } from '../base/net/addresses.ts'
 import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
 import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
 import { groupPlace } from '../cluster/shards/copies/folders.ts'
 import type { Log } from '../core/logging/log.ts'
+import type { DatabaseStoreOptions } from '../core/store/stand-alone.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
 import { codeOf, failure, keyAdviceIn, rejectable } from './errors.ts'
-import { modeOf } from './mode.ts'
+import { isMember } from './validation.ts'
 
 export interface ServedStore {
   readonly store: Store & { readonly records: SystemRecords }
@@ -46,9 +48,9 @@ export function openServedStore(dataDir: string, context: StoreContext): Promise
 }
 
 async function openByMode(dataDir: string, context: StoreContext): Promise<ServedStore> {
-  const { effective, log, db } = context
+  const { effective, db } = context
   if (db === undefined) await refuseRestoredSet(dataDir)
-  if (modeOf(effective, log) === 'member') return openMember(dataDir, context)
+  if (isMember(effective)) return openMember(dataDir, context)
   const served = await (db === undefined ? openAlone(dataDir, context) : share(db))
   try {
     await refuseShard(served.database)
@@ -76,25 +78,24 @@ async function share(db: unknown): Promise<ServedStore> {
   return { store, database: store.database, failed, handOver: async () => {}, close }
 }
 
+/** The options that the database of a single server and that of a member have in common. */
+function storageOptionsOf(effective: Effective): DatabaseStoreOptions {
+  const { storage, server } = effective.config
+  const { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax } = storage
+  const readThreads = server.threads
+  return { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax, readThreads, ...storedOptionsOf(effective) }
+}
+
 async function openAlone(dataDir: string, context: StoreContext): Promise<ServedStore> {
   const { effective } = context
   const archive = archiveOptionsOf(context)
-  const { storage, server } = effective.config
-  const { cacheBytes, durability, diskReserveBytes, encryptionKey, openFilesMax } = storage
+  const { durability, encryptionKey } = effective.config.storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
     if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
     const { DatabaseStore } = await import('../core/store/stand-alone.ts')
-    const options = {
-      cacheBytes,
-      durability,
-      diskReserveBytes,
-      encryptionKey,
-      openFilesMax,
-      readThreads: server.threads,
-      ...(archive && { archive })
-    }
-    const store = await DatabaseStore.open(dataDir, { ...options, ...storedOptionsOf(effective) })
+    const options = { ...storageOptionsOf(effective), durability, ...(archive && { archive }) }
+    const store = await DatabaseStore.open(dataDir, options)
     return {
       store,
       database: store.database,
@@ -111,13 +112,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
 
 async function openMember(directory: string, context: StoreContext): Promise<ServedStore> {
   const { effective, log, signal } = context
-  const { config, settings } = effective
-  const { durability } = config.storage
-  if (durability !== 'sync' && settings.get('storage.durability')?.origin !== 'default') {
-    throw invalid(
-      `storage.durability "${durability}" is not for a cluster, which confirms a write only when a majority has it on disk. Leave it out, or use "sync".`
-    )
-  }
+  const { config } = effective
   await context.prepareMember?.(config)
   const { startNode } = await import('../cluster/member/node.ts')
   const { promise: failed, reject } = rejectable()
@@ -169,17 +164,13 @@ async function nodeOptions(
   onFailure: (error: Error) => void
 ): Promise<NodeOptions> {
   const { systemClock } = await import('../base/net/clock.ts')
+  const { openOptionsOf } = await import('../core/store/stand-alone.ts')
   const { config } = effective
-  const { node, server, replication, peers, storage, tls } = config
+  const { node, server, replication, peers, tls } = config
   const { cert, key, ca, mode } = tls
   const endpoint = (host: string, port: number) => `${host.includes(':') ? `[${host}]` : host}:${port}`
   const { advertise } = server
-  const isAnywhere = server.host === '0.0.0.0' || server.host === '::'
-  if (isAnywhere && advertise === undefined) {
-    throw invalid(
-      `server.host ${server.host} is not an address that other members can connect to: set server.advertise to the host and port of this node.`
-    )
-  }
+  const isAnywhere = isWildcard(server.host)
   const clients = advertise ?? { host: server.host, port: server.hasTcp ? server.port : 0 }
   return {
     directory,
@@ -189,15 +180,7 @@ async function nodeOptions(
     reachedAt: replication.advertise ?? (isAnywhere ? { host: clients.host } : {}),
     clientAddress: endpoint(clients.host, clients.port),
     peers: peers.map(({ host, port }) => ({ addresses: [endpoint(host, port)] })),
-    engine: {
-      ...storedOptionsOf(effective),
-      encryptionKey: storage.encryptionKey,
-      ...(storage.cacheBytes === undefined ? {} : { blockCacheBytes: storage.cacheBytes }),
-      limits: {
-        ...(storage.diskReserveBytes === undefined ? {} : { diskReserveBytes: storage.diskReserveBytes }),
-        ...(storage.openFilesMax === undefined ? {} : { openFilesMax: storage.openFilesMax })
-      }
-    },
+    engine: openOptionsOf(storageOptionsOf(effective)),
     clock: systemClock,
     tls: cert !== undefined && key !== undefined && ca !== undefined ? { cert, key, ca, mode } : undefined,
     clientTls: cert !== undefined && mode !== 'allow',

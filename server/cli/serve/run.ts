@@ -5,7 +5,7 @@ import type { ServerConfig } from '../../base/config/config.ts'
 import type { KeyName } from '../../base/config/keys.ts'
 import type { Effective } from '../../base/config/load.ts'
 import { version } from '../../base/config/version.ts'
-import { endpointText } from '../../base/net/addresses.ts'
+import { endpointText, isWildcard } from '../../base/net/addresses.ts'
 import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { Address } from '../../base/net/connection.ts'
 import type { Users } from '../../core/auth/users.ts'
@@ -45,7 +45,9 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       },
       onServing: (serving) => {
         isServing = true
-        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls: tls.cert !== undefined })
+        const isMember = serving.served.node !== undefined
+        const isTls = tls.cert !== undefined
+        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls, isMember })
         // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
         // This comes last, because Node.js cannot use the cached code of its own modules once a flag has changed.
         setV8Flag('--max-valid-polymorphic-map-count=10')
@@ -71,13 +73,7 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
  * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads,
  * while all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
  */
-async function prepareMember({ server, shards }: ServerConfig): Promise<void> {
-  if (!server.hasTcp) {
-    throw exit(
-      exitCodes.usage,
-      'A member of a cluster needs its TCP port, to which other members send clients. Leave out --no-tcp or server.tcp.'
-    )
-  }
+async function prepareMember({ shards }: ServerConfig): Promise<void> {
   setV8Flag('--no-lazy')
   try {
     await import('../../start/server.ts')
@@ -106,10 +102,11 @@ interface Banner {
   readonly hasConsole: boolean
   readonly hasRest?: boolean
   readonly isTls: boolean
+  readonly isMember: boolean
 }
 
 /** Prints the addresses on which the server listens, and example commands to try. */
-function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls }: Banner): void {
+function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls, isMember }: Banner): void {
   const onPort = address && `${endpointText(address)}${isTls ? ' with TLS' : ''}`
   print(`varve ${version()} listening on ${onPort ?? socket}`)
   if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
@@ -120,25 +117,27 @@ function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTl
   if (http !== undefined && hasRest) print(`  rest   ${urlOf(http, isTls)} for @upstash/redis and @vercel/kv`)
   const commands =
     address === undefined
-      ? [`redis-cli -s ${socket} set hello world`, `npx varve set hello world --socket ${socket}`]
-      : exampleCommands(reachableHost(address.host), address.port, isTls)
+      ? [`redis-cli -s ${socket} set hello world`, `npx --no-install varve set hello world --socket ${socket}`]
+      : exampleCommands(reachableHost(address.host), address.port, isTls, isMember)
   for (const [index, command] of commands.entries()) {
     print(`  ${index === 0 ? 'try' : 'or '}    ${command}`)
   }
   print('  stop   Ctrl-C')
 }
 
-function exampleCommands(host: string, port: number, isTls: boolean): string[] {
-  const hasNetcat = process.platform !== 'win32' && !isTls
+/** The examples of a member do not write, because it may be a follower. */
+function exampleCommands(host: string, port: number, isTls: boolean, isMember: boolean): string[] {
+  const hasNetcat = process.platform !== 'win32' && !isTls && !isMember
+  const [ofRedis, ofVarve] = isMember ? ['role', 'cluster status'] : ['set hello world', 'set hello world']
   const at = host === '127.0.0.1' || host === 'localhost' ? '' : ` -h ${host}`
   return [
     ...(hasNetcat ? [`printf 'PUT hello world\\nGET hello\\nQUIT\\n' | nc ${host} ${port}`] : []),
-    `redis-cli${at} -p ${port}${isTls ? ' --tls' : ''} set hello world`,
-    `npx varve set hello world${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
+    `redis-cli${at} -p ${port}${isTls ? ' --tls' : ''} ${ofRedis}`,
+    `npx --no-install varve ${ofVarve}${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
   ]
 }
 
-const reachableHost = (host: string): string => (host === '0.0.0.0' || host === '::' ? 'localhost' : host)
+const reachableHost = (host: string): string => (isWildcard(host) ? 'localhost' : host)
 const urlOf = ({ host, port }: Address, isTls = false): string =>
   `http${isTls ? 's' : ''}://${endpointText({ host: reachableHost(host), port })}`
 

@@ -5,7 +5,9 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { pageFiles, resultFile, withFigures } from '../../../bench/manual/pages.mjs'
 import { sections } from '../../../bench/manual/sections.mjs'
+import { engines as rivals } from '../../../bench/support/engines.mjs'
 import { suites } from '../../../bench/support/request.mjs'
+import { canPart } from '../../../scripts/support/network/network.mjs'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf } from '../../support/pages.ts'
@@ -43,6 +45,8 @@ const withOwnTest = [
   'commands',
   'counts',
   'failover',
+  'noise',
+  'partitions',
   'shard_move'
 ]
 const isLinux = process.platform === 'linux'
@@ -60,6 +64,23 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('outag
   const refused = await runNode(['bench/run.mjs', 'outage', '--seconds=0'])
   expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
   if (isWhole) expect(await trial('outage')).toMatchObject({ bench: 'outage' })
+})
+
+test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('noise', async () => {
+  const refused = await runNode(['bench/run.mjs', 'noise', '--seconds=0'])
+  expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
+  const { results = [], causes = [] } = (await trial('noise')) as {
+    results?: Record<string, number>[]
+    causes?: Record<'meanMs' | 'cpuMs' | 'waitingMs' | 'blockedMs', number>[]
+  }
+  expect([results.length, causes.length]).toEqual([3, 3])
+  for (const row of results) expect(row['processorMs']).toBeGreaterThan(0)
+  for (const { meanMs, cpuMs, waitingMs, blockedMs } of causes)
+    expect(cpuMs + waitingMs + blockedMs).toBeCloseTo(meanMs, 0)
+})
+
+test.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and iptables'))('partitions', async () => {
+  expect((await trial('partitions')).stdout).toMatch(/an isolated leader steps down +[1-9]\d* ms/)
 })
 
 describe.runIf(skipUnless(...needsEtcd))('with shards', () => {
@@ -111,13 +132,23 @@ test('compare structures, beside a busy process', async () => {
   expect(results).toMatchObject({ busyProcesses: 1, failed: [], results: [{ name: 'hash.get' }] })
 })
 
+// These runs are no trials, so the long form installs the rivals that are no development packages.
+test.each(isWhole ? Object.keys(rivals) : ['classic-level', 'lmdb'])('sizes on %s', async (name) => {
+  const args = ['bench/run.mjs', 'sizes', `--engine=bench/support/engines.mjs:${name}`, '--entries=1000']
+  for (const bytes of [100, 16_000]) {
+    const { code, stdout, stderr } = await runNode([...args, '--seconds=0.01', `--value-bytes=${bytes}`])
+    expect(code, stderr).toBe(0)
+    expect(stdout).not.toContain('has failed')
+    expect(stdout).toMatch(/^ycsbA\.c16 +[1-9]/m)
+  }
+})
+
 test('manual measures or skips each section, and a trial leaves the stored figures alone', async () => {
   const stored = textOf(resultFile)
   const chosen = isWhole ? Object.keys(sections) : ['writes', 'reads']
   const output = await trial('manual', `--only=${chosen}`)
   const { sections: measured = {} } = output as { sections?: object }
-  expect(output.stdout).toMatch(/The section writes is skipped.*--engine=FILE/)
-  expect(measured).toHaveProperty('reads')
+  for (const name of isWhole ? ['writes', 'reads', 'start'] : ['reads']) expect(measured).toHaveProperty(name)
   for (const name of chosen) expect(name in measured, name).toBe(!output.stdout.includes(`section ${name} is skipped`))
   for (const page of pageFiles) {
     expect(withFigures(textOf(page), { ...JSON.parse(stored).sections, ...measured })).not.toMatch(/NaN|undefined/)
