@@ -22,7 +22,7 @@ import { diskNeeded, isHead, ManyRead, Reader, type RespOutput, tiers } from '..
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import { checkTarget, copyInto, fitting } from '../engine/read/target.ts'
 import { weightOf } from '../engine/read/turn.ts'
-import type { Target } from '../engine/write/blocked-writes.ts'
+import type { Target } from '../engine/write/claims.ts'
 import { never } from '../engine/write/expiry.ts'
 import { firstProvisionalId } from '../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace, mayBeDelayed } from '../engine/write/spaces/spaces.ts'

@@ -842,12 +842,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
           result,
           writeTo: (batch, into) => {
             for (const operation of operations) this.#writeTo(batch, into, operation)
-            note?.((written) =>
-              written.addBatch(
-                batch,
-                operations.map(({ space = this }) => this.#ownSpace(space).knownSpace)
-              )
-            )
+            const spaceOf = ({ space = this }: AnyOperation): KnownSpace => this.#ownSpace(space).knownSpace
+            note?.((written) => written.addBatch(batch, operations.map(spaceOf)))
           }
         }
       },

@@ -20,7 +20,7 @@
 import { noBytes, noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
-import { isWriteBehind, lastWriteOf } from '../../engine/write/blocked-writes.ts'
+import { isWriteBehind, lastWriteOf } from '../../engine/write/claims.ts'
 import { fetchesMax } from '../../engine/write/decisions.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'

@@ -11,8 +11,9 @@
 import { noop } from '../../base/empty.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
-import type { Blockable, BlockedWrites, Target } from './blocked-writes.ts'
+import type { BlockedWrites } from './blocked-writes.ts'
 import type { Check, Checker } from './checks.ts'
+import type { Blockable, Target } from './claims.ts'
 import type { Writer } from './writer.ts'
 
 /**

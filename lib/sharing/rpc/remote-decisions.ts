@@ -6,8 +6,8 @@ import type { Batch } from '../../bytes/batch.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { StoredEntry } from '../../engine/read/entry.ts'
-import type { Target } from '../../engine/write/blocked-writes.ts'
 import type { Expected } from '../../engine/write/checks.ts'
+import type { Target } from '../../engine/write/claims.ts'
 import {
   type ConditionalContext,
   type ConditionalOutcome,

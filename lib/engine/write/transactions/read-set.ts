@@ -2,8 +2,8 @@
 // have not changed.
 
 import { VarveError } from '../../../base/errors.ts'
-import type { Blockable } from '../blocked-writes.ts'
 import type { Check, KeyCheck, RangeCheck } from '../checks.ts'
+import type { Blockable } from '../claims.ts'
 
 /** A scan that may still continue. It returns one check for each consumed part of the range. */
 export interface Scanned {

@@ -17,7 +17,7 @@ import { noop } from '../../../base/empty.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Bounds } from '../../read/bounds.ts'
 import type { Turn } from '../../read/turn.ts'
-import type { Blockable, BlockedWrites, Target } from '../blocked-writes.ts'
+import type { Blockable, Target } from '../claims.ts'
 import { WrittenKeys } from './written-keys.ts'
 
 /** Adds the keys of a call. */
@@ -35,12 +35,18 @@ export interface Shutting {
   own: WrittenKeys | undefined
 }
 
+/** BlockedWrites, as far as this file uses it. */
+interface Host {
+  gate: WriteGate | undefined
+  readonly isPassing: boolean
+}
+
 /** The cost of a call in point reads. */
 const callWeight = 8
 
 /** @internal */
 export class WriteGate {
-  readonly #blocked: BlockedWrites
+  readonly #blocked: Host
   readonly #turn: Turn
   /** The own writes of the attempts from whose functions the running code descends. */
   readonly #ancestors = new AsyncLocalStorage<readonly WrittenKeys[]>()
@@ -54,7 +60,7 @@ export class WriteGate {
   #waitingKeys = new WrittenKeys()
   #isSubmitting = false
 
-  constructor(blocked: BlockedWrites, turn: Turn) {
+  constructor(blocked: Host, turn: Turn) {
     this.#blocked = blocked
     this.#turn = turn
   }

@@ -5,7 +5,7 @@ import type { Batch } from '../../../bytes/batch.ts'
 import { operationsOf } from '../../../bytes/batch-reader.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
 import type { Bounds } from '../../read/bounds.ts'
-import type { Blockable, Target } from '../blocked-writes.ts'
+import type { Blockable, Target } from '../claims.ts'
 
 /** Further keys of a space are not listed. */
 const keysMax = 50_000
