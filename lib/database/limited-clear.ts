@@ -1,12 +1,14 @@
 // `clear` with a limit: reads the first keys of a range and deletes them, at its place in the order of calls. One batch
 // is a decision. More keys, and any number outside of the owner, are held work, for which the calls on the space wait.
 
+import { textOf } from '../base/key-text.ts'
 import { CacheMiss, type PageRange } from '../base/source.ts'
 import type { Components } from '../components/components.ts'
 import type { Bounds } from '../engine/read/bounds.ts'
 import { tiers } from '../engine/read/reader.ts'
 import { fetchesMax } from '../engine/write/decisions.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
+import type { Note } from '../engine/write/transactions/write-gate.ts'
 import { StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { limits } from '../options/options.ts'
 
@@ -39,6 +41,7 @@ class Clearing {
   readonly #components: Components
   readonly #space: KnownSpace
   readonly #sync: boolean
+  readonly #note: Note | undefined
   /** The part of the range that is not read yet; undefined at its end. */
   #rest: PageRange | undefined
   /** How many keys may still be read. */
@@ -52,6 +55,7 @@ class Clearing {
     this.#rest = range
     this.#left = limit
     this.#sync = sync
+    this.#note = components.spaces.blocked.gate?.noteLater()
   }
 
   get #hasMore(): boolean {
@@ -85,6 +89,7 @@ class Clearing {
     }
     const keys = this.#keys.splice(0)
     if (keys.length === 0) return turn.answer(undefined)
+    this.#note?.((written) => written.addTexts(space, keys.map(textOf)))
     return spaces.blocked.pass(() =>
       spaces.write((batch, into) => {
         into(space)

@@ -57,7 +57,8 @@ export interface DeletedRange {
   readonly end: string | undefined
 }
 
-const isIn = (key: string, { start, end }: DeletedRange): boolean => key >= start && (end === undefined || key < end)
+export const isIn = (key: string, { start, end }: DeletedRange): boolean =>
+  key >= start && (end === undefined || key < end)
 
 /** Once it has been given so much text, it encodes each string that is larger than a Buffer's object, to spare the heap. */
 const textLengthMax = 2 ** 23
@@ -146,6 +147,10 @@ export class PendingWrites {
   /** The keys that were put or deleted one by one. */
   keys(): Iterable<string> {
     return this.#writes.keys()
+  }
+
+  get ranges(): readonly DeletedRange[] {
+    return this.#ranges
   }
 
   /** A copy, which later writes do not change. */

@@ -2,12 +2,13 @@
 // Such a transaction would repeat, and make that write, for ever.
 
 import { VarveError } from '../../../base/errors.ts'
-import { bytesOf } from '../../../base/key-text.ts'
+import { bytesOf, textOf } from '../../../base/key-text.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
 import { shownKey } from '../../../bytes/explained.ts'
 import { diskNeeded, tiers } from '../../read/reader.ts'
 import type { Check, Checker } from '../checks.ts'
 import type { KnownSpace } from '../spaces/spaces.ts'
+import { type DeletedRange, isIn } from './pending.ts'
 import type { ReadSet } from './read-set.ts'
 import { firstIn, type WrittenKeys } from './written-keys.ts'
 
@@ -16,6 +17,8 @@ export interface SelfConflict {
   readonly space: KnownSpace
   /** As latin1 text. */
   readonly key: string
+  /** Whether a range was deleted, and `key` is only where it begins to overlap a range that was read. */
+  readonly isBound?: boolean
 }
 
 /** Resolves to an own write to something that the attempt has read, and that has changed since. @internal */
@@ -35,7 +38,24 @@ export async function findSelfConflict(
       if (key !== undefined) return { space, key }
     }
   }
+  for (const [space, range] of own.ranges as readonly [KnownSpace, DeletedRange][]) {
+    for (const check of readSet.checks()) {
+      const key = check.space === space.id ? deletedOf(check, range) : undefined
+      if (key !== undefined && (await hasFailed(check, checker))) return { space, key, isBound: check.type === 'range' }
+    }
+  }
   return undefined
+}
+
+/** Where the range begins to cover the entries that a check has found. */
+function deletedOf(check: Check, range: DeletedRange): string | undefined {
+  if (check.type === 'key') {
+    const key = textOfKey(check.key)
+    return check.expected !== 'absent' && isIn(key, range) ? key : undefined
+  }
+  const read = { start: check.start === null ? '' : textOf(check.start), end: check.end ? textOf(check.end) : undefined }
+  const first = read.start > range.start ? read.start : range.start
+  return check.entries > 0 && isIn(first, read) && isIn(first, range) ? first : undefined
 }
 
 function keyOf(check: Check, keys: ReadonlySet<string>): string | undefined {
@@ -52,9 +72,9 @@ async function hasFailed(check: Check, checker: Checker): Promise<boolean> {
 }
 
 /** The cause of the conflict, and its cure. @internal */
-export function describeSelfConflict({ space, key }: SelfConflict): string {
+export function describeSelfConflict({ space, key, isBound }: SelfConflict): string {
   const place = `${shownKey(bytesOf(key))}${space.name === '' ? '' : ` of the space '${space.name}'`}`
-  return `Its function writes the key ${place} through the database or another transaction, which changes what it reads through tx. Those writes are not undone. Make the write through tx, and pass tx to the functions that you call.`
+  return `Its function ${isBound ? 'deletes a range from' : 'writes'} the key ${place} through the database or another transaction, which changes what it reads through tx. Those writes are not undone. Make the write through tx, and pass tx to the functions that you call.`
 }
 
 /** @internal */

@@ -95,7 +95,11 @@ export class Transactions {
   /** The commit is an own write of the watched attempts whose functions have begun this transaction. */
   #noteNested(attempt: Attempt): void {
     this.#context.spaces.blocked.gate?.note((own) => {
-      for (const space of attempt.spaces) own.addTexts(space, attempt.pendingOf(space).keys())
+      for (const space of attempt.spaces) {
+        const pending = attempt.pendingOf(space)
+        own.addTexts(space, pending.keys())
+        for (const range of pending.ranges) own.addRange(space, range)
+      }
     })
   }
 

@@ -23,6 +23,9 @@ import { WrittenKeys } from './written-keys.ts'
 /** Adds the keys of a call. */
 type Describe = (keys: WrittenKeys) => void
 
+/** @internal */
+export type Note = (describe: Describe) => void
+
 /** The time in which the gate is shut for one transaction. @internal */
 export interface Shutting {
   readonly open: () => void
@@ -120,7 +123,7 @@ export class WriteGate {
   }
 
   /** Returns `note` for the present caller, whose write is known only later. */
-  noteLater(): (describe: Describe) => void {
+  noteLater(): Note {
     const ancestors = this.#isAccepted ? [] : this.#runningAncestors()
     return (describe) => ancestors.forEach(describe)
   }

@@ -6,15 +6,18 @@ import { operationsOf } from '../../../bytes/batch-reader.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
 import type { Bounds } from '../../read/bounds.ts'
 import type { Blockable, Target } from '../claims.ts'
+import type { DeletedRange } from './pending.ts'
 
 /** Further keys of a space are not listed. */
 const keysMax = 50_000
+const rangesMax = 100
 
 /** @internal */
 export class WrittenKeys {
   readonly #listed = new Map<Blockable, Set<string>>()
   /** The spaces in which other keys than the listed ones may be written. */
   readonly #unlisted = new Set<Blockable>()
+  readonly #ranges: [Blockable, DeletedRange][] = []
   /** Whether any key of any space may be written. */
   #isOpen = false
 
@@ -33,13 +36,20 @@ export class WrittenKeys {
     }
   }
 
+  addRange(space: Blockable, range: DeletedRange): void {
+    this.#unlisted.add(space)
+    if (this.#ranges.length < rangesMax) this.#ranges.push([space, range])
+  }
+
   /** REQUIRES: the batch is begun, and has no operations of other calls. */
   addBatch(batch: Batch, spaces: readonly Blockable[]): void {
     for (const operation of operationsOf(batch.openPayload())) {
       const space = spaces.find(({ id }) => id === operation.space)
       if (space === undefined) continue
-      if (operation.type === 'deleteRange') this.#unlisted.add(space)
-      else this.addTexts(space, [textOf(operation.key)])
+      if (operation.type === 'deleteRange') {
+        const { gte, lt } = operation.range
+        this.addRange(space, { start: textOf(gte), end: lt && textOf(lt) })
+      } else this.addTexts(space, [textOf(operation.key)])
     }
   }
 
@@ -57,6 +67,11 @@ export class WrittenKeys {
 
   get listed(): ReadonlyMap<Blockable, ReadonlySet<string>> {
     return this.#listed
+  }
+
+  /** The first of the deleted ranges. */
+  get ranges(): readonly (readonly [Blockable, DeletedRange])[] {
+    return this.#ranges
   }
 }
 

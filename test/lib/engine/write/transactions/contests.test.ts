@@ -94,6 +94,28 @@ describe.each(modes)('in %s', (mode) => {
     expect(message).toContain("the key 'ada' of the space 'accounts'")
   })
 
+  test.each<[string, (db: JsonDb, key: string) => Promise<unknown>, string]>([
+    ['clear with a limit', (db) => db.clear({ prefix: 'job', limit: 1 }), "writes the key 'job5'"],
+    ['deleteRange', (db, lte) => db.deleteRange({ lte }), "deletes a range from the key 'job'"],
+    [
+      'a nested deleteRange',
+      (db, lte) => db.transaction((inner) => inner.deleteRange({ lte })),
+      "deletes a range from the key 'job'"
+    ]
+  ])('one that removes the first job by %s leaves the rest of the queue', async (_, remove, cause) => {
+    const { db } = await opened(mode)
+    await db.batch(Array.from({ length: 10 }, (_, i) => ({ type: 'put', key: `job${i}`, value: i })))
+    const { code, message } = await failureOf(() =>
+      db.transaction(async (tx) => {
+        const [key = 'job'] = await tx.keys({ prefix: 'job', limit: 1 }).all()
+        await remove(db, key)
+        tx.put('result', 1)
+      })
+    )
+    expect([code, await db.count({ prefix: 'job' })]).toEqual(['VARVE_SELF_CONFLICT', 4])
+    expect(message).toContain(cause)
+  })
+
   test('the function may use the database while other writes wait, and conflict with itself once', async () => {
     const { db } = await opened(mode)
     let runs = 0
