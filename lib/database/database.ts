@@ -331,7 +331,6 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * also does this by itself.
    */
   flush(): Promise<void> {
-    this.components.spaces.blocked.gate?.force()
     return this.components.admin.flush()
   }
 
@@ -354,7 +353,6 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
   async checkpoint(directory: string, options: CopyOptions = {}): Promise<Checkpoint> {
-    this.components.spaces.blocked.gate?.force()
     return this.components.admin.copy((source) => checkpoint(source, directory, options))
   }
 
@@ -369,7 +367,6 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
-    this.components.spaces.blocked.gate?.force()
     return this.components.admin.copy((source) => backup(source, dest, options))
   }
 
@@ -380,7 +377,6 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
    */
   flushArchive(): Promise<void> {
-    this.components.spaces.blocked.gate?.force()
     return this.components.admin.flushArchive()
   }
 

@@ -83,6 +83,15 @@ export class BlockedWrites {
     return this.#last
   }
 
+  /**
+   * Precedes a flush or a copy, which has to contain the earlier writes. Resolves when they have been submitted, but does
+   * not wait for the build of a unique index.
+   */
+  beforeFlush(): Promise<void> | undefined {
+    this.gate?.force()
+    return this.#guards.size === 0 ? this.lastOf() : undefined
+  }
+
   /** Resolves when the held work has ended; undefined if there is none. */
   get held(): Promise<void> | undefined {
     return this.#held && this.lastOf()

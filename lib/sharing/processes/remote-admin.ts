@@ -29,6 +29,7 @@ interface AdminContext {
 }
 
 export class RemoteAdmin implements Admin {
+  readonly #components: Components
   readonly #directory: string
   readonly #local: LocalAdmin
   readonly #process: AdminContext
@@ -37,6 +38,7 @@ export class RemoteAdmin implements Admin {
   #nextCopy = 0
 
   constructor(components: Components, process: AdminContext) {
+    this.#components = components
     this.#directory = components.directory
     this.#local = new LocalAdmin(components)
     this.#process = process
@@ -53,16 +55,21 @@ export class RemoteAdmin implements Admin {
     this.#process.checkView()
   }
 
+  #askAfterWrites(task: Task): Promise<Buffer> {
+    const ask = (): Promise<Buffer> => this.#process.ask(task)
+    return this.#components.spaces.blocked.beforeFlush()?.then(ask) ?? ask()
+  }
+
   async flush(): Promise<void> {
-    await this.#process.ask({ type: 'flush' })
+    await this.#askAfterWrites({ type: 'flush' })
   }
 
   async flushArchive(): Promise<void> {
-    await this.#process.ask({ type: 'flushArchive' })
+    await this.#askAfterWrites({ type: 'flushArchive' })
   }
 
   async backupToArchive(incremental: boolean): Promise<Backup> {
-    const answer = await this.#process.ask({ type: 'backupToArchive', incremental })
+    const answer = await this.#askAfterWrites({ type: 'backupToArchive', incremental })
     if (answer.length > 0) return JSON.parse(answer.toString())
     const text = `The owner of ${this.#directory} runs a version of varve without backupToArchive. Upgrade that process.`
     throw new VarveError('VARVE_UNSUPPORTED', text)
@@ -93,7 +100,7 @@ export class RemoteAdmin implements Admin {
     const [copy, ownership] = [this.#nextCopy++, this.#process.ownership]
     let version = emptyVersion
     const flush = async (): Promise<void> => {
-      version = readManifest(this.#directory, await this.#process.ask({ type: 'pin', copy })).version
+      version = readManifest(this.#directory, await this.#askAfterWrites({ type: 'pin', copy })).version
     }
     const tree = { pin: () => ({ version, unpin: noop }) }
     try {

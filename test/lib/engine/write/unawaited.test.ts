@@ -1,7 +1,9 @@
 // Each kind of write keeps its place among the other calls although it is not awaited, whatever it has to wait for.
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { open } from '../../../../lib/index.ts'
+import { scratch } from '../../../support/directory.ts'
 import { openMemory } from '../../support/databases.ts'
 import { type JsonDb, type Mode, modes, type Opened, openAs } from '../../support/modes.ts'
 
@@ -100,6 +102,15 @@ describe.each(modes)('in %s', (mode) => {
     const { db: next } = await openAs('the owner', {}, db.path)
     expect([await next.get('increment'), await next.count({ prefix: 'key:' })]).toEqual([2, many.length])
   })
+})
+
+test.each(['the owner', 'a sharing process'] as const)('a checkpoint of %s has each kind of write', async (mode) => {
+  const { db } = await filled(mode)
+  const path = join(scratch(), 'copy')
+  await Promise.all([...kinds.map(([key, [write]]) => write(db, key)), db.put('last', 1), db.checkpoint(path)])
+  const { db: copy } = await openAs('the owner', {}, path)
+  expect(await byKind(kinds.map(([key, [, read]]) => read(copy, key)))).toEqual(wanted)
+  expect(await copy.get('last')).toBe(1)
 })
 
 describe('a conditional write that waits', () => {
