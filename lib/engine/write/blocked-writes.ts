@@ -17,6 +17,7 @@
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
+import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import { textOfKey } from '../../bytes/codec.ts'
@@ -33,6 +34,8 @@ const operationWeight = 8
 export class BlockedWrites {
   /** Is set only while a transaction conflicts with plain writes. */
   gate: WriteGate | undefined = undefined
+  /** Precedes the work of `holdCall`, and throws if that has waited too long since its call. */
+  checkWait: (calledMs: number) => void = noop
   readonly #turn: Turn
   readonly #guards = new Map<Promise<void>, Blockable>()
   /** The end of the chain; undefined if nothing is blocked or held. */
@@ -129,8 +132,13 @@ export class BlockedWrites {
       () => this.holdCall(target, work)
     )
     if (gated !== undefined) return gated
+    const calledMs = timers.monotonicMs()
+    const begin = async (): Promise<Result> => {
+      this.checkWait(calledMs)
+      return work()
+    }
     return new Promise((resolve, reject) => {
-      void this.hold(() => work().then(resolve, reject))
+      void this.hold(() => begin().then(resolve, reject))
       this.claim(target)
     })
   }

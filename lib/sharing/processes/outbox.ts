@@ -23,6 +23,7 @@ import {
   type Question,
   type Replies,
   type Requests,
+  receivedError,
   type SentError,
   type SourceCall
 } from '../rpc/messages.ts'
@@ -133,6 +134,11 @@ export class Outbox implements Carrier {
   get #expectsOwner(): boolean {
     const obstacle = this.isVacant ? this.#options.obstacle() : undefined
     return obstacle === undefined || obstacle.code === 'VARVE_OWNER_TIMEOUT'
+  }
+
+  checkWait(calledMs: number): void {
+    const isOverdue = timers.monotonicMs() - calledMs >= this.#options.timeoutMs
+    if (isOverdue && this.#silentTicks > this.#ticksMax) throw receivedError(this.#timeout())
   }
 
   afterPause(call: () => void): Cancel {

@@ -25,6 +25,8 @@ import {
 export interface Carrier {
   /** Whether the owner has not answered for `ownerTimeoutMs`, but may still continue. */
   readonly isOwnerPaused?: boolean
+  /** Throws if no owner answers, and a call that has sent nothing has waited for `ownerTimeoutMs` already. */
+  checkWait?(calledMs: number): void
   /** Calls back once, when `isOwnerPaused` has become false. */
   afterPause?(call: () => void): Cancel
   /**

@@ -78,6 +78,8 @@ export class RemoteSpaces extends Spaces {
   constructor(context: SpacesContext, link: Link) {
     super(context)
     this.link = link
+    // Held calls run one after the other, so their timeouts would add up.
+    this.blocked.checkWait = (calledMs) => link.carrier.checkWait?.(calledMs)
   }
 
   override of(name: unknown): KnownSpace {

@@ -114,6 +114,19 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has no SIGSTOP'))
     expect(await db.getMany(['count', 'refused', 'later'])).toEqual([expect.stringMatching(/^[12]$/), undefined, ''])
   })
 
+  test('lets concurrent calls of decide time out together', async () => {
+    const path = scratch()
+    const owner = await Peer.open(path)
+    await using db = await untilAnswered(() => open(path, { shared: true, ownerTimeoutMs: 200 }))
+    owner.child.kill('SIGSTOP')
+    let runs = 0
+    const decide = (key: string) =>
+      failureOf(() => db.decide([key], () => ({ result: runs++, operations: [{ type: 'put', key, value: '' }] })))
+    const failures = await Promise.all(Array.from({ length: 50 }, (_, i) => decide(`key${i}`)))
+    owner.child.kill('SIGCONT')
+    expect([failures.at(-1)?.code, runs < 10]).toEqual(['VARVE_OWNER_TIMEOUT', true])
+  })
+
   test('holds up neither the writes nor the closing of the owner, and catches up', async () => {
     const options = { memtableBytes: 64 << 10 }
     await using db = await open(scratch(), { ...patient, ...options })

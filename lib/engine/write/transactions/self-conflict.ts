@@ -53,7 +53,10 @@ function deletedOf(check: Check, range: DeletedRange): string | undefined {
     const key = textOfKey(check.key)
     return check.expected !== 'absent' && isIn(key, range) ? key : undefined
   }
-  const read = { start: check.start === null ? '' : textOf(check.start), end: check.end ? textOf(check.end) : undefined }
+  const read = {
+    start: check.start === null ? '' : textOf(check.start),
+    end: check.end ? textOf(check.end) : undefined
+  }
   const first = read.start > range.start ? read.start : range.start
   return check.entries > 0 && isIn(first, read) && isIn(first, range) ? first : undefined
 }
