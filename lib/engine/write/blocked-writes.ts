@@ -145,10 +145,20 @@ export class BlockedWrites {
 
   /**
    * `write` for a call that reads before it writes. `begin` is called at once, or after the blocked writes and the guards
-   * that concern the target. It has to take its place in the order of the Writer before it returns.
+   * that concern the target. It has to take its place in the order of the Writer before it returns. The result
+   * `false` of a target that is not open means that it has written nothing.
    */
   inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
     if (!this.isActive) return begin()
+    const note = this.gate?.noteLater()
+    if (note === undefined) return this.#inOrder(target, begin)
+    return this.#inOrder(target, begin).then((result) => {
+      if (result === false) note((written) => written.remove(target))
+      return result
+    })
+  }
+
+  #inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
     const gated = this.gate?.write(
       (written) => written.add(target),
       () => this.inOrder(target, begin)

@@ -27,7 +27,7 @@ export async function findSelfConflict(
   own: WrittenKeys,
   checker: Checker
 ): Promise<SelfConflict | undefined> {
-  for (const [space, keys] of own.listed as ReadonlyMap<KnownSpace, ReadonlySet<string>>) {
+  for (const [space, keys] of own.listed as ReadonlyMap<KnownSpace, ReadonlyMap<string, number>>) {
     for (const check of readSet.checks()) {
       const key = check.space === space.id ? keyOf(check, keys) : undefined
       if (key !== undefined && (await hasFailed(check, checker))) return { space, key }
@@ -61,8 +61,8 @@ function deletedOf(check: Check, range: DeletedRange): string | undefined {
   return check.entries > 0 && isIn(first, read) && isIn(first, range) ? first : undefined
 }
 
-function keyOf(check: Check, keys: ReadonlySet<string>): string | undefined {
-  if (check.type === 'range') return firstIn(keys, check)
+function keyOf(check: Check, keys: ReadonlyMap<string, number>): string | undefined {
+  if (check.type === 'range') return firstIn(keys.keys(), check)
   const key = textOfKey(check.key)
   return keys.has(key) ? key : undefined
 }

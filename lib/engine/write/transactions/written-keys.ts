@@ -14,7 +14,8 @@ const rangesMax = 100
 
 /** @internal */
 export class WrittenKeys {
-  readonly #listed = new Map<Blockable, Set<string>>()
+  /** With the number of writes of each key. */
+  readonly #listed = new Map<Blockable, Map<string, number>>()
   /** The spaces in which other keys than the listed ones may be written. */
   readonly #unlisted = new Set<Blockable>()
   readonly #ranges: [Blockable, DeletedRange][] = []
@@ -28,11 +29,22 @@ export class WrittenKeys {
   }
 
   addTexts(space: Blockable, texts: Iterable<string>): void {
-    const listed = this.#listed.get(space) ?? new Set()
+    const listed = this.#listed.get(space) ?? new Map<string, number>()
     this.#listed.set(space, listed)
     for (const text of texts) {
       if (listed.size === keysMax) return void this.#unlisted.add(space)
-      listed.add(text)
+      listed.set(text, (listed.get(text) ?? 0) + 1)
+    }
+  }
+
+  /** Undoes `add` for a call that has written nothing. */
+  remove({ space, keys = [], isOpen }: Target): void {
+    const listed = this.#listed.get(space)
+    if (isOpen || listed === undefined) return
+    for (const text of keys.map(textOfKey)) {
+      const left = (listed.get(text) ?? 0) - 1
+      if (left > 0) listed.set(text, left)
+      else listed.delete(text)
     }
   }
 
@@ -62,10 +74,11 @@ export class WrittenKeys {
 
   /** Whether a key of the range may be written. */
   mayHaveIn(space: Blockable, bounds: Bounds): boolean {
-    return this.#isOpen || this.#unlisted.has(space) || firstIn(this.#listed.get(space) ?? [], bounds) !== undefined
+    if (this.#isOpen || this.#unlisted.has(space)) return true
+    return firstIn(this.#listed.get(space)?.keys() ?? [], bounds) !== undefined
   }
 
-  get listed(): ReadonlyMap<Blockable, ReadonlySet<string>> {
+  get listed(): ReadonlyMap<Blockable, ReadonlyMap<string, number>> {
     return this.#listed
   }
 

@@ -194,6 +194,8 @@ test('an attached thread does not hold up the owner, and its conflicts with it a
   await db.transaction(async (tx) => {
     await Promise.all([tx.get('hot'), tx.count({ where: { room: 7 } })])
     await db.put('log', { room: 8, runs })
+    // It writes only in the first run.
+    await db.putIf('hot', 0, { absent: true })
     if (++runs < 10) await owner.put(runs % 2 === 0 ? 'hot' : `guest${runs}`, { room: 7 })
     tx.put('result', 1)
   })
