@@ -139,6 +139,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
+    this.components.spaces.blocked.gate?.force()
     return new StoredSource(this.components, options)
   }
 
@@ -243,6 +244,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** The names of all existing spaces, sorted by their bytes. The default space has no name and is not included. */
   spaces(): string[] {
     this.components.checkOpen()
+    this.components.spaces.settle()
     return this.components.spaces.names()
   }
 
@@ -263,6 +265,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * compaction keeps all entries that the snapshot can see.
    */
   snapshot(): Snapshot {
+    this.components.spaces.blocked.gate?.force()
     return this.components.snapshot(this.snapshot)
   }
 
@@ -314,7 +317,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * together, or none if it throws. The function reads from a snapshot and sees its own writes. If another write
    * changes an entry or range that it has read, the function runs again. So it should have no other side effects.
    *
-   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
+   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_SELF_CONFLICT (if the function keeps
+   *   writing through the database what it reads through the transaction), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
    *   if the database is closed while the function runs)
    * @example
    * await db.transaction(async (tx) => {

@@ -75,6 +75,7 @@ import type {
 } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
 import { limits } from '../options/options.ts'
+import { clearSome } from './limited-clear.ts'
 import { EntryLoad } from './load.ts'
 import { ofOperation, ofSpace } from './parameters.ts'
 import { PointReads, toEntry } from './point-reads.ts'
@@ -774,22 +775,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     if (limitOf(limit) === Number.MAX_SAFE_INTEGER) {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
     }
-    if (this.knownSpace.blocked !== undefined) await this.knownSpace.blocked.last
-    // An iterator of an attached thread sees only the writes that the owner has answered.
-    if (this.components.settings.attach) await this.components.writer.drain()
-    const scan = this.scan({ start, end }, reverse === true, undefined, true)
-    try {
-      for (let left = limitOf(limit); left > 0; ) {
-        const some = await scan.nextv(Math.min(left, limits.slicedOperations))
-        if (some.length === 0) return
-        await this.#write((batch) => {
-          for (const [key] of some) batch.del(id, key as Buffer)
-        }, sync === true)
-        left -= some.length
-      }
-    } finally {
-      await scan.close()
-    }
+    return clearSome(this.components, this.knownSpace, { start, end }, limitOf(limit), reverse === true, sync === true)
   }
 
   /**
@@ -902,6 +888,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     const { valueEncoding } = this.encodings
     const keyed = keys.map((key) => this.#place(key, this.encodings))
     for (const { key } of keyed) this.#points.noteUse(key)
+    const note = this.components.spaces.blocked.gate?.noteLater()
     return this.components.conditional.decide(
       this.knownSpace,
       keyed,
@@ -915,6 +902,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
           result,
           writeTo: (batch, into) => {
             for (const operation of operations) this.#writeTo(batch, into, operation)
+            const spaceOf = ({ space = this }: AnyOperation): KnownSpace => this.#ownSpace(space).knownSpace
+            note?.((written) => written.addBatch(batch, operations.map(spaceOf)))
           }
         }
       },

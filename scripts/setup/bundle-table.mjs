@@ -74,13 +74,14 @@ const rules = [
   ],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
+  ['contests', /^lib\/engine\/write\/transactions\/(contest|self-conflict|write-gate|written-keys)$/],
   // The command line uses this without the addon, too.
   ['temporary', /^lib\/database\/temporary-directory$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
   // The client checks declarations without the addon.
   ['declarations', /^lib\/indexes\/model\/(declaration|vector)$/],
   ['indexes', /^lib\/indexes\//],
-  ['sources', /^lib\/(changes\/key-counts|database\/(attempts-of|served-indexes|shared-handle))$/],
+  ['sources', /^lib\/(changes\/key-counts|database\/(attempts-of|limited-clear|served-indexes|shared-handle))$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours|visit))$/],
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],

@@ -7,6 +7,7 @@ import { textOfKey } from '../../bytes/codec.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { StoredEntry } from '../../engine/read/entry.ts'
 import type { Expected } from '../../engine/write/checks.ts'
+import type { Target } from '../../engine/write/claims.ts'
 import {
   type ConditionalContext,
   type ConditionalOutcome,
@@ -19,7 +20,8 @@ import { never } from '../../engine/write/expiry.ts'
 import { encodeApart } from '../../engine/write/spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
+import { holdMs } from '../../engine/write/transactions/contest.ts'
+import { conflictsMax, type WithCommitLease } from '../../engine/write/transactions/transactions.ts'
 import type { Writer } from '../../engine/write/writer.ts'
 import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
@@ -36,12 +38,10 @@ export interface OptimisticWrites {
 interface RemoteContext extends ConditionalContext, ExistenceContext, OptimisticWrites {
   readonly spaces: RemoteSpaces
   readonly writer: Writer
-  checkOpen(): void
 }
 
 type Into = (space: KnownSpace) => void
 type Decide<Result> = (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>
-type WithCommitLease = <Result>(attempt: () => Promise<Result>) => Promise<Result>
 
 /** Repeats an attempt, which resolves to undefined after a conflict. */
 export async function untilCommitted<Result>(
@@ -49,7 +49,9 @@ export async function untilCommitted<Result>(
   withCommitLease: WithCommitLease
 ): Promise<Result> {
   for (let conflicts = 0; ; conflicts++) {
-    const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once))
+    // A conflict during a lease comes from a plain write.
+    const ms = conflicts > conflictsMax ? holdMs.least : undefined
+    const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once, ms))
     if (outcome !== undefined) return outcome.result
   }
 }
@@ -75,7 +77,6 @@ export function commitRemotely(
 
 export class RemoteConditional implements ConditionalWrites {
   readonly #context: RemoteContext
-  #deciding: Promise<unknown> = Promise.resolve()
 
   constructor(context: RemoteContext) {
     this.#context = context
@@ -104,7 +105,7 @@ export class RemoteConditional implements ConditionalWrites {
     const before = this.#context.snapshot(this.delMany)
     try {
       const reported = await this.#request<string | undefined>(
-        space,
+        { space, keys: keys.map(({ key }) => key) },
         { type: 'write', reportsExistence: true },
         each,
         false
@@ -127,7 +128,12 @@ export class RemoteConditional implements ConditionalWrites {
       write(batch)
       if (isValue) batch.put(space.id, key, expected.value)
     }
-    return this.#request(space, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
+    return this.#request(
+      { space, keys: [key] },
+      { type: 'writeIf', expected: isValue ? 'value' : expected },
+      each,
+      sync
+    )
   }
 
   increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
@@ -147,16 +153,11 @@ export class RemoteConditional implements ConditionalWrites {
   /** Computes the sum in this thread. Its later calls on the key wait meanwhile, and so does `close`. */
   #incrementHere(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
     const { space, key } = place
-    const { blocked } = this.#context.spaces
-    const text = textOfKey(key)
     const add: Decide<number> = ([entry]) => {
       const { sum, value, expiresAtMs } = incremented(key, entry, increment)
       return { result: sum, writeTo: (batch) => batch.put(space.id, key, value, expiresAtMs) }
     }
-    return new Promise((resolve, reject) => {
-      void blocked.hold(() => this.#decide(space, [place], add, sync, this.#context.checkView).then(resolve, reject))
-      blocked.claim(space, [text])
-    })
+    return this.#context.spaces.blocked.holdCall({ space, keys: [key] }, () => this.#decide(space, [place], add, sync))
   }
 
   expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
@@ -168,41 +169,38 @@ export class RemoteConditional implements ConditionalWrites {
       into(space)
       batch.del(space.id, key)
     }
-    return this.#request(space, call, each, sync)
+    return this.#request({ space, keys: [key] }, call, each, sync)
   }
 
   #request<Answer>(
-    space: KnownSpace,
+    target: Target,
     call: Call,
     each: (batch: Batch, into: Into) => void,
     sync: boolean
   ): Promise<Answer> {
     const { spaces } = this.#context
-    const request = (): Promise<Answer> => spaces.request(call, each, sync)
-    return spaces.blocked.lastOf([space])?.then(request) ?? request()
+    return spaces.blocked.inOrder(target, () => spaces.request<Answer>(call, each, sync))
   }
 
-  /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
+  /**
+   * Calls `decide` again if another thread has changed an entry. Later calls of this thread on the keys wait meanwhile,
+   * also those of the function itself, which therefore cause no conflict.
+   */
   decide<Result>(space: KnownSpace, keys: readonly SpaceKey[], decide: Decide<Result>, sync: boolean): Promise<Result> {
-    const decided = this.#deciding.then(async () => {
-      await this.#context.spaces.blocked.lastOf()
-      return this.#decide(space, keys, decide, sync, this.#context.checkOpen)
-    })
-    this.#deciding = decided.catch(() => undefined)
-    return decided
+    const target = { space, keys: keys.map(({ key }) => key), isOpen: true } as const
+    return this.#context.spaces.blocked.holdCall(target, () => this.#decide(space, keys, decide, sync))
   }
 
   #decide<Result>(
     space: KnownSpace,
     keys: readonly SpaceKey[],
     decide: Decide<Result>,
-    sync: boolean,
-    beforeRead: () => void
+    sync: boolean
   ): Promise<Result> {
-    const { spaces, writer, time, turn } = this.#context
+    const { spaces, writer, time, turn, checkView } = this.#context
     const once = async (): Promise<{ readonly result: Result } | undefined> => {
       await writer.drain()
-      beforeRead()
+      checkView()
       checkNotDropped(space)
       const nowMs = time.now()
       const entries = await this.#read(keys, nowMs)

@@ -25,7 +25,6 @@ interface OwnerConnection extends OptimisticWrites {
 export function remoteFactories(components: Components, connection: OwnerConnection): Factories {
   const { link, source, checkView, withCommitLease } = connection
   const spaces = (): RemoteSpaces => components.spaces as RemoteSpaces
-  const checkOpen = (): void => components.checkOpen()
   return {
     ...localFactories(components),
     writer: (context) => new RemoteWriter(context, link, checkView),
@@ -36,13 +35,13 @@ export function remoteFactories(components: Components, connection: OwnerConnect
         spaces: spaces(),
         writer: components.writer,
         snapshot: (opened) => components.snapshot(opened),
-        checkOpen,
         checkView,
         withCommitLease
       }),
     transactions: (context) =>
       new Transactions({
         ...context,
+        checkView,
         withCommitLease,
         commit: (attempt, sync, prepared) => commitRemotely(spaces(), attempt, sync, prepared)
       }),
