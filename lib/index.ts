@@ -21,6 +21,7 @@ export type {
 export type { CopyOptions } from './backup/copies/cancellation.ts'
 export type { Checkpoint } from './backup/copies/checkpoint.ts'
 export { destroy } from './backup/copies/destroy.ts'
+export type { VerifiedEncryption } from './backup/copies/key-check.ts'
 export type { Restored, RestoreOptions } from './backup/copies/restore.ts'
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
 export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'

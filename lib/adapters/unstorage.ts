@@ -31,8 +31,11 @@ export function varveDriver(options: VarveDriverOptions): Driver<VarveDriverOpti
     expiryAfter((call?.['ttl'] ?? ttl ?? 0) * 1000)
   return {
     name: 'varve',
-    // Tools show these options.
-    options: place.open?.encryptionKey ? { ...options, open: { ...place.open, encryptionKey: undefined } } : options,
+    // Tools show these options. Those of an archive may have a key and credentials.
+    options:
+      (place.open?.encryptionKey ?? place.open?.archive)
+        ? { ...options, open: { ...place.open, encryptionKey: undefined, archive: undefined } }
+        : options,
     flags: { ttl: true },
     getInstance: () => source.space(),
     hasItem: async (key) => (await source.space()).has(toWellFormed(key)),

@@ -54,7 +54,8 @@ export async function backups(dest: string, options: ListBackupsOptions = {}): P
 
 /**
  * Verifies every byte of the backups in the directory or bucket `dest`. If there is damage, the call does not reject;
- * the result reports the damage. In an archive it also verifies the log.
+ * the result reports the damage. In an archive it also verifies the log. With `storageKey`, it rejects unless the keys
+ * open all of the intact copies.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_ABORTED, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
  * @example

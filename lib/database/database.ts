@@ -29,6 +29,7 @@ import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
+import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { compressionOf } from '../options/options.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
@@ -363,6 +364,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
+    const { logger } = this.components.settings
+    warnOfUnsetKey(options, 'encryptionKey', `this backup of ${this.path} has no key of its own`, logger)
     return this.components.admin.copy((source) => backup(source, dest, options))
   }
 

@@ -17,6 +17,7 @@ import { Disk } from '../disk/fs.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
+import { warnOfKeysAtOpen } from '../options/key-warnings.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
 import { openLiveReader } from '../sharing/readers/live-reader.ts'
@@ -80,6 +81,7 @@ export async function open(
   if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
   checkPath('open', path)
   if (Object.hasOwn(options ?? {}, 'temporary')) throw invalid(temporaryUsage)
+  warnOfKeysAtOpen(path, options)
   if (options?.shared === true) return openShared(path, options, false)
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)

@@ -49,6 +49,7 @@ export { PassDriver } from '../base/pass-driver.ts'
 export { permissionFault } from '../base/permissions.ts'
 export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
+export { secretAssignment, withoutCredentials, withoutSecrets } from '../base/secrets.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'
 export {

@@ -19,8 +19,9 @@ export { Disk } from '../disk/fs.ts'
 export { settleJobs } from '../disk/jobs.ts'
 export { ScratchFile } from '../disk/scratch-file.ts'
 export { type BucketOptions, isRegion, parseCredentials, parseEndpoint, parseLocation } from '../options/bucket.ts'
+export { isUnset, takeCipherWarning, unsetText, warnOfKey } from '../options/key-warnings.ts'
 export { type Environment, throwawayKey } from '../options/options.ts'
-export { type KeyOption, parseKey } from '../options/values.ts'
+export { type KeyOption, keyOption, parseKey } from '../options/values.ts'
 export { checkCollections } from '../repair/collections/check.ts'
 export {
   inspectLevels,
@@ -31,3 +32,4 @@ export {
   type SyncMethod
 } from '../repair/inspect.ts'
 export { leftoversOf } from '../repair/leftovers.ts'
+export { changeKeyIn, rewriteIn } from '../repair/rewrite.ts'

@@ -22,7 +22,7 @@ export const maxBytesOf = (value: unknown): number =>
     ? value
     : bytesOption('maxBytes', value, Number.POSITIVE_INFINITY, 1, Number.MAX_SAFE_INTEGER)
 
-/** 32 random bytes, or their text in hex or base64. */
+/** 32 random bytes, or their text in hex or base64. The text may also be given as the bytes of its file. */
 export type EncryptionKey = string | Uint8Array
 
 /** The option of the calls that read the files of a database. */
@@ -31,17 +31,32 @@ export interface KeyOption {
   readonly encryptionKey?: EncryptionKey | undefined
 }
 
+/** The text of a key in the bytes of its file, which an editor may have saved with a byte order mark or as UTF-16. */
+const textIn = ({ buffer, byteOffset, byteLength }: ArrayBufferView): string =>
+  Buffer.from(buffer, byteOffset, Math.min(byteLength, 1024))
+    .toString('latin1')
+    .replace(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '')
+    .replaceAll('\0', '')
+
 /** Returns a copy of the key's bytes. The error does not repeat the value. @internal */
 export function parseKey(given: unknown, name = 'encryptionKey'): Buffer {
   // A buffer from the pool would share its memory with others.
   const key = Buffer.alloc(32)
-  const text = typeof given === 'string' ? given.trim() : ''
+  const text = (ArrayBuffer.isView(given) ? textIn(given) : typeof given === 'string' ? given : '').trim()
   if (ArrayBuffer.isView(given) && given.byteLength === 32) key.set(new Uint8Array(given.buffer, given.byteOffset, 32))
   else if (/^[\da-f]{64}$/i.test(text)) key.write(text, 'hex')
   else if (/^[\w+/-]{43}=?$/.test(text)) key.write(text, 'base64')
-  else throw invalid(`${name} must be 32 random bytes, or their text in hex or base64: openssl rand -hex 32`)
+  else {
+    const fault = given === undefined ? ', but is not set' : given === '' ? ', but is empty' : ''
+    const advice = 'For a new key, run: openssl rand -hex 32'
+    throw invalid(`${name} must be 32 random bytes, or their text in hex or base64${fault}. ${advice}`)
+  }
   return key
 }
+
+/** Has no property without a key, because the public calls warn of an undefined one. @internal */
+export const keyOption = (encryptionKey: EncryptionKey | undefined): KeyOption =>
+  encryptionKey === undefined ? {} : { encryptionKey }
 
 /** @internal */
 export const keyOf = ({ encryptionKey }: KeyOption = {}): Buffer | undefined =>

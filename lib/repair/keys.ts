@@ -1,6 +1,6 @@
 // The public functions that change the key of a closed database. rewrite.ts does the work.
 
-import { realEnvironment } from '../options/options.ts'
+import { warnOfKey } from '../options/key-warnings.ts'
 import {
   type ChangedKey,
   type ChangeKeyOptions,
@@ -23,7 +23,7 @@ import {
  * await changeKey('./secrets', { encryptionKey, newEncryptionKey })
  */
 export async function changeKey(directory: string, options: ChangeKeyOptions): Promise<ChangedKey> {
-  return changeKeyIn(directory, options, realEnvironment)
+  return warnedIfUnchanged(directory, await changeKeyIn(directory, options))
 }
 
 /**
@@ -39,5 +39,13 @@ export async function changeKey(directory: string, options: ChangeKeyOptions): P
  * await rewrite('./notes', { newEncryptionKey: randomBytes(32) })
  */
 export async function rewrite(directory: string, options: RewriteOptions): Promise<Rewritten> {
-  return rewriteIn(directory, options, realEnvironment)
+  const done = await rewriteIn(directory, options)
+  return options.newEncryptionKey === null ? done : warnedIfUnchanged(directory, done)
+}
+
+/** A program that has swapped its two keys would otherwise discard the one that opens the database. */
+function warnedIfUnchanged<Result extends ChangedKey>(directory: string, done: Result): Result {
+  if (done.isKeyUnchanged)
+    warnOfKey(`${directory} had newEncryptionKey already, so its key is unchanged. Keep that key.`)
+  return done
 }

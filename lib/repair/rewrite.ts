@@ -13,7 +13,7 @@ import { verifyTableOn } from '../backup/copies/tables.ts'
 import { noop } from '../base/empty.ts'
 import { invalid, isCorruption, isKeyError, VarveError } from '../base/errors.ts'
 import { loadState, numbersOf } from '../components/recovery.ts'
-import { type DataKey, wrap } from '../disk/data-key.ts'
+import { type DataKey, unwrap, wrap } from '../disk/data-key.ts'
 import { checkPath, lockDirectory, noDatabase } from '../disk/directory.ts'
 import {
   currentName,
@@ -34,7 +34,7 @@ import { firstReservedBytes } from '../engine/log/log.ts'
 import { replay } from '../engine/log/replay.ts'
 import { encodeState, putInForce } from '../engine/tree/manifest.ts'
 import { bytesOf, type TableFile, type Version } from '../engine/tree/version.ts'
-import { type Environment, settingsOf } from '../options/options.ts'
+import { type Environment, realEnvironment, settingsOf } from '../options/options.ts'
 import { type EncryptionKey, type KeyOption, keyOf, parseKey } from '../options/values.ts'
 import { type Leftover, leftoversIn } from './leftovers.ts'
 
@@ -48,6 +48,8 @@ export interface ChangeKeyOptions {
 export interface ChangedKey {
   /** The folders in the directory that the new key does not protect. */
   readonly leftovers: readonly Leftover[]
+  /** Only if the database had the new key before the call, or was plain before its decryption. */
+  readonly isKeyUnchanged?: true
 }
 
 /** Options of `rewrite`. Without `encryptionKey`, the database is plain before the call. */
@@ -74,20 +76,21 @@ interface Change {
 export async function changeKeyIn(
   directory: string,
   options: ChangeKeyOptions,
-  environmentOf: () => Environment
+  environmentOf: () => Environment = realEnvironment
 ): Promise<ChangedKey> {
   checkPath('changeKey', directory)
   checkOptions('changeKey', options, ['encryptionKey', 'newEncryptionKey'])
   const [oldKey, newKey] = [parseKey(options.encryptionKey), parseKey(options.newEncryptionKey, 'newEncryptionKey')]
-  const { leftovers } = await run(directory, { oldKey, newKey, keepsDataKey: true, options: {} }, environmentOf)
-  return { leftovers }
+  const change = { oldKey, newKey, keepsDataKey: true, options: {} }
+  const { leftovers, isKeyUnchanged } = await run(directory, change, environmentOf)
+  return { leftovers, ...(isKeyUnchanged && { isKeyUnchanged }) }
 }
 
 /** `rewrite` with a file system and executor that the caller provides. @internal */
 export function rewriteIn(
   directory: string,
   options: RewriteOptions,
-  environmentOf: () => Environment
+  environmentOf: () => Environment = realEnvironment
 ): Promise<Rewritten> {
   checkPath('rewrite', directory)
   checkOptions('rewrite', options, ['encryptionKey', 'newEncryptionKey'])
@@ -112,9 +115,11 @@ async function run(path: string, change: Change, environmentOf: () => Environmen
       const after = newKey && wrap(newKey, random, keepsDataKey ? before?.secret : undefined)
       const copies = !keepsDataKey && (before ?? after) !== undefined
       const context = { directory, random, cancellation, options, copies }
-      return await disk.withKey(before, (from) =>
+      const done = await disk.withKey(before, (from) =>
         disk.withKey(after, (to) => new Rewrite({ ...context, from, to }).run())
       )
+      const isKeyUnchanged = before && newKey ? unwrap(newKey, before.wrapped) !== undefined : before === newKey
+      return { ...done, ...(isKeyUnchanged && { isKeyUnchanged }) }
     } finally {
       native.release(lock)
     }

@@ -15,6 +15,7 @@ import { outcome } from '../disk/jobs.ts'
 import { checkKeyCopy } from '../disk/key-files.ts'
 import { replay } from '../engine/log/replay.ts'
 import { bytesOf, type Version } from '../engine/tree/version.ts'
+import { warnOfMisnamedKey, warnOfUnsetKey } from '../options/key-warnings.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
@@ -63,6 +64,8 @@ export interface VerifyOptions extends KeyOption {
  * if (!ok) console.log(files.filter((file) => !file.ok))
  */
 export function verify(directory: string, options: VerifyOptions = {}): Promise<Verification> {
+  warnOfMisnamedKey('verify', options, 'encryptionKey')
+  warnOfUnsetKey(options, 'encryptionKey', `verify checks ${directory} as a plain database`)
   return verifyIn(directory, options, realEnvironment)
 }
 

@@ -25,6 +25,7 @@ import {
   repair,
   VarveError
 } from '../../index.ts'
+import { warnOfMisnamedKey } from '../../options/key-warnings.ts'
 import { checkLocation, notOpen, rethrow, rethrowOpening } from './errors.ts'
 import { EntryIterator, type Inner, KeyIterator, ValueIterator } from './iterators.ts'
 import {
@@ -108,9 +109,10 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   }
 
   /** Repairs a closed database, and resolves to the report of what was lost. */
-  static async repair(location: string, { encryptionKey }: Pick<OpenOptions, 'encryptionKey'> = {}): Promise<Repair> {
+  static async repair(location: string, options: Pick<OpenOptions, 'encryptionKey'> = {}): Promise<Repair> {
     checkLocation(location)
-    return repair(location, { encryptionKey }).catch(rethrow)
+    warnOfMisnamedKey('VarveLevel.repair', options, 'encryptionKey')
+    return repair(location, 'encryptionKey' in options ? { encryptionKey: options.encryptionKey } : {}).catch(rethrow)
   }
 
   // The general paths of abstract-level cost a large part of what varve needs for a whole call. They are left out if
@@ -262,6 +264,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   /** @internal */
   async _open(options: VarveLevelOptions<unknown, unknown>): Promise<void> {
     const formats = { keyEncoding: this.keyEncoding().format, valueEncoding: this.valueEncoding().format }
+    warnOfMisnamedKey(`The VarveLevel of ${this.location}`, options, 'encryptionKey', options.logger)
     const opening = { ...openOptionsOf(options), ...formats }
     try {
       if (options.multithreading && !options.shared) this.#shared = await SharedDatabase.open(this.location, opening)

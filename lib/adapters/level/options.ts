@@ -4,6 +4,7 @@
 import { type AbstractDatabaseOptions, AbstractSnapshot } from 'abstract-level'
 import { toWellFormed } from '../../bytes/codec.ts'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
+import { isUnset } from '../../options/key-warnings.ts'
 import { optionNames } from '../../options/options.ts'
 import { expiryAfter } from '../expiry.ts'
 
@@ -51,7 +52,9 @@ export function openOptionsOf(options: VarveLevelOptions<unknown, unknown>): Ope
     ['errorIfExists', options.errorIfExists],
     ...passedOn.map((name) => [name, options[name]])
   ]
-  return Object.fromEntries(named.filter(([, value]) => value !== undefined))
+  // `open` warns of a key that is undefined.
+  const unset = isUnset(options, 'encryptionKey') && { encryptionKey: undefined }
+  return { ...Object.fromEntries(named.filter(([, value]) => value !== undefined)), ...unset }
 }
 
 // LevelDB moves a size into its range, where varve refuses it.

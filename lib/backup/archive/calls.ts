@@ -1,11 +1,13 @@
 // The calls that take plain backups or an archive. A place with a log is an archive, also if it is named by a path.
 
 import { invalid } from '../../base/errors.ts'
+import { withoutSecrets } from '../../base/secrets.ts'
 import { isUrl } from '../../base/urls.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
+import { warnOfMisnamedKey, warnOfUnsetKey } from '../../options/key-warnings.ts'
 import { realEnvironment } from '../../options/options.ts'
 import {
   type BackupInfo,
@@ -21,6 +23,7 @@ import {
 } from '../copies/backups.ts'
 import { Cancellation, checkOptions } from '../copies/cancellation.ts'
 import { withDisk } from '../copies/environment.ts'
+import { KeyCheck } from '../copies/key-check.ts'
 import { Keyring, storageKeyOptionNames } from '../copies/keyring.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'
@@ -67,6 +70,7 @@ export function restoreAny(
   checkPath('restore', dest)
   checkPath('restore', directory)
   checkOptions('restore', options, ['backup', 'time', 'sequence', ...storageKeyOptionNames, ...bucketOptionNames])
+  warnOfUnsetKey(options, 'storageKey', `restore does not encrypt ${directory}`)
   const moment = momentOf(options)
   const keyring = new Keyring(options)
   const { time, sequence, ...ofPlain } = options
@@ -109,6 +113,7 @@ export function restoreAny(
 export function listAny(dest: string, options: ListBackupsOptions): Promise<BackupInfo[]> {
   checkPath('backups', dest)
   if (isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
+  warnOfMisnamedKey('backups', options, 'encryptionKey')
   return withDisk((disk) =>
     dispatch(disk, dest, options, {
       what: 'The listing',
@@ -132,14 +137,17 @@ export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<A
 
 export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<VerifiedBackup> {
   checkPath('verifyBackup', dest)
-  checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
+  checkOptions('verifyBackup', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
+  warnOfUnsetKey(options, 'storageKey', `verifyBackup checks no key at ${withoutSecrets(dest)}`)
+  const check = new KeyCheck(options)
+  const { keyring } = check
   return withDisk((disk) =>
-    dispatch(disk, dest, options, {
+    dispatch(disk, dest, keyring === undefined ? options : { ...options, keys: { keyring, disk } }, {
       what: 'The verification',
       plain: (place) => verifyBackupIn(place, options, realEnvironment),
-      archive: (archive, cancellation) =>
+      archive: async (archive, cancellation) =>
         options.backup === undefined
-          ? verifyArchive(archive, disk.executor, options, cancellation)
+          ? check.conclude(await verifyArchive(archive, disk.executor, check, options, cancellation))
           : verifyBackupIn(archive.chain.bucket, options, realEnvironment)
     })
   )
@@ -147,6 +155,7 @@ export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<V
 
 export function pruneAny(dest: string, options: PruneOptions): Promise<Pruned> {
   checkPruneOptions(dest, options)
+  warnOfMisnamedKey('pruneBackups', options, 'encryptionKey')
   return withDisk((disk) =>
     dispatch(disk, dest, options, {
       what: 'The pruning',

@@ -3,6 +3,7 @@
 import type native from '#native'
 import { type VerifiedBackup, type VerifyBackupOptions, verifyListed } from '../copies/backups.ts'
 import { type Cancellation, Progress } from '../copies/cancellation.ts'
+import type { KeyCheck } from '../copies/key-check.ts'
 import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
 import { bytesOfObjects, type Chain, logObjectName } from './log/chain.ts'
@@ -13,6 +14,7 @@ import { checkFollows } from './restore/replay.ts'
 export async function verifyArchive(
   { chain, repository }: Archive,
   executor: native.Executor,
+  keys: KeyCheck,
   { onProgress }: VerifyBackupOptions,
   cancellation: Cancellation
 ): Promise<VerifiedBackup> {
@@ -25,7 +27,7 @@ export async function verifyArchive(
     tableBytes = total
     onProgress?.(done, total + logBytes)
   }
-  const files = [...(await verifyListed(repository, bases, { onProgress: onTables }, cancellation)).files]
+  const files = [...(await verifyListed(repository, bases, keys, { onProgress: onTables }, cancellation)).files]
   const progress = new Progress(logBytes, {
     onProgress: (done, total) => onProgress?.(tableBytes + done, tableBytes + total)
   })
@@ -36,6 +38,7 @@ export async function verifyArchive(
       const object = await read
       const { link } = object
       checkFollows(chain, link, before)
+      keys.take(link.key, chain.bucket.urlOf(file.name))
       const unknown = { index: (link.records?.firstIndex ?? 1) - 1, term: 0, sequence: 0, timeMs: 0 }
       if (link.kind === 'records' && !link.isSealed) await unpack(chain, executor, object, before?.last ?? unknown)
       files.push({ ...file, ok: true })

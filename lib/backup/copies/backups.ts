@@ -8,8 +8,10 @@ import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
 import { isCold } from '../buckets/cold.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
-import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
+import { type Catalogue, type CataloguedTable, idText, openCatalogue } from './catalogue.ts'
 import { withDisk } from './environment.ts'
+import { KeyCheck, type VerifiedEncryption } from './key-check.ts'
+import { type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
 import {
   type BackupRepository,
   checkDestination,
@@ -166,10 +168,12 @@ export interface VerifiedBackup {
     readonly ok: boolean
     readonly error?: string
   }[]
+  /** Only if all files are intact, and `storageKey` was given or a copy is encrypted. */
+  readonly encryption?: VerifiedEncryption
 }
 
 /** Options of `verifyBackup`. */
-export interface VerifyBackupOptions extends CopyOptions, BucketOptions {
+export interface VerifyBackupOptions extends CopyOptions, BucketOptions, StorageKeyOptions {
   /** The number of the backup to verify. Default: all backups. */
   readonly backup?: number
 }
@@ -181,13 +185,14 @@ export async function verifyBackupIn(
   environmentOf: () => Environment
 ): Promise<VerifiedBackup> {
   checkDestination('verifyBackup', dest)
-  checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
+  checkOptions('verifyBackup', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
+  const keys = new KeyCheck(options)
   const cancellation = new Cancellation('The verification', options.signal)
   cancellation.check()
   const verify = async (repository: BackupRepository): Promise<VerifiedBackup> => {
     const listed = await repository.list()
     const looked = options.backup === undefined ? listed : [pick(repository.place, listed, options.backup)]
-    return verifyListed(repository, looked, options, cancellation)
+    return keys.conclude(await verifyListed(repository, looked, keys, options, cancellation))
   }
   try {
     return await withDisk((disk) => withRepository(disk, dest, 'read', options, verify), environmentOf)
@@ -200,12 +205,14 @@ export async function verifyBackupIn(
 export async function verifyListed(
   repository: BackupRepository,
   listed: readonly Listed[],
+  keys: KeyCheck,
   options: CopyOptions,
   cancellation: Cancellation
 ): Promise<VerifiedBackup> {
   const files: VerifiedBackup['files'][number][] = []
   const tables = new Map<string, CataloguedTable>()
-  for (const { name, bytes, catalogue, error } of listed) {
+  for (const { name, bytes, catalogue, error: unreadable } of listed) {
+    const error = catalogue === undefined ? unreadable : forgeryOf(catalogue, keys, repository.place)
     files.push({ name, bytes, ok: error === undefined, ...told(error) })
     for (const one of catalogue?.tables ?? []) tables.set(idText(one.table.id), one)
   }
@@ -229,6 +236,17 @@ export async function verifyListed(
   cancellation.check()
   const kept = files.every((file) => file.ok) ? files : withoutPruned(files, await repository.list())
   return { ok: kept.every((file) => file.ok), files: kept }
+}
+
+/** The error of a catalogue that the keys open, but that is not authentic. */
+function forgeryOf(catalogue: Catalogue, keys: KeyCheck, place: string): unknown {
+  const keyring = keys.take(catalogue.sealed?.wrapped, `Backup ${catalogue.id} in ${place}`)
+  try {
+    if (keyring !== undefined) openCatalogue(catalogue, keyring, place)
+    return undefined
+  } catch (error) {
+    return error
+  }
 }
 
 // A bucket has no lock for readers, so backups may be pruned during their verification.

@@ -4,7 +4,7 @@ import { invalid, keyError } from '../../base/errors.ts'
 import { type DataKey, type Random, unwrap, wrap } from '../../disk/data-key.ts'
 import { type EncryptionKey, flag, parseKey } from '../../options/values.ts'
 
-/** The options of `restore` for the backups of an encrypted database. */
+/** The options of `restore` and `verifyBackup` for the backups of an encrypted database. */
 export interface StorageKeyOptions {
   /**
    * The `encryptionKey` that the database had when the backup was made. A moment of an archive may need several keys. The

@@ -265,7 +265,12 @@ describe('rewrite', () => {
     await changeKey(path, keys)
     expect(tables()).toEqual(before)
     const old = copyOf(path)
-    expect(await rewrite(path, keys)).toEqual({ tables: 2, bytes: expect.any(Number), leftovers: [] })
+    expect(await rewrite(path, keys)).toEqual({
+      tables: 2,
+      bytes: expect.any(Number),
+      leftovers: [],
+      isKeyUnchanged: true
+    })
     expect(await entriesIn(path, { encryptionKey: keyB })).toEqual(entries)
     copyFileSync(fileOf(old, 'table'), fileOf(path, 'table'))
     await expect(entriesIn(path, { encryptionKey: keyB })).rejects.toMatchObject(damage)

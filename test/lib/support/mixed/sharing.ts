@@ -1,4 +1,5 @@
 // The steps in which several processes share the database. They need a socket, so they run on real files.
+import { keyOption } from '../../../../lib/options/values.ts'
 import { isSuspension, openRelease, whenRestored } from '../releases.ts'
 import { changeField, fieldsIn, hashSpace, setFields } from './hashes.ts'
 import { checkIndex, transact } from './indexes.ts'
@@ -17,7 +18,7 @@ async function withProcesses(world: World, use: (processes: [Db, Db]) => Promise
     const processes: Db[] = []
     try {
       for (let i = 0; i < 2; i++)
-        processes.push(await openRelease(directory, { logger: world.logger, encryptionKey: world.encryptionKey }))
+        processes.push(await openRelease(directory, { logger: world.logger, ...keyOption(world.encryptionKey) }))
       await use(processes as [Db, Db])
     } finally {
       await Promise.all(processes.map((db) => db.close()))
