@@ -47,7 +47,16 @@ async function check(file: string, readsFiles: boolean): Promise<Record<'faults'
   const faults = findings.flatMap((found) => found.faults)
   if (faults.length > 0) return { faults, notes: [] }
   const warnings = findings.flatMap((found) => found.warnings)
-  return { faults, notes: [...loaded.notes, ...warnings, ...fileNotes(loaded, readsFiles), ...etcdNotes(loaded, file)] }
+  return {
+    faults,
+    notes: [
+      ...loaded.notes,
+      ...loaded.keyWarnings,
+      ...warnings,
+      ...fileNotes(loaded, readsFiles),
+      ...etcdNotes(loaded, file)
+    ]
+  }
 }
 
 /** A server starts without the certificates for etcd, and reads them when it connects. */
@@ -100,7 +109,7 @@ export const printSubcommand = (): Command =>
     .action(async ({ file, effective, json }: PrintFlags) => {
       const { shownSettings, yamlLines } = await import('../base/config/print.ts')
       const loaded = await effectiveConfig(file, { opensSecrets: false })
-      for (const note of loaded.notes) say(note)
+      for (const note of [...loaded.notes, ...loaded.keyWarnings]) say(note)
       const settings = shownSettings(loaded, effective === true)
       if (json) printJson(Object.fromEntries(settings))
       else for (const line of yamlLines(settings)) print(line)

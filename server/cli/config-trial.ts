@@ -7,7 +7,7 @@ import { dirname, join, resolve, sep } from 'node:path'
 import { open } from '../../lib/index.ts'
 import { messageOf } from '../../lib/internal/base.ts'
 import { ownerOf } from '../../lib/internal/member.ts'
-import { checkNoOtherStore, clusterFileName } from '../../lib/internal/tools.ts'
+import { checkNoOtherStore, clusterFileName, keyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { isWildcard } from '../base/net/addresses.ts'
 import { refuseRestoredSet, refuseShard } from '../cluster/shards/copies/directory.ts'
@@ -120,7 +120,7 @@ async function readData(effective: Effective): Promise<Data> {
     if (isAlone && (await belongsToMember(path, encryptionKey)))
       return { fault: `${path} belongs to a member of a cluster. A member needs peers in its configuration.` }
     const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
-    await using database = await open(path, { ...bytes, readOnly: true, encryptionKey })
+    await using database = await open(path, { ...bytes, readOnly: true, ...keyOption(encryptionKey) })
     if (isAlone) await refuseShard(database)
     return { hasUsers: !(await Users.open({ records: recordsOf(database) })).isOpen }
   } catch (error) {

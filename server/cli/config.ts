@@ -1,7 +1,7 @@
 // `varve config set|show`: saves and prints the address and the user with which the other commands connect to a server.
 // `config check|print` (config-check.ts) concern the configuration of a server.
 import { Command, InvalidArgumentError } from 'commander'
-import { nearest } from '../../lib/internal/base.ts'
+import { nearest, withoutSecrets } from '../../lib/internal/base.ts'
 import { redisParameters } from '../base/config/redis-parameters.ts'
 import { checkSubcommand, printSubcommand } from './config-check.ts'
 import { addressOf, parsePort } from './connection/address.ts'
@@ -61,7 +61,8 @@ const showSubcommand = (): Command =>
 function parseSetting(name: string, value: string): Settings {
   switch (name) {
     case 'host':
-      if (!/^[\w.:-]+$/.test(value)) throw exit(exitCodes.usage, `"${value}" is not a host name or an address.`)
+      if (!/^[\w.:-]+$/.test(value))
+        throw exit(exitCodes.usage, `"${withoutSecrets(value)}" is not a host name or an address.`)
       return { host: value }
     case 'port':
       return { port: portOf(value) }
@@ -76,7 +77,7 @@ function parseSetting(name: string, value: string): Settings {
         )
       const meant = nearest(name, settingNames)
       const hint = meant === undefined ? `There are ${settingNames.join(', ')}.` : `Did you mean ${meant}?`
-      throw exit(exitCodes.usage, `There is no setting "${name}". ${hint}`)
+      throw exit(exitCodes.usage, `There is no setting "${withoutSecrets(name)}". ${hint}`)
     }
   }
 }

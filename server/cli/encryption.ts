@@ -5,13 +5,13 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Command } from 'commander'
 import { type ChangedKey, open, type Rewritten } from '../../lib/index.ts'
-import { type KeyOption, parseKey } from '../../lib/internal/tools.ts'
+import { changeKeyIn, type KeyOption, parseKey, rewriteIn } from '../../lib/internal/tools.ts'
 import { encryptionObstacle } from '../cluster/member/membership/member-list.ts'
 import { NodeMetadata } from '../cluster/member/node-metadata.ts'
 import { removeWorkingCopies } from '../cluster/member/recovery/working-copy.ts'
 import { copying, type JsonFlag } from './local/copying.ts'
 import { leftoverText } from './local/database-errors.ts'
-import { keyFor, readKeyFile } from './local/storage-key.ts'
+import { keyFor, keyInFile } from './local/storage-key.ts'
 import { exit, exitCodes, messageOf } from './terminal/exit.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
 
@@ -36,17 +36,22 @@ const keepOldKey =
 const stayPlain =
   'Earlier backups, checkpoints and archives stay plain, and deleted plain files can stay on the medium.'
 
+const noKeyChecked = 'No key was checked. Encrypted backups, checkpoints and archives still need their key.'
+const sameKey =
+  'The key is unchanged, so keep it. If you meant to change it, check which file has which key. Earlier copies need the key that they were made with. If this key has leaked, only another one helps.'
+
 export const encryptCommand = (): Command =>
   commandOf('encrypt', 'encrypt a data directory, or encrypt it anew, by rewriting it', '--new-key-file first.key')
     .option(...newKeyFlag)
     .action(async (dir: string, flags: Flags) => {
       const [newEncryptionKey, old] = [newKeyOf(flags), await keyFor(dir, true)]
-      const done = await copying('encrypt', async ({ rewrite }, options) => {
+      const done = await copying('encrypt', async (_, options) => {
         await refuseOldCluster(dir)
-        const rewritten = await rewrite(dir, { ...options, ...old, newEncryptionKey })
+        const rewritten = await rewriteIn(dir, { ...options, ...old, newEncryptionKey })
         return tidied(dir, { encryptionKey: newEncryptionKey }, rewritten)
       })
-      if (done) report(done, flags, `${dir} is encrypted: ${sizeOf(done)}`, old.encryptionKey ? keepOldKey : stayPlain)
+      const note = done?.isKeyUnchanged ? sameKey : old.encryptionKey ? keepOldKey : stayPlain
+      if (done) report(done, flags, `${dir} is encrypted: ${sizeOf(done)}`, note)
     })
 
 export const rekeyCommand = (): Command =>
@@ -62,11 +67,12 @@ export const rekeyCommand = (): Command =>
         const advice = '"varve encrypt" encrypts a plain directory.'
         throw exit(exitCodes.usage, `Name the file of the present key with --storage-key-file. ${advice}`)
       }
-      const done = await copying('rekey', async ({ changeKey }) =>
-        tidied(dir, { encryptionKey: newEncryptionKey }, await changeKey(dir, { encryptionKey, newEncryptionKey }))
+      const done = await copying('rekey', async () =>
+        tidied(dir, { encryptionKey: newEncryptionKey }, await changeKeyIn(dir, { encryptionKey, newEncryptionKey }))
       )
       const note = `${keepOldKey} If the old key has leaked, also run "varve encrypt".`
-      if (done) report(done, flags, `${dir} has the new key`, note)
+      if (done?.isKeyUnchanged) report(done, flags, `${dir} had the key of --new-key-file already`, sameKey)
+      else if (done) report(done, flags, `${dir} has the new key`, note)
     })
 
 export const decryptCommand = (): Command =>
@@ -76,12 +82,13 @@ export const decryptCommand = (): Command =>
       const done = await copying('decrypt', async ({ rewrite }, options) =>
         tidied(dir, {}, await rewrite(dir, { ...options, ...old, newEncryptionKey: null }))
       )
-      if (done) report(done, flags, `${dir} is plain: ${sizeOf(done)}`, keepOldKey)
+      if (done?.isKeyUnchanged) report(done, flags, `${dir} was plain already`, noKeyChecked)
+      else if (done) report(done, flags, `${dir} is plain: ${sizeOf(done)}`, keepOldKey)
     }
   )
 
 function newKeyOf({ newKeyFile }: Flags): Buffer {
-  if (newKeyFile !== undefined) return readKeyFile('--new-key-file', newKeyFile)
+  if (newKeyFile !== undefined) return keyInFile('--new-key-file', newKeyFile)
   const { VARVE_NEW_STORAGE_KEY: text } = process.env
   if (!text) throw exit(exitCodes.usage, 'Give the new key with --new-key-file. Make one with: openssl rand -hex 32')
   try {

@@ -1,6 +1,6 @@
 // What users of Redis and of other stores type first. A command name with an obvious meaning is accepted, and other
 // errors name the equivalent. serve/redis-flags.ts has the flags of redis-server that are accepted.
-import { isUrl } from '../../lib/internal/base.ts'
+import { isUrl, withoutSecrets } from '../../lib/internal/base.ts'
 import { redisParameters } from '../base/config/redis-parameters.ts'
 
 /** Each property names one or more words, separated by spaces. */
@@ -82,17 +82,17 @@ function unknownCommandAdvice(command: string, name: string): string | undefined
 }
 
 /**
- * Adds the equivalent to an error of commander, and removes the value that it quotes with an unknown flag, which may be
- * a password. `command` is the path of the command, such as "config set", and empty for the program.
+ * Adds the equivalent to an error of commander, and removes what it quotes of values that may be
+ * secrets. `command` is the path of the command, such as "config set", and empty for the program.
  */
 export function withAdvice(command: string, error: string): string {
   if (command === 'set' && error.includes('too many arguments'))
     return `${error}Quote a value that has spaces. --ttl lets the key expire. ${shell}\n`
   const [, kind, word, suggestion] =
     /^error: unknown (option|command) '(.*)'\n(?:(\(Did you .*\))\n)?$/s.exec(error) ?? []
-  if (word === undefined) return error
+  if (word === undefined) return error.replace(/(?<= (?:argument|value) ').*(?=' is invalid)/s, withoutSecrets)
   if (isUrl(word)) return 'error: a URL is not a command\n"varve shell --url" connects to its server.\n'
-  const name = kind === 'command' ? word : (/^(--[\w-]*|-.)/s.exec(word)?.[0] ?? '')
+  const name = kind === 'command' ? withoutSecrets(word) : (/^(--[\w-]*|-.)/s.exec(word)?.[0] ?? '')
   const advice =
     kind === 'command' ? unknownCommandAdvice(command, name) : flagAdvice(command, name, suggestion !== undefined)
   const guesses = [suggestion, kind === 'command' && command === '' && shell].filter(Boolean)

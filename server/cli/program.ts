@@ -1,9 +1,10 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 
 import { Command, CommanderError } from 'commander'
+import { withoutCredentials } from '../../lib/internal/base.ts'
 import { version } from '../base/config/version.ts'
 import { withAdvice, withOwnCommandName } from './habits.ts'
-import { addKeyFlag, takeKeyFlags } from './local/storage-key.ts'
+import { addKeyFlag, takeKeyFlags, warnOfUnusedKey } from './local/storage-key.ts'
 import { exitCodes, isExit } from './terminal/exit.ts'
 import { withHelpSpeltOut } from './terminal/help-flags.ts'
 import { withFlagsLast } from './terminal/leading-flags.ts'
@@ -80,6 +81,7 @@ export async function createProgram(name = ''): Promise<Command> {
     .addHelpText('after', examples('varve serve', 'varve set hello world', 'varve get hello') + exitCodesHelp)
     .hook('preAction', (_, command) => refuseUrls(command))
     .hook('preAction', (_, command) => takeKeyFlags(command))
+    .hook('postAction', () => warnOfUnusedKey())
   for (const [heading, commands] of Object.entries(groups)) {
     for (const [each, create] of Object.entries(commands))
       if (!isAlone || each === name) program.addCommand((await create()).helpGroup(heading))
@@ -109,7 +111,7 @@ export async function runProgram(argv: readonly string[]): Promise<number> {
     // commander has already printed the message.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.done : exitCodes.usage
     if (!isExit(error)) throw error
-    say(error.message)
+    say(withoutCredentials(error.message))
     return error.exitCode
   }
 }

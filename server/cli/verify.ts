@@ -4,20 +4,20 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
-import type { BucketOptions } from '../../lib/index.ts'
+import type { BucketOptions, VerifiedBackup, VerifiedEncryption } from '../../lib/index.ts'
 import { durationMs } from '../base/config/readers.ts'
 import { type DrillFlags, drill } from './copies/drill.ts'
 import { placesIn } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { databaseExit } from './local/database-errors.ts'
-import { keyFor } from './local/storage-key.ts'
+import { hasStorageKey, keyFor, keysOfRestore } from './local/storage-key.ts'
 import { CollectionProgress, collectionJson, collectionText, indexText } from './terminal/damaged-collections.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
 import { isBucketUrl } from './terminal/paths.ts'
 import { Progress } from './terminal/progress.ts'
 
-type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verify>>
+type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verify>> & Pick<VerifiedBackup, 'encryption'>
 
 export const verifyCommand = (): Command =>
   addBucketFlags(new Command('verify'))
@@ -97,9 +97,16 @@ function collectionLinesOf({ count, damaged, orphans, error }: NonNullable<Verif
   return lines
 }
 
+function encryptionLine({ encrypted, plain, isKeyChecked }: VerifiedEncryption): string {
+  const share = `encrypted backups and log objects: ${encrypted}${isKeyChecked && plain > 0 ? `, plain ones: ${plain}` : ''}`
+  if (encrypted === 0) return 'nothing is encrypted, so the key was not checked'
+  if (isKeyChecked) return `${share}; each encrypted one opens with a given key`
+  return `${share}; only their checksums were checked, because no key was given (--storage-key-file)`
+}
+
 /** An archive has an object for each second, so only the damaged objects of a bucket are listed. */
 function linesOf(
-  { files, collections, indexes = [], uncheckedIndexes = [] }: Verification,
+  { files, collections, indexes = [], uncheckedIndexes = [], encryption }: Verification,
   isBucket: boolean
 ): string[] {
   const lines = files
@@ -110,6 +117,7 @@ function linesOf(
   const damaged = files.filter((file) => !file.ok).length
   const verdict = `${damaged} ${damaged === 1 ? 'file is' : 'files are'} damaged`
   lines.push(damaged === 0 ? `all ${files.length} files are well` : verdict)
+  if (encryption !== undefined) lines.push(encryptionLine(encryption))
   if (collections !== undefined) lines.push(...collectionLinesOf(collections))
   for (const one of indexes)
     lines.push(
@@ -126,12 +134,17 @@ async function verifyAll(dir: string, bucket: BucketOptions): Promise<Verificati
   const places = await placesIn(dir, bucket).catch((error: unknown) => Promise.reject(databaseExit(error)))
   if (places === undefined) return verifyWithProgress(dir, bucket)
   const files: Verification['files'][number][] = []
+  const counts = { encrypted: 0, plain: 0 }
   for (const place of places) {
-    const found = (await verifyWithProgress(place, bucket)).files
+    const { files: found, encryption } = await verifyWithProgress(place, bucket)
+    counts.encrypted += encryption?.encrypted ?? 0
+    counts.plain += encryption?.plain ?? 0
     if (found.length === 0) say(`There are no backups in ${place}.`)
     for (const file of found) files.push({ ...file, name: `${place}/${file.name}` })
   }
-  return { ok: files.every(({ ok }) => ok), files }
+  const [ok, isKeyChecked] = [files.every((file) => file.ok), await hasStorageKey()]
+  const isOfInterest = ok && (isKeyChecked || counts.encrypted > 0)
+  return { ok, files, ...(isOfInterest && { encryption: { ...counts, isKeyChecked } }) }
 }
 
 async function verifyWithProgress(dir: string, bucket: BucketOptions): Promise<Verification> {
@@ -141,7 +154,8 @@ async function verifyWithProgress(dir: string, bucket: BucketOptions): Promise<V
   try {
     const { verify, verifyBackup } = await import('../../lib/index.ts')
     const keepsBackups = existsSync(join(dir, 'backups')) && !existsSync(join(dir, 'CURRENT'))
-    if (keepsBackups || isBucketUrl(dir)) return await verifyBackup(dir, { ...bucket, onProgress })
+    if (keepsBackups || isBucketUrl(dir))
+      return await verifyBackup(dir, { ...bucket, ...(await keysOfRestore()), onProgress })
     return await verify(dir, { ...(await keyFor(dir)), onProgress, onCollectionProgress: collections.update })
   } catch (error) {
     throw databaseExit(error)

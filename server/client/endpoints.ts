@@ -1,6 +1,7 @@
 // Endpoints: selects the server to which a client connects. With several addresses, the client tries them in turn until
 // a member has named the leader, and then connects to the leader.
 import type { ConnectionOptions } from 'node:tls'
+import { withoutSecrets } from '../../lib/internal/base.ts'
 import { invalid } from './errors.ts'
 
 /**
@@ -85,7 +86,7 @@ export class Endpoints {
 
 /** Parses `host:port`; an IPv6 address may be in brackets. Returns undefined if the text is not valid. */
 export function targetOf(address: string, tls: ConnectionOptions | undefined): Target | undefined {
-  const [, bracketed, bare, digits] = /^(?:\[([^\]]+)\]|([^\s[\]]+)):(\d{1,5})$/.exec(address) ?? []
+  const [, bracketed, bare, digits] = /^(?:\[([^\]]+)\]|([^\s@[\]]+)):(\d{1,5})$/.exec(address) ?? []
   const host = bracketed ?? bare
   const port = Number(digits)
   return host === undefined || port === 0 || port > 65_535 ? undefined : { host, port, tls }
@@ -95,7 +96,8 @@ export function targetsOf(addresses: readonly string[], tls: ConnectionOptions |
   if (!Array.isArray(addresses) || addresses.length === 0) throw invalid('addresses must be a list of host:port.')
   return addresses.map((address: unknown) => {
     const target = typeof address === 'string' ? targetOf(address, tls) : undefined
-    if (target === undefined) throw invalid(`addresses must be a list of host:port, and ${String(address)} is none.`)
+    if (target === undefined)
+      throw invalid(`addresses must be a list of host:port, and ${withoutSecrets(String(address))} is none.`)
     return target
   })
 }

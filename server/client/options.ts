@@ -120,7 +120,7 @@ export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): 
   if (typeof options !== 'object' || options === null) throw invalid('connect takes an object of options.')
   for (const name of Object.keys(options)) if (!known.has(name)) throw invalid(`There is no option ${name}.`)
   const { keyEncoding = 'utf8', valueEncoding = 'utf8', host = '127.0.0.1', tls } = options
-  if (typeof host !== 'string' || host === '') throw invalid('host must be a name or an address.')
+  if (typeof host !== 'string' || host === '' || host.includes('@')) throw invalid('host must be a name or an address.')
   checkEncodings(keyEncoding, valueEncoding)
   if (options.user !== undefined && options.password === undefined) throw invalid('user needs a password beside it.')
   const { reconnect = {}, addresses } = options

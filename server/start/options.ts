@@ -4,10 +4,12 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Database } from '../../lib/index.ts'
 import { checkOptions, invalid } from '../../lib/internal/base.ts'
+import { isUnset, unsetText } from '../../lib/internal/tools.ts'
 import { readObjectLayer } from '../base/config/file.ts'
 import { type KeyName, type Setting, table, type Values } from '../base/config/keys.ts'
 import { type Effective, loadConfig } from '../base/config/load.ts'
 import { shown } from '../base/config/readers.ts'
+import { isEncryptionKey, readKeyFile } from '../base/config/secret-files.ts'
 
 /** Sizes are texts such as '64MiB'. */
 type Given<Value> = (Value extends number ? number | string : Value) | undefined
@@ -43,7 +45,7 @@ export interface ServeOptions {
   /** Serves Redis over HTTP, on a free port unless `config.http` names one. `server.rest` has the URL and the token. */
   readonly rest?: boolean | undefined
   readonly config?: Config | undefined
-  /** Without a logger, the server prints nothing. */
+  /** Without a logger, the server prints nothing. Only its warnings about encryption become those of the process. */
   readonly logger?: ServerLogger | undefined
   /** Cancels the start, during which a member waits for its peers. It has no effect afterwards. */
   readonly signal?: AbortSignal | undefined
@@ -81,9 +83,23 @@ export function effectiveOf(options: ServeOptions): Effective {
   if (!layer.has('server.tcp')) layer.set('server.tcp', { value: layer.has('server.port'), origin: 'default' })
   if (layer.get('http.rest')?.value === true) addRestDefaults(layer)
   const program = { layer, faults, notes: read?.notes ?? [] }
-  const result = loadConfig({ program, readSecret: (path) => readFileSync(path, 'utf8') })
+  const result = loadConfig({
+    program,
+    readSecret: (path, name) => (isEncryptionKey(name) ? readKeyFile(path) : readFileSync(path, 'utf8'))
+  })
   if (!result.ok) throw invalid(result.faults.join('\n'))
-  return result
+  return { ...result, keyWarnings: unsetKeyWarnings(options.config ?? {}, result) }
+}
+
+function unsetKeyWarnings(config: Config, { settings }: Effective): string[] {
+  const effects = { storage: 'there is no key to encrypt the data', archive: 'there is no key for the bucket' }
+  return (['storage', 'archive'] as const)
+    .filter((section) => settings.get(`${section}.encryption_key`)?.value === undefined)
+    .flatMap((section) =>
+      ['encryption_key', 'encryption_key_file']
+        .filter((name) => isUnset(config[section], name))
+        .map((name) => unsetText(`config.${section}.${name}`, effects[section]))
+    )
 }
 
 /** A port that is opened only for the REST API has no console. */

@@ -122,8 +122,8 @@ export async function runServer(host: Host): Promise<void> {
     components.console = await openConsole(server, served, config, log)
     components.rest = await openRest(server, config, log)
     const [address, socket] = [config.server.hasTcp ? server.address : undefined, server.view.socket?.path]
-    const http = components.http?.address
-    log.info({ dataDir, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
+    const [http, { isEncrypted }] = [components.http?.address, database.stats().encryption]
+    log.info({ dataDir, isEncrypted, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
     host.onServing({ server, served, dataDir, address, socket, http })
     drainAtRemoval(server, log)
     await Promise.race([stopped, served.failed, lost.promise])

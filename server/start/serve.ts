@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net'
 import { invalid, sleep, VarveError } from '../../lib/internal/base.ts'
 import { directoryForDatabase, keepAliveTimers, type TemporaryDirectory } from '../../lib/internal/store.ts'
+import { warnOfKey } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import type { Address } from '../base/net/connection.ts'
@@ -19,7 +20,7 @@ import { type ConnectionOptions, connectionOptionsOf } from './ioredis.ts'
 import { keysAsNames } from './listen.ts'
 import { effectiveOf, type ServeOptions } from './options.ts'
 import { type Host, runServer, type Serving } from './run.ts'
-import { warnOfReadableSecrets } from './warnings.ts'
+import { encryptionWarnings, warnOfReadableSecrets } from './warnings.ts'
 
 /** The options of `Client.connect` without those that say where the server is. */
 export type EmbeddedClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'> = Omit<
@@ -48,6 +49,10 @@ export async function serve(options: ServeOptions): Promise<EmbeddedServer> {
   const log = logToLogger(effective.config.logging.level, logger)
   for (const note of effective.notes) log.info(note)
   warnOfReadableSecrets(effective, undefined, log)
+  for (const warning of encryptionWarnings(effective)) {
+    if (logger === undefined) warnOfKey(warning)
+    else log.warn(warning)
+  }
   const temporary = options.temporary === true ? await directoryForDatabase() : undefined
   const { config } = effective
   const storage = { ...config.storage, dataDir: temporary?.path ?? db?.path ?? config.storage.dataDir }

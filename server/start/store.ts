@@ -2,6 +2,7 @@
 
 import type { Database } from '../../lib/index.ts'
 import { messageOf, VarveError } from '../../lib/internal/base.ts'
+import { keyOption } from '../../lib/internal/tools.ts'
 import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
@@ -83,7 +84,14 @@ function storageOptionsOf(effective: Effective): DatabaseStoreOptions {
   const { storage, server } = effective.config
   const { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax } = storage
   const readThreads = server.threads
-  return { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax, readThreads, ...storedOptionsOf(effective) }
+  return {
+    cacheBytes,
+    diskReserveBytes,
+    ...keyOption(encryptionKey),
+    openFilesMax,
+    readThreads,
+    ...storedOptionsOf(effective)
+  }
 }
 
 async function openAlone(dataDir: string, context: StoreContext): Promise<ServedStore> {
@@ -92,7 +100,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { durability, encryptionKey } = effective.config.storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
-    if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
+    if (archive !== undefined) await refuseShardAt(dataDir, keyOption(encryptionKey))
     const { DatabaseStore } = await import('../core/store/stand-alone.ts')
     const options = { ...storageOptionsOf(effective), durability, ...(archive && { archive }) }
     const store = await DatabaseStore.open(dataDir, options)
@@ -119,7 +127,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const options = await nodeOptions(directory, effective, log, reject)
   const archive = archiveOptionsOf(context)
   const mayBeShard = config.shards.etcd.endpoints.length > 0
-  const key = { encryptionKey: config.storage.encryptionKey }
+  const key = keyOption(config.storage.encryptionKey)
   const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard, key) : undefined
   const checkData = () => refuseUnassigned(directory, key)
   let placeIn = async (place: string): Promise<string> => place

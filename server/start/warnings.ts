@@ -1,5 +1,6 @@
-// Warnings about a deployment: files that other accounts can read, and certificates that expire.
+// Warnings about a deployment: files that other accounts can read, encryption keys, and certificates that expire.
 import { chmodSync, readdirSync, statSync } from 'node:fs'
+import { takeCipherWarning } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { type CertificateExpiry, CertificateFiles } from '../base/net/certificates.ts'
 import type { Log } from '../core/logging/log.ts'
@@ -60,6 +61,11 @@ export function warnOfReadableSecrets({ settings, config }: Effective, file: str
       log.warn(`Every local account can read the ${secret} in ${path}. Run: chmod o-r ${path}`)
     }
   }
+}
+
+export function encryptionWarnings({ keyWarnings, config }: Effective): string[] {
+  const slow = config.storage.encryptionKey === undefined ? undefined : takeCipherWarning()
+  return slow === undefined ? [...keyWarnings] : [...keyWarnings, slow]
 }
 
 /** Undefined if the certificate is valid for long enough. */

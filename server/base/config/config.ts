@@ -255,6 +255,7 @@ function backupOf({ 'backup.dir': dir, 'backup.every': every, 'backup.keep': kee
 
 function archiveOf(values: Values): ServerConfig['archive'] {
   const { 'archive.access_key_id': accessKeyId, 'archive.secret_access_key': secretAccessKey } = values
+  const encryptionKey = values['archive.encryption_key']
   return {
     url: values['archive.url'],
     bucket: {
@@ -263,7 +264,8 @@ function archiveOf(values: Values): ServerConfig['archive'] {
       forcePathStyle: values['archive.force_path_style'],
       credentials:
         accessKeyId === undefined || secretAccessKey === undefined ? undefined : { accessKeyId, secretAccessKey },
-      encryptionKey: values['archive.encryption_key'],
+      // The library warns of a key that is named but undefined.
+      ...(encryptionKey !== undefined && { encryptionKey }),
       requestTimeoutMs: durationMs(values['archive.request_timeout']),
       requireConditionalWrites: values['archive.require_conditional_writes']
     },

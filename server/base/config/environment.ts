@@ -56,6 +56,29 @@ function readText(given: string, read: (value: unknown) => unknown): [value: unk
   return [read(as), as]
 }
 
+/** Names the variables that were probably meant to give this encryption key. REQUIRES: no source has given it. */
+export function missingKeyWarnings(env: Environment, name: `${'storage' | 'archive'}.encryption_key`): string[] {
+  const variable = variableOf(name)
+  const isOfBucket = name === 'archive.encryption_key'
+  const effect = isOfBucket ? 'there is no key for the bucket' : 'there is no key to encrypt the data'
+  const isMisnamed = (other: string): boolean =>
+    /^varve.*(crypt|key(_?file)?$)|^(storage|archive)_encryption_key/i.test(other) &&
+    !/access|tls|etcd|^VARVE_NEW_/i.test(other) &&
+    /archive|bucket|s3/i.test(other) === isOfBucket &&
+    !keyNames.map(variableOf).includes(other)
+  return [
+    ...[variable, `${variable}_FILE`]
+      .filter((own) => env[own]?.trim() === '')
+      .map((own) => `${own} is empty, so ${effect}. Give it a value, or unset it if you want none.`),
+    ...Object.keys(env)
+      .filter(isMisnamed)
+      .map(
+        (other) =>
+          `${other} is no variable of varve, so ${effect}. Name it ${variable}${/file$/i.test(other) ? '_FILE' : ''}.`
+      )
+  ]
+}
+
 function unknownVariables(env: Environment): string[] {
   const variables = keyNames.map(variableOf)
   return Object.keys(env)

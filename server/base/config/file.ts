@@ -1,12 +1,14 @@
 // Reads configuration files. Every error is a sentence with file and line; for a misspelt key it suggests the nearest
 // known one.
-import type { Node, YAMLMap } from 'yaml'
+import type { Node, YAMLError, YAMLMap } from 'yaml'
 import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from 'yaml'
-import { nearest } from '../../../lib/internal/base.ts'
-import { childrenOf, isKey, type KeyName, type LayerResult, type Setting, table } from './keys.ts'
+import { nearest, secretAssignment, withoutSecrets } from '../../../lib/internal/base.ts'
+import { childrenOf, isKey, type KeyName, keyNames, type LayerResult, type Setting, table } from './keys.ts'
 import { isList, type ListReader, type Reader, shown, speltValue } from './readers.ts'
 import { redisConfFaults } from './redis-parameters.ts'
 import { yamlHint } from './yaml-hint.ts'
+
+const tagFault = 'a value that begins with ! is a tag in YAML: put it in quotes.'
 
 /** Reads the text of a file. `file` is only used in messages. */
 export function readFileLayer(text: string, file: string): LayerResult {
@@ -14,10 +16,9 @@ export function readFileLayer(text: string, file: string): LayerResult {
   const document = parseDocument(text.replace(/\r\n?/g, '\n'), { lineCounter: lines, prettyErrors: false })
   const reader = new FileReader((offset) => `${file}:${lines.linePos(offset).line}`)
   for (const error of document.errors)
-    reader.fault(error.pos[0], firstLine(error.message) + yamlHint(text, lines.linePos(error.pos[0]).line))
+    reader.fault(error.pos[0], withoutSource(error) + yamlHint(text, lines.linePos(error.pos[0]).line))
   for (const { code, pos } of document.warnings) {
-    if (code === 'TAG_RESOLVE_FAILED')
-      reader.fault(pos[0], 'a value that begins with ! is a tag in YAML: put it in quotes.')
+    if (code === 'TAG_RESOLVE_FAILED') reader.fault(pos[0], tagFault)
   }
   if (reader.faults.length === 0) reader.resolveAliases(document)
   if (reader.faults.length === 0 && document.contents !== null) reader.map(document.contents, '')
@@ -95,9 +96,16 @@ class FileReader implements LayerResult {
     }
     // An empty section is the same as a missing one.
     if (isScalar(node) && node.value === null) return
-    // A file that was named by mistake may hold a password.
-    const found = path === '' && isScalar(node) ? 'a single value' : shown(contentOf(node))
-    this.fault(offsetOf(node), `${path || 'the file'} must be a map, not ${found}.`)
+    const hasSecrets = path === '' || keyNames.some((name) => name.startsWith(`${path}.`) && table[name].isSecret)
+    this.#wrongShape(node, `${path || 'the file'} must be a map`, hasSecrets)
+  }
+
+  /** YAML reads whole lines as one text if the space after a colon is missing. So no text is shown. */
+  #wrongShape(node: Node, rule: string, hasSecrets = false): undefined {
+    const content = contentOf(node)
+    const isHidden = isScalar(node) && (hasSecrets || typeof content === 'string')
+    const hint = isHidden && /[:=]/.test(String(content)) ? ` ${pairAdvice}` : ''
+    return this.fault(offsetOf(node), `${rule}, not ${isHidden ? 'a single value' : shown(content)}.${hint}`)
   }
 
   #pair(pair: ResolvedPair, path: string): void {
@@ -108,7 +116,7 @@ class FileReader implements LayerResult {
       // Sections that begin with x-, as in Compose files, or that an alias refers to, only hold shared values.
       const isShared = [...this.#anchored.values()].includes(pair.value) && nearest(name, children) === undefined
       if (path === '' && (name.startsWith('x-') || isShared)) return
-      this.#unknown(pair.key, full, name, children)
+      this.#unknown(pair, path, children)
       return
     }
     const node = pair.value
@@ -121,14 +129,22 @@ class FileReader implements LayerResult {
     if (value !== undefined) this.layer.set(full, { value, origin: this.#position(offsetOf(pair.key)) })
   }
 
-  #unknown(node: Node, full: string, name: string, known: readonly string[]): void {
+  /** In `{ password:abc }` and `{ password: ab,c }`, YAML reads a secret or a part of it as a key without a value. */
+  #unknown({ key, value }: ResolvedPair, path: string, known: readonly string[]): void {
+    const [, name = '', rest] = /^([\w.-]*)(.*)$/s.exec(String(contentOf(key))) ?? []
     const meant = nearest(name, known)
-    const hint = meant === undefined ? `there are ${known.join(', ')}.` : `did you mean ${meant}?`
-    this.fault(offsetOf(node), `there is no key ${full}; ${hint}`)
+    const lacksColon = key.range !== undefined && value.range === key.range
+    const isName = lacksColon || rest !== '' ? known.includes(name) : withoutSecrets(name) === name
+    const shownName = isName ? `${name}${rest === '' ? '' : '***'}` : '***'
+    const others = meant === undefined ? `there are ${known.join(', ')}.` : `did you mean ${meant}?`
+    const advice = isName && rest === '' ? '' : ` ${pairAdvice} Put a value with a comma in quotes.`
+    this.fault(offsetOf(key), `there is no key ${path === '' ? '' : `${path}.`}${shownName}; ${others}${advice}`)
   }
 
   #value(node: Node, path: string, reader: Reader<unknown>, isSecret = false): unknown {
     const content = contentOf(node)
+    if (!isSecret && hasSwallowedSecret(node))
+      return this.fault(offsetOf(node), `the value of ${path} includes the setting of a secret. ${pairAdvice}`)
     const given = typeof content === 'string' && reader.read(content) === undefined ? speltValue(content) : content
     const value = reader.read(given)
     const not = isSecret ? secretFault(content) : shown(content)
@@ -141,19 +157,19 @@ class FileReader implements LayerResult {
   #list(pair: ResolvedPair, path: string, { item }: ListReader<unknown>): readonly unknown[] | undefined {
     const node = pair.value
     if (isScalar(node) && node.value === null) return []
-    if (!isSeq(node)) return this.fault(offsetOf(node), `${path} must be a list, not ${shown(contentOf(node))}.`)
+    if (!isSeq(node)) return this.#wrongShape(node, `${path} must be a list`)
     return (node.items as Node[]).flatMap((child, i) => this.#item(this.#resolved(child), `${path}[${i}]`, item) ?? [])
   }
 
   #item(node: Node, path: string, readers: Readonly<Record<string, Reader<unknown>>>): object | undefined {
-    if (!isMap(node)) return this.fault(offsetOf(node), `${path} must be a map, not ${shown(contentOf(node))}.`)
+    if (!isMap(node)) return this.#wrongShape(node, `${path} must be a map`)
     const names = Object.keys(readers)
     const faultsBefore = this.faults.length
     const values: Record<string, unknown> = {}
     for (const pair of this.#pairsOf(node)) {
       const name = String(contentOf(pair.key))
       const reader = names.includes(name) ? readers[name] : undefined
-      if (reader === undefined) this.#unknown(pair.key, `${path}.${name}`, name, names)
+      if (reader === undefined) this.#unknown(pair, path, names)
       else values[name] = this.#value(pair.value, `${path}.${name}`, reader)
     }
     if (this.faults.length > faultsBefore) return undefined
@@ -161,6 +177,12 @@ class FileReader implements LayerResult {
     return this.fault(offsetOf(node), `${path} needs ${names.map((name) => `a ${name}`).join(' and ')}.`)
   }
 }
+
+const pairAdvice = 'Write each setting as "name: value", with a space after the colon.'
+
+/** A line without such a space continues the value above it, if it is indented further. */
+const hasSwallowedSecret = (node: Node): boolean =>
+  isScalar(node) && node.type === Scalar.PLAIN && secretAssignment.test(/\s.*/s.exec(String(node.value))?.[0] ?? '')
 
 function secretFault(content: unknown): string {
   if (content === null || content === '') return 'empty: a value that begins with # needs quotes'
@@ -174,4 +196,9 @@ function contentOf(node: Node): unknown {
   return isSeq(node) ? node.items.map((item) => (isScalar(item) ? item.value : {})) : isMap(node) ? {} : []
 }
 
-const firstLine = (message: string): string => message.split('\n', 1)[0] ?? message
+/** Some messages of the parser quote the text at which it has stopped. */
+function withoutSource({ code, message }: YAMLError): string {
+  if (code === 'BAD_DQ_ESCAPE') return 'a backslash in double quotes begins an escape: use single quotes'
+  if (code === 'TAG_RESOLVE_FAILED') return tagFault
+  return message.replace(/((?<=\w): |\n).*/s, '')
+}

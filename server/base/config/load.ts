@@ -1,16 +1,20 @@
 // Builds the effective configuration and records the source of every value. The sources in descending precedence are
 // the flags, the environment, the file and the defaults.
 
-import { messageOf } from '../../../lib/internal/base.ts'
+import { isUrl } from '../../../lib/internal/base.ts'
 import { socketPathFault } from '../net/addresses.ts'
 import { configOf, type ServerConfig } from './config.ts'
-import { type Environment, readEnvironmentLayer } from './environment.ts'
+import { type Environment, missingKeyWarnings, readEnvironmentLayer } from './environment.ts'
 import { readFileLayer } from './file.ts'
 import { type KeyName, keyNames, type Layer, type LayerResult, type Setting, table, type Values } from './keys.ts'
-import { bareSecret, keyFileFault } from './readers.ts'
+import { bareSecret } from './readers.ts'
+import { isEncryptionKey, secretFileFault } from './secret-files.ts'
 
 /** The values of flags by configuration key; flags that were not given are undefined. */
 export type FlagValues = { readonly [Name in KeyName]?: Values[Name] | undefined }
+
+/** Reads the file of the secret with this name; throws the error of the system. undefined: the file was not read. */
+export type ReadSecret = (path: string, name: KeyName) => string | undefined
 
 export interface ConfigSources {
   readonly file?: { readonly name: string; readonly text: string } | undefined
@@ -18,8 +22,8 @@ export interface ConfigSources {
   readonly program?: LayerResult
   readonly env?: Environment
   readonly flags?: FlagValues
-  /** Reads the file of a secret; throws the error of the system. Left out: secrets are not read from files. */
-  readonly readSecret?: ((path: string) => string) | undefined
+  /** Left out: secrets are not read from files. */
+  readonly readSecret?: ReadSecret | undefined
   /** Only the secrets of this section are read from their files. */
   readonly secretsOf?: string | undefined
 }
@@ -28,6 +32,8 @@ export interface Effective {
   readonly config: ServerConfig
   readonly settings: ReadonlyMap<KeyName, Setting>
   readonly notes: readonly string[]
+  /** About encryption keys that were probably meant, but have not arrived. */
+  readonly keyWarnings: readonly string[]
 }
 
 export type ConfigResult =
@@ -63,7 +69,16 @@ export function loadConfig({
   if (faults.length > 0) return { ok: false, faults }
   const values = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
   const notes = [...fromFile.notes, ...fromEnv.notes]
-  return { ok: true, config: configOf(values as unknown as Values), settings, notes }
+  const keyWarnings = keyWarningsOf(settings, env, secretsOf)
+  return { ok: true, config: configOf(values as unknown as Values), settings, notes, keyWarnings }
+}
+
+function keyWarningsOf(settings: ReadonlyMap<KeyName, Setting>, env: Environment, section: string): string[] {
+  const of = (name: string): unknown => settings.get(name as KeyName)?.value
+  const hasBucket = section === 'archive' || [of('archive.url'), of('backup.dir')].some((place) => isUrl(String(place)))
+  return (['storage.encryption_key', ...(hasBucket ? (['archive.encryption_key'] as const) : [])] as const)
+    .filter((name) => name.startsWith(section) && (of(name) ?? of(`${name}_file`)) === undefined)
+    .flatMap((name) => missingKeyWarnings(env, name))
 }
 
 function listeningFaults(settings: ReadonlyMap<KeyName, Setting>, mustListen: boolean): string[] {
@@ -164,15 +179,16 @@ function openSecret(
   secret: KeyName,
   file: KeyName,
   settings: Map<KeyName, Setting>,
-  readSecret: (path: string) => string,
+  readSecret: ReadSecret,
   faults: string[]
 ): void {
   const { value: path, origin } = settings.get(file) ?? byDefault(file)
   if (typeof path !== 'string' || faults.length > 0) return
   try {
-    settings.set(secret, { value: bareSecret(readSecret(path)), origin })
+    const text = readSecret(path, secret)
+    if (text !== undefined) settings.set(secret, { value: bareSecret(text), origin })
   } catch (error) {
-    const why = secret.endsWith('.encryption_key') ? keyFileFault(path, messageOf(error)) : messageOf(error)
+    const why = secretFileFault(path, error, isEncryptionKey(secret) ? 'key' : 'secret')
     faults.push(`${origin}: ${file} cannot be read: ${why}.`)
   }
 }

@@ -1,9 +1,10 @@
 // Prints the effective configuration as YAML that can be saved and loaded again, with the source of each value as a
 // comment. Secrets are never shown.
 
+import { existsSync } from 'node:fs'
 import { type KeyName, type Setting, table } from './keys.ts'
 import type { Effective } from './load.ts'
-import { looksLikeKey } from './readers.ts'
+import { mayBeSecret } from './secret-files.ts'
 
 const hidden = '***'
 
@@ -14,12 +15,12 @@ export function shownSettings({ settings }: Effective, all: boolean): ReadonlyMa
 }
 
 const shownOf = (name: KeyName, { value, origin }: Setting): Setting => ({
-  value: table[name].isSecret || isKeyInPlaceOfFile(name, value) ? hidden : sized(name, value),
+  value: table[name].isSecret || isSecretInPlaceOfFile(name, value) ? hidden : sized(name, value),
   origin
 })
 
-const isKeyInPlaceOfFile = (name: KeyName, value: unknown): boolean =>
-  name.endsWith('.encryption_key_file') && looksLikeKey(String(value))
+const isSecretInPlaceOfFile = (name: KeyName, value: unknown): boolean =>
+  name.endsWith('_file') && mayBeSecret(String(value)) && !existsSync(String(value))
 
 /** A byte count with its unit, because readers of sizes reject a bare number or interpret it as a number of entries. */
 const sized = (name: KeyName, value: unknown): unknown =>

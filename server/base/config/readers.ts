@@ -2,7 +2,7 @@
 // share them.
 
 import { isIPv6 } from 'node:net'
-import { isUrl } from '../../../lib/internal/base.ts'
+import { isUrl, withoutSecrets } from '../../../lib/internal/base.ts'
 import { isRegion, parseEndpoint as parseHttpUrl, parseKey, parseLocation } from '../../../lib/internal/tools.ts'
 
 export interface Reader<T> {
@@ -24,11 +24,13 @@ export const text: Reader<string> = {
   read: (value) => (typeof value === 'string' && value !== '' ? value : undefined)
 }
 
-/** YAML reads [::1] without quotes as a list. */
+/** YAML reads [::1] without quotes as a list. A host with a login would appear in the log. */
 export const host: Reader<string> = {
   what: 'a text',
-  read: (value) =>
-    Array.isArray(value) && value.length === 1 && isIPv6(String(value[0])) ? value[0] : text.read(value)
+  read: (value) => {
+    if (Array.isArray(value) && value.length === 1 && isIPv6(String(value[0]))) return value[0]
+    return String(value).includes('@') ? undefined : text.read(value)
+  }
 }
 
 /** The digits are octal, also where YAML has read them as a decimal number. */
@@ -39,7 +41,8 @@ export const fileMode: Reader<string> = {
 
 export const path: Reader<string> = {
   what: 'a path in the file system (only archive.url and backup.dir take the URL of a bucket)',
-  read: (value) => (typeof value === 'string' && isUrl(value) ? undefined : text.read(value))
+  read: (value) =>
+    typeof value === 'string' && (isUrl(value) || value.includes('-----BEGIN ')) ? undefined : text.read(value)
 }
 
 /** A text that `check` does not throw for. */
@@ -92,12 +95,6 @@ export const region: Reader<string> = {
 
 /** Removes what editors and `echo` put around a secret: a byte order mark, and line breaks at the end. */
 export const bareSecret = (secret: string): string => secret.replace(/^\ufeff|[\r\n]+$/g, '')
-
-export const looksLikeKey = (text: string): boolean => /^([\da-f]{64}|[\w+/-]{43}=)$/i.test(text.trim())
-
-/** The message about a key's file that cannot be read. It must not show a key that was given in place of the name. */
-export const keyFileFault = (path: string, message: string): string =>
-  looksLikeKey(path) ? 'it takes the name of a file, not the key itself' : message
 
 /** Node.js replaces the bytes of a variable that are not UTF-8 by U+FFFD, so such a secret is not the one that was meant. */
 export const secretText: Reader<string> = {
@@ -201,7 +198,7 @@ export const endpoint: Reader<string> = {
 }
 
 export function parseEndpoint(text: string): Peer | undefined {
-  const parts = /^(?:\[([^\]]+)\]|([^\s[\]]+)):(\d{1,5})$/.exec(text)
+  const parts = /^(?:\[([^\]]+)\]|([^\s@[\]]+)):(\d{1,5})$/.exec(text)
   const port = Number(parts?.[3])
   return parts === null || port === 0 || port > 65_535 ? undefined : { host: parts[1] ?? parts[2] ?? '', port }
 }
@@ -224,10 +221,9 @@ export const peers: ListReader<Peer> = {
 
 export const isList = (reader: Reader<unknown>): reader is ListReader<unknown> => 'item' in reader
 
-/** A value as error messages show it. The login and the query of a URL may be secrets. */
+/** A value as error messages show it. */
 export function shown(value: unknown): string {
   if (Array.isArray(value)) return 'a list'
-  if (typeof value === 'string')
-    return JSON.stringify(value.replace(/^(\w+:\/+)?.*@/s, '$1***@').replace(/\?.+/s, '?***'))
+  if (typeof value === 'string') return JSON.stringify(withoutSecrets(value))
   return typeof value === 'object' && value !== null ? 'a map' : JSON.stringify(value)
 }

@@ -90,6 +90,7 @@ function expandUrl(command: Command): void {
 /** Refuses the next flag as a host, which `-h $HOST --json` gives if the variable is empty. */
 export function parseHost(text: string): string {
   if (text.startsWith('-')) throw new InvalidArgumentError('A host name or an address must follow it.')
+  if (text.includes('@')) throw new InvalidArgumentError('A host has no login. --url takes the URL of a server.')
   return text
 }
 

@@ -3,8 +3,9 @@
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { bareSecret } from '../../base/config/readers.ts'
+import { secretFileFault } from '../../base/config/secret-files.ts'
 import { readTextFile } from '../local/text-file.ts'
-import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
 
 /** The password from the variable, or from the file that the variable with _FILE names; undefined if neither is set. */
 export function passwordOfEnvironment(variable: string): string | undefined {
@@ -14,7 +15,7 @@ export function passwordOfEnvironment(variable: string): string | undefined {
   try {
     return bareSecret(readTextFile(file))
   } catch (error) {
-    throw exit(exitCodes.usage, `${variable}_FILE cannot be read: ${messageOf(error)}.`)
+    throw exit(exitCodes.usage, `${variable}_FILE cannot be read: ${secretFileFault(file, error, 'secret')}.`)
   }
 }
 

@@ -3,6 +3,7 @@
 import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
 import { openBucket } from '../../../lib/internal/tools.ts'
 import { spanText } from '../local/bucket.ts'
+import { keyErrorText } from '../local/database-errors.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 
@@ -17,7 +18,10 @@ export async function bucketFindings(url: string, options: BucketOptions): Promi
   const empty = warning('archive', 'no moment can be restored yet')
   const archive = archiveSpans(url, options).then(
     (spans) => (spans.length === 0 ? [empty] : spans.map((span) => well('archive', spanText(span)))),
-    (error: unknown) => [codeOf(error) === 'VARVE_NOT_FOUND' ? empty : bad('archive', messageOf(error))]
+    (error: unknown) => {
+      if (codeOf(error) === 'VARVE_NOT_FOUND') return [empty]
+      return [bad('archive', codeOf(error) === 'VARVE_ENCRYPTION_KEY' ? keyErrorText(error) : messageOf(error))]
+    }
   )
   return [await writes.finally(() => bucket.close()), ...(await archive)]
 }

@@ -4,6 +4,7 @@
 import type { Command } from 'commander'
 import type { ArchiveSpan, BucketOptions } from '../../../lib/index.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
 import { isBucketUrl } from '../terminal/paths.ts'
 import { parseDuration } from './duration.ts'
 import { effectiveConfig } from './server-config.ts'
@@ -51,7 +52,9 @@ export async function bucketOptionsOf(place: string, given: BucketFlags): Promis
     'archive.request_timeout': given.requestTimeout,
     'archive.encryption_key_file': given.encryptionKeyFile
   }
-  return (await effectiveConfig(given.file, { flags, opensSecrets: true, secretsOf: 'archive' })).config.archive.bucket
+  const { config, keyWarnings } = await effectiveConfig(given.file, { flags, opensSecrets: true, secretsOf: 'archive' })
+  for (const warning of keyWarnings) say(warning)
+  return config.archive.bucket
 }
 
 export const spanText = ({ first, last }: ArchiveSpan): string =>

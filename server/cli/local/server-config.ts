@@ -1,5 +1,9 @@
 // Loads the configuration of a server: from the configuration file, the environment and the flags of `varve serve`.
-import type { ConfigResult, Effective, FlagValues } from '../../base/config/load.ts'
+import { statSync } from 'node:fs'
+import { withoutSecrets } from '../../../lib/internal/base.ts'
+import type { KeyName } from '../../base/config/keys.ts'
+import type { ConfigResult, Effective, FlagValues, ReadSecret } from '../../base/config/load.ts'
+import { isEncryptionKey, readKeyFile } from '../../base/config/secret-files.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { readTextFile } from './text-file.ts'
 
@@ -14,6 +18,8 @@ export interface ConfigUse {
   readonly opensSecrets: boolean
   /** Limits that to the secrets of one section. */
   readonly secretsOf?: string
+  /** The configuration of a running server that is read again. */
+  readonly running?: Effective | undefined
 }
 
 /** Ends the program with a list of all errors if the configuration is not valid. */
@@ -24,18 +30,45 @@ export async function effectiveConfig(file: string | undefined, use: ConfigUse):
 }
 
 export async function loadServerConfig(file: string | undefined, use: ConfigUse): Promise<ConfigResult> {
-  const { flags = {}, env = process.env, opensSecrets, secretsOf } = use
+  const { flags = {}, env = process.env, opensSecrets, secretsOf, running } = use
   const { loadConfig } = await import('../../base/config/load.ts')
-  const readSecret = opensSecrets ? readTextFile : undefined
+  if (running !== undefined && file !== undefined && isPipe(file))
+    throw exit(exitCodes.usage, `${file} is a pipe, so the configuration cannot be read again.`)
+  const readSecret = !opensSecrets ? undefined : running === undefined ? readSecretFile : rereadingFor(running)
   const named = file === undefined ? undefined : { name: file, text: readConfigFile(file) }
   return loadConfig({ file: named, env, flags, readSecret, secretsOf })
 }
+
+const readSecretFile: ReadSecret = (path, name) => (isEncryptionKey(name) ? readKeyFile(path) : readTextFile(path))
+
+/** Reading a pipe again would block the server until a program writes to it. */
+const isPipe = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFIFO() === true
+
+/**
+ * A running server applies only a new password, so it needs no other file. It reads those that it can, to report their
+ * change. It never touches the file of a key, which may be on a medium that was removed.
+ */
+const rereadingFor =
+  ({ settings }: Effective): ReadSecret =>
+  (path, name) => {
+    const former = settings.get(name)?.value as string | undefined
+    if (isEncryptionKey(name)) return former
+    try {
+      if (!isPipe(path)) return readTextFile(path)
+      if (path === settings.get(`${name}_file` as KeyName)?.value) return former
+      throw new Error(`${path} is a pipe, which is read only at the start`)
+    } catch (error) {
+      if (name === 'auth.password') throw error
+      return former
+    }
+  }
 
 function readConfigFile(file: string): string {
   try {
     return readTextFile(file)
   } catch (error) {
     const hint = codeOf(error) === 'EISDIR' ? ' "varve serve --data-dir" takes a data directory.' : ''
-    throw exit(exitCodes.usage, `The configuration cannot be read: ${messageOf(error)}.${hint}`)
+    const why = messageOf(error).replace(file, () => withoutSecrets(file))
+    throw exit(exitCodes.usage, `The configuration cannot be read: ${why}.${hint}`)
   }
 }

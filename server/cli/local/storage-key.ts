@@ -4,10 +4,11 @@ import type { Command } from 'commander'
 import type { RestoreOptions } from '../../../lib/index.ts'
 import { noop } from '../../../lib/internal/base.ts'
 import { inspectLevels, type KeyOption, parseKey } from '../../../lib/internal/tools.ts'
-import { keyFileFault } from '../../base/config/readers.ts'
-import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { missingKeyWarnings } from '../../base/config/environment.ts'
+import { readKeyFile, secretFileFault } from '../../base/config/secret-files.ts'
+import { codeOf, exit, exitCodes } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
 import { effectiveConfig } from './server-config.ts'
-import { readTextFile } from './text-file.ts'
 
 interface KeyFlags {
   readonly storageKeyFile?: readonly string[]
@@ -16,7 +17,7 @@ interface KeyFlags {
 }
 
 /** The files are read when a key is first needed, and only once, because they may be pipes. */
-const running: { flags: KeyFlags; keys?: Promise<Buffer[]> | undefined } = { flags: {} }
+const running: { flags: KeyFlags; keys?: Promise<Buffer[]> | undefined; isUsed?: boolean } = { flags: {} }
 
 /** Gives the flag to a command that opens a data directory. `varve serve` has its own, which is a key of its configuration. */
 export function addKeyFlag(command: Command): void {
@@ -36,18 +37,25 @@ export function takeKeyFlags(command: Command): void {
   const hasConfig = command.options.some(({ flags }) => flags.endsWith('--file <config.yaml>'))
   running.flags = { ...command.opts<KeyFlags>(), ...(!hasConfig && { file: undefined }) }
   running.keys = undefined
+  running.isUsed = command.name() === 'serve'
 }
 
-export function readKeyFile(flag: string, file: string): Buffer {
+/** Runs after the action of each command. Its user may believe that the key was checked, or has encrypted an export. */
+export function warnOfUnusedKey(): void {
+  if (running.flags.storageKeyFile !== undefined && running.isUsed !== true)
+    say('--storage-key-file was not used, because this command has opened no database. It has checked no key.')
+}
+
+export function keyInFile(flag: string, file: string): Buffer {
   try {
-    return parseKey(readTextFile(file), `The content of ${file}`)
+    return parseKey(readKeyFile(file))
   } catch (error) {
-    throw exit(exitCodes.usage, `${flag}: ${keyFileFault(file, messageOf(error))}`)
+    throw exit(exitCodes.usage, `${flag}: ${secretFileFault(file, error, 'key')}.`)
   }
 }
 
 async function readKeys({ storageKeyFile, file }: KeyFlags): Promise<Buffer[]> {
-  if (storageKeyFile !== undefined) return storageKeyFile.map((path) => readKeyFile('--storage-key-file', path))
+  if (storageKeyFile !== undefined) return storageKeyFile.map((path) => keyInFile('--storage-key-file', path))
   // Without their file, the other variables of a server may be no valid configuration.
   const { VARVE_STORAGE_ENCRYPTION_KEY, VARVE_STORAGE_ENCRYPTION_KEY_FILE } = process.env
   if (!file && !VARVE_STORAGE_ENCRYPTION_KEY && !VARVE_STORAGE_ENCRYPTION_KEY_FILE) return []
@@ -56,12 +64,22 @@ async function readKeys({ storageKeyFile, file }: KeyFlags): Promise<Buffer[]> {
   return storage.encryptionKey === undefined ? [] : [parseKey(storage.encryptionKey)]
 }
 
-function storageKeys(): Promise<Buffer[]> {
-  running.keys ??= readKeys(running.flags)
+function givenKeys(): Promise<Buffer[]> {
+  running.keys ??= readKeys(running.flags).then((keys) => {
+    // Looking at the names first saves most commands from loading the code of the configuration.
+    if (keys.length === 0 && Object.keys(process.env).some((name) => /^varve.*(key|crypt)|_encryption_key/i.test(name)))
+      for (const warning of missingKeyWarnings(process.env, 'storage.encryption_key')) say(warning)
+    return keys
+  })
   return running.keys
 }
 
-export const hasStorageKey = async (): Promise<boolean> => (await storageKeys()).length > 0
+function storageKeys(): Promise<Buffer[]> {
+  running.isUsed = true
+  return givenKeys()
+}
+
+export const hasStorageKey = async (): Promise<boolean> => (await givenKeys()).length > 0
 
 /** The error VARVE_ENCRYPTION_KEY if the key does not fit. Other errors are left to the code that opens the directory. */
 export const keyFaultAt = (directory: string, key: KeyOption): Promise<unknown> =>
@@ -77,6 +95,7 @@ export async function keyFor(directory: string, allowsPlain = running.flags.allo
   return keys[0] ?? {}
 }
 
+/** The options for restoring or verifying copies. */
 export async function keysOfRestore(): Promise<Pick<RestoreOptions, 'storageKey' | 'allowPlain'>> {
   return (await hasStorageKey()) ? { storageKey: await storageKeys(), allowPlain: running.flags.allowPlain } : {}
 }

@@ -47,7 +47,8 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
         isServing = true
         const isMember = serving.served.node !== undefined
         const isTls = tls.cert !== undefined
-        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls, isMember })
+        const { isEncrypted } = serving.served.database.stats().encryption
+        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls, isMember, isEncrypted })
         // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
         // This comes last, because Node.js cannot use the cached code of its own modules once a flag has changed.
         setV8Flag('--max-valid-polymorphic-map-count=10')
@@ -103,10 +104,12 @@ interface Banner {
   readonly hasRest?: boolean
   readonly isTls: boolean
   readonly isMember: boolean
+  readonly isEncrypted: boolean
 }
 
 /** Prints the addresses on which the server listens, and example commands to try. */
-function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls, isMember }: Banner): void {
+function printBanner(banner: Banner): void {
+  const { address, socket, dataDir, http, hasConsole, hasRest, isTls, isMember, isEncrypted } = banner
   const onPort = address && `${endpointText(address)}${isTls ? ' with TLS' : ''}`
   print(`varve ${version()} listening on ${onPort ?? socket}`)
   if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
@@ -115,6 +118,7 @@ function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTl
   else if (hasConsole) print('  http   off; --http-port 9080 serves the console, health checks and metrics')
   if (http !== undefined && hasConsole) print(`  open   ${urlOf(http)}/ in a browser for the console`)
   if (http !== undefined && hasRest) print(`  rest   ${urlOf(http, isTls)} for @upstash/redis and @vercel/kv`)
+  print(`  disk   ${isEncrypted ? 'encrypted' : 'not encrypted, because no key was given'}`)
   const commands =
     address === undefined
       ? [`redis-cli -s ${socket} set hello world`, `npx --no-install varve set hello world --socket ${socket}`]
@@ -145,7 +149,7 @@ interface Reloading {
   /** The configuration with which the server has started. */
   readonly effective: Effective
   readonly file?: string | undefined
-  readonly load: () => Promise<Effective>
+  readonly load: (running: Effective) => Promise<Effective>
   readonly opened: OpenLog
   /** Resolves when the server has started. */
   readonly users: Promise<Users>
@@ -173,7 +177,7 @@ function reloadAtHangup(reloading: Reloading): void {
 
 async function reload({ effective, load, opened: { log, setLevel }, users }: Reloading): Promise<void> {
   CertificateFiles.reloadAll()
-  const loaded = await load()
+  const loaded = await load(effective)
   setLevel(loaded.config.logging.level)
   warnOfFixedKeys(effective, loaded, log)
   if (!(await seedAdmin(await users, loaded.config.auth))) {
@@ -189,4 +193,8 @@ function warnOfFixedKeys(before: Effective, after: Effective, log: Log): void {
     )
     .map(([name]) => name)
   if (changed.length > 0) log.warn(`SIGHUP: the change of ${changed.join(', ')} takes effect at the next start.`)
+  if (changed.includes('storage.encryption_key'))
+    log.warn(
+      'SIGHUP: the data directory keeps its key. Change it before that start: npx --no-install varve rekey --help'
+    )
 }

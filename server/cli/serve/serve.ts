@@ -99,13 +99,14 @@ function parseMode(text: string): string {
 async function serve(file: string | undefined, flags: FlagValues): Promise<void> {
   // Until `run` handles SIGHUP, the signal must not end the process.
   process.on('SIGHUP', () => {})
-  const load = (): Promise<Effective> => effectiveConfig(file, { flags, opensSecrets: true })
+  const load = (running?: Effective): Promise<Effective> =>
+    effectiveConfig(file, { flags, opensSecrets: true, running })
   const effective = await load()
   const { openLog } = await import('../../core/logging/log.ts')
   const opened = openLog(effective.config.logging)
   outliveReaders()
   const stopExitingAtSignal = exitAtSignal(opened)
-  const [{ run }, { warnOfReadableSecrets }] = await Promise.all([
+  const [{ run }, { encryptionWarnings, warnOfReadableSecrets }] = await Promise.all([
     import('./run.ts'),
     import('../../start/warnings.ts')
   ])
@@ -113,6 +114,7 @@ async function serve(file: string | undefined, flags: FlagValues): Promise<void>
   if (flags['storage.max_size'])
     opened.log.info('--maxmemory limits the data on disk. storage.cache_size limits the cache in memory.')
   warnOfReadableSecrets(effective, file, opened.log)
+  for (const warning of encryptionWarnings(effective)) opened.log.warn(warning)
   try {
     await run({ effective, load, opened, file }, stopExitingAtSignal)
   } finally {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { type CopyOptions, open } from '../../../../lib/index.ts'
 import { invalid, VarveError } from '../../../../lib/internal/base.ts'
 import { markKey, recordPrefix } from '../../../../lib/internal/indexes.ts'
-import { Database, type KeyOption } from '../../../../lib/internal/tools.ts'
+import { Database, type KeyOption, keyOption } from '../../../../lib/internal/tools.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../../base/topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../../base/topology/shards/slot-set.ts'
@@ -83,7 +83,12 @@ export async function applyAssignment(
   { encryptionKey, ...options }: CopyOptions & KeyOption = {}
 ): Promise<number> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
-  await using db = await open(directory, { ...bytes, encryptionKey, createIfMissing: false, durability: 'os' })
+  await using db = await open(directory, {
+    ...bytes,
+    ...keyOption(encryptionKey),
+    createIfMissing: false,
+    durability: 'os'
+  })
   db.skipUnbuiltIndexes()
   await rm(join(directory, markName), { force: true })
   const before = await recordIn(db)

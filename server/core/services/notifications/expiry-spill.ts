@@ -31,7 +31,7 @@ export class ExpirySpill {
   static async open(path: string, isEncrypted: boolean, onError: () => void): Promise<ExpirySpill> {
     await ExpirySpill.remove(path)
     const memory = { memtableBytes: memoryBytes, blockCacheBytes: memoryBytes, readThreads: 1 }
-    const options = { ...memory, encryptionKey: isEncrypted ? randomBytes(32) : undefined }
+    const options = { ...memory, ...(isEncrypted && { encryptionKey: randomBytes(32) }) }
     const database = await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', durability: 'os', ...options })
     return new ExpirySpill(database, onError)
   }
