@@ -32,13 +32,15 @@ x-environment: &environment
   VARVE_CLUSTER_WRITES: forward
   VARVE_SERVER_INSECURE: "true"
   VARVE_HTTP_HOST: 0.0.0.0
+  # Without a value here, Compose passes a key on only if the shell or the file .env sets it. A node warns of an empty one.
+  VARVE_STORAGE_ENCRYPTION_KEY:
+  VARVE_ARCHIVE_ENCRYPTION_KEY:
   # The continuous backup is off unless the shell or the file .env sets these.
   VARVE_ARCHIVE_URL: ${VARVE_ARCHIVE_URL:-}
   VARVE_ARCHIVE_ENDPOINT: ${VARVE_ARCHIVE_ENDPOINT:-}
   VARVE_ARCHIVE_REGION: ${VARVE_ARCHIVE_REGION:-}
   VARVE_ARCHIVE_ACCESS_KEY_ID: ${VARVE_ARCHIVE_ACCESS_KEY_ID:-}
   VARVE_ARCHIVE_SECRET_ACCESS_KEY: ${VARVE_ARCHIVE_SECRET_ACCESS_KEY:-}
-  VARVE_ARCHIVE_ENCRYPTION_KEY: ${VARVE_ARCHIVE_ENCRYPTION_KEY:-}
   VARVE_ARCHIVE_RESTORE_IF_MISSING: ${VARVE_ARCHIVE_RESTORE_IF_MISSING:-}
 
 services:

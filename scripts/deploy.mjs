@@ -25,6 +25,7 @@ const help = `Usage: scripts/deploy.sh <command> [--dry-run]
     --time <time>           of this moment, such as "2026-01-31 14:05 UTC" or "10 minutes ago" (default: the newest)
     --sequence <n>          up to this write
     --backup <name>         or by this backup, such as one that a node of varve 0.2.0 has copied to S3
+    --allow-plain           on nodes with a key: also accept copies from before the encryption
   destroy                   remove the cluster, but keep its data volumes and its backups
     --delete-data           and delete the volumes, after you typed the name of the cluster
 
@@ -44,7 +45,12 @@ const verbs = {
   backups: { run: backups },
   restore: {
     run: restore,
-    options: { backup: { type: 'string' }, time: { type: 'string' }, sequence: { type: 'string' } }
+    options: {
+      backup: { type: 'string' },
+      time: { type: 'string' },
+      sequence: { type: 'string' },
+      'allow-plain': { type: 'boolean' }
+    }
   },
   status: { run: status },
   test: { run: test },

@@ -1,4 +1,4 @@
-# The permissions of the nodes: they may download the artefact, read their secret, write the archive, and accept
+# The permissions of the nodes: they may download the artefact, read their secrets, write the archive, and accept
 # sessions through SSM.
 
 data "aws_partition" "current" {}
@@ -32,7 +32,7 @@ resource "aws_iam_role_policy" "node" {
       {
         Effect   = "Allow"
         Action   = ["secretsmanager:GetSecretValue"]
-        Resource = [aws_secretsmanager_secret.node.arn]
+        Resource = compact([aws_secretsmanager_secret.node.arn, local.key_secret_arn])
       },
       {
         Effect   = "Allow"

@@ -15,6 +15,12 @@ locals {
     }
   }
 
+  # The secret with the key does not belong to this module, because it has to outlive the cluster like the volumes and the
+  # backups. Without it, nothing is added to the user data, so existing nodes stay current.
+  key_secret_arn = nonsensitive(var.storage_key_secret_arn)
+  key_variable   = local.key_secret_arn == null ? "" : "\nVARVE_KEY_SECRET_ARN=${local.key_secret_arn}"
+  key_setting    = local.key_secret_arn == null ? "" : ", encryption_key_file: /run/varve-secrets/storage.key"
+
   user_data = {
     for name, node in local.nodes : name => templatefile("${path.module}/user-data.sh.tftpl", {
       cluster         = var.name
@@ -35,6 +41,8 @@ locals {
       volume_id       = aws_ebs_volume.data[name].id
       volume_record   = "s3://${aws_s3_bucket.backup.id}/volumes/${aws_ebs_volume.data[name].id}"
       secret_arn      = aws_secretsmanager_secret.node.arn
+      key_variable    = local.key_variable
+      key_setting     = local.key_setting
       artefact_url    = "s3://${aws_s3_bucket.artefact.id}/${aws_s3_object.artefact.key}"
       artefact_sha256 = local.artefact_sha256
     })

@@ -231,6 +231,19 @@ variable "kms_key_arn" {
   }
 }
 
+variable "storage_key_secret_arn" {
+  description = "Your secret of Secrets Manager whose text is the key with which varve encrypts its data and its archive. If it is null, only AWS encrypts them."
+  type        = string
+  default     = null
+  # The error below would otherwise show a key that was given in place of the ARN.
+  sensitive = true
+
+  validation {
+    condition     = var.storage_key_secret_arn == null || can(regex("^arn:[a-z-]+:secretsmanager:[a-z0-9-]+:[0-9]{12}:secret:[A-Za-z0-9/_+=.@-]+$", var.storage_key_secret_arn))
+    error_message = "The value is the ARN of a secret, not the key itself: arn:aws:secretsmanager:REGION:ACCOUNT:secret:NAME."
+  }
+}
+
 variable "backup_hours" {
   description = "Most hours between two base backups in the archive. The log is uploaded every second."
   type        = number

@@ -14,6 +14,8 @@ cluster:
   writes: forward
 storage:
   data_dir: /var/lib/varve/data
+  # This line encrypts the data with the key of the secret varve-storage. A member then does not start without it.
+  # encryption_key_file: /run/secrets/varve-storage/key
 auth:
   password_file: /run/secrets/varve-auth/password
 tls:

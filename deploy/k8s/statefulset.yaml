@@ -90,6 +90,7 @@ spec:
             - { name: config, mountPath: /etc/varve, readOnly: true }
             - { name: auth, mountPath: /run/secrets/varve-auth, readOnly: true }
             - { name: tls, mountPath: /run/secrets/varve-tls, readOnly: true }
+            - { name: storage, mountPath: /run/secrets/varve-storage, readOnly: true }
             - { name: tmp, mountPath: /tmp }
       volumes:
         - name: config
@@ -98,6 +99,9 @@ spec:
           secret: { secretName: varve-auth, defaultMode: 0440 }
         - name: tls
           secret: { secretName: varve-tls, defaultMode: 0440 }
+        # It has the key that encrypts the data, if config.yaml names one.
+        - name: storage
+          secret: { secretName: varve-storage, defaultMode: 0440, optional: true }
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

@@ -29,7 +29,7 @@ function deploy(plane, namespace) {
 /** Checks that the claims, secrets and ConfigMap of each pod exist, with the files that the configuration names. */
 function volumeFaults(pods, objects) {
   const find = (kind, name) => objects.find((one) => one.kind === kind && one.metadata.name === name)
-  const config = readFileSync(join(directory, 'config.yaml'), 'utf8')
+  const config = readFileSync(join(directory, 'config.yaml'), 'utf8').replace(/^ *#.*/gm, '')
   return pods.flatMap(({ metadata, spec }) => {
     const [{ name: program, volumeMounts, command, env }] = spec.containers
     const files = volumeMounts.flatMap(({ name, mountPath }) => {

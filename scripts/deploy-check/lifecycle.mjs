@@ -67,6 +67,11 @@ export function* checkLifecycle(sandbox) {
   yield ['its volumes do not move', lacks(sandbox.run('plan', ...vars('zones=["eu-central-1b"]')), 'cannot move')]
   const volumes = ofNodes('volume_id')
 
+  const keySecret = 'arn:aws:secretsmanager:eu-central-1:123456789012:secret:key-AbCdEf'
+  yield [
+    'a key of the data changes only the rights of the nodes',
+    differ(changesOf(sandbox, ...vars(`storage_key_secret_arn=${keySecret}`)), ['aws_iam_role_policy.node policy'])
+  ]
   for (const setting of ['log_level=debug', 'instance_type=m7g.xlarge']) {
     yield [`${setting} leaves running nodes alone`, changesOf(sandbox, ...vars(setting))]
     sandbox.succeed('apply', 'plan')

@@ -80,7 +80,7 @@ export const mistakes = [
   [
     'a role that reads every secret',
     'access.tf',
-    'Resource = [aws_secretsmanager_secret.node.arn]',
+    'Resource = compact([aws_secretsmanager_secret.node.arn, local.key_secret_arn])',
     'Resource = ["*"]',
     /GetSecretValue on every resource/
   ],

@@ -29,6 +29,7 @@ const invalidValues = [
   'zones=["euc1-az1"]',
   'name=sg',
   'kms_key_arn=alias/ebs',
+  `storage_key_secret_arn=${'ab'.repeat(32)}`,
   'log_level=loud',
   'backup_hours=0',
   'backup_keep=1.5',
@@ -69,6 +70,9 @@ function* checkVariables(sandbox) {
     'the variables refuse wrong values',
     invalidValues.filter((value) => accepts(`-var=${value}`)).map((value) => `took ${value}`)
   ]
+  const key = 'ab'.repeat(32)
+  const { text } = run('plan', `-var=storage_key_secret_arn=${key}`)
+  yield ['a key in place of its ARN is not shown', text.includes(key) ? [text] : []]
   const values = sampleValues(2)
   writeFileSync(at('variables', 'values.json'), JSON.stringify(values))
   const rendering = 'templatefile("../user-data.sh.tftpl", jsondecode(file("values.json")))'

@@ -38,6 +38,8 @@ export function sampleValues(id, changes = {}) {
     volume_id: `vol-0123456789abcde0${id}`,
     volume_record: `s3://varve-backup-example/volumes/vol-0123456789abcde0${id}`,
     secret_arn: 'arn:aws:secretsmanager:eu-central-1:123456789012:secret:varve-node-AbCdEf',
+    key_variable: '',
+    key_setting: '',
     artefact_url: 's3://varve-artefact-example/varve-linux-arm64.tar.gz',
     artefact_sha256: '0'.repeat(64),
     ...changes

@@ -69,6 +69,7 @@ function sourceOf(commands, outputs, options) {
 export async function restore(commands, options) {
   const outputs = readArchiveOutputs(commands)
   const [url, ...flags] = sourceOf(commands, outputs, options)
+  if (options['allow-plain']) flags.push('--allow-plain')
   const step = async (title, nodes, line, advice, seconds = serviceSeconds) => {
     if (!commands.isDry) console.log(title)
     const answers = await runOnNodes(commands, outputs, nodes, line, { seconds })

@@ -1,4 +1,4 @@
-// Tests how the files of Docker Compose get the image. scripts/check-docker.mjs runs them.
+// Tests how the files of Docker Compose get the image and the keys. scripts/check-docker.mjs runs them.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -9,6 +9,8 @@ interface Service {
   readonly image?: string
   readonly build?: string
   readonly pull_policy?: string
+  readonly volumes?: readonly string[]
+  readonly environment?: object
 }
 
 test('one service builds the image, and none asks a registry for it', () => {
@@ -17,4 +19,13 @@ test('one service builds the image, and none asks a registry for it', () => {
     .filter(({ image }) => image === 'varve')
   expect(services.filter(({ build }) => build !== undefined)).toHaveLength(1)
   expect(new Set(services.map((service) => service.pull_policy))).toEqual(new Set(['never']))
+})
+
+test('each node gets the keys only if they are set, so that it warns only of an empty one', () => {
+  const nodes = ['docker-compose.yml', 'compose.shards.yml']
+    .flatMap((file) => Object.values<Service>(parse(readFileSync(join(root, file), 'utf8'), { merge: true }).services))
+    .filter(({ image, volumes }) => image === 'varve' && volumes !== undefined)
+  expect(nodes).toHaveLength(9)
+  for (const { environment } of nodes)
+    expect(environment).toMatchObject({ VARVE_STORAGE_ENCRYPTION_KEY: null, VARVE_ARCHIVE_ENCRYPTION_KEY: null })
 })
