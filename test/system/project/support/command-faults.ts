@@ -14,11 +14,12 @@ type Fault = string | undefined
 
 /** Programs that are not part of the project. Of their lines, the syntax and the paths into the clone are checked. */
 const foreign = new Set([
-  ...'cat cd chmod cp echo export kill ls mkdir printf rm sleep source true umask wait { }'.split(' '),
+  ...'cat cd chmod cp echo export kill ls mkdir printf rm set sleep source true umask wait { }'.split(' '),
   ...'git openssl redis-cli pnpm yarn bun deno'.split(' '),
   // manual.test.ts runs these against a server.
   ...['nc', 'curl'],
   // They need an engine, an account or a cluster. test/system/deploy and scripts/check-deploy.mjs check their files.
+  ...['aws', 'systemctl'],
   ...['docker', 'kubectl', 'terraform'],
   // benchmarks.test.ts runs these.
   ...['g++', 'build/filter_bench']
@@ -85,11 +86,14 @@ async function npmFault([verb = '', ...rest]: readonly string[], isInline: boole
   return await programFault(path, [...own, ...more.filter((word) => word !== '--')], isInline)
 }
 
-export async function faultOf({ words, isInline }: Documented): Promise<Fault> {
+export async function faultOf(documented: Documented): Promise<Fault> {
+  const { words, isInline } = documented
   const missing = words.find((word) => inClone.test(word) && !existsSync(join(root, word)))
   if (missing !== undefined) return `there is no ${missing}`
   const [program = '', ...args] = words[0] === 'npx' ? words.slice(words[1] === '--no-install' ? 2 : 1) : words
   if (program === 'varve') return await varveFault(args, isInline)
+  if (program === 'sudo' && !isInline)
+    return await faultOf({ ...documented, words: args.slice(args[0] === '-u' ? 2 : 0) })
   if (program === 'npm') return await npmFault(args, isInline)
   if (program === 'node' || program === 'bash') return await programFault(args[0] ?? '', args.slice(1), isInline)
   if (inClone.test(program)) return await programFault(program.replace(/^\.\//, ''), args, isInline)
