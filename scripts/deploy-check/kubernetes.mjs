@@ -204,6 +204,7 @@ export async function* checkKubernetes() {
     await plane.start()
     makeCertificates(join(plane.directory, 'k8s-certs'), ['varve'])
     writeFileSync(join(plane.directory, 'k8s-certs', 'password'), 'a password of this check')
+    writeFileSync(join(plane.directory, 'k8s-certs', 'storage.key'), 'ab'.repeat(32))
     writeFileSync(join(plane.directory, '.env'), 'VARVE_ARCHIVE_URL=s3://bucket/orders\n')
     const refusals = deploy(plane, 'default')
     yield ['the API server accepts the documented commands without a warning', refusals]
