@@ -4,13 +4,13 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
-import type { BucketOptions, VerifiedBackup, VerifiedEncryption } from '../../lib/index.ts'
+import type { VerifiedBackup, VerifiedEncryption, VerifyBackupOptions } from '../../lib/index.ts'
 import { durationMs } from '../base/config/readers.ts'
 import { type DrillFlags, drill } from './copies/drill.ts'
 import { placesIn } from './copies/places.ts'
-import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
+import { type Access, accessTo, addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { databaseExit } from './local/database-errors.ts'
-import { hasStorageKey, keyFor, keysOfRestore } from './local/storage-key.ts'
+import { keyFor, keysOfVerification } from './local/storage-key.ts'
 import { CollectionProgress, collectionJson, collectionText, indexText } from './terminal/damaged-collections.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, plural, print, printJson, say } from './terminal/output.ts'
@@ -42,11 +42,10 @@ export const verifyCommand = (): Command =>
       )
     )
     .action(async (dir: string, flags: BucketFlags & DrillFlags & { restore?: boolean }) => {
-      if (flags.restore)
-        return drill(dir, await bucketOptionsOf(dir, flags), flags, (copy) => verifyWithProgress(copy, {}))
+      if (flags.restore) return drill(dir, await bucketOptionsOf(dir, flags), flags, (copy) => verifyWithProgress(copy))
       if ((flags.maxAge ?? flags.tempDir ?? flags.unsharded) !== undefined)
         throw exit(exitCodes.usage, '--max-age, --temp-dir and --unsharded need --restore.')
-      const result = await verifyAll(dir, await bucketOptionsOf(dir, flags))
+      const result = await verifyAll(dir, await accessTo(dir, flags))
       if (result.files.length === 0) throw exit(exitCodes.failed, `There are no backups in ${dir}.`)
       if (flags.json) printJson(jsonOf(result))
       else for (const line of linesOf(result, isBucketUrl(dir))) print(line)
@@ -101,7 +100,7 @@ function encryptionLine({ encrypted, plain, isKeyChecked }: VerifiedEncryption):
   const share = `encrypted backups and log objects: ${encrypted}${isKeyChecked && plain > 0 ? `, plain ones: ${plain}` : ''}`
   if (encrypted === 0) return 'nothing is encrypted, so the key was not checked'
   if (isKeyChecked) return `${share}; each encrypted one opens with a given key`
-  return `${share}; only their checksums were checked, because no key was given (--storage-key-file)`
+  return `${share}; only their checksums were checked, because --storage-key-file was not given`
 }
 
 /** An archive has an object for each second, so only the damaged objects of a bucket are listed. */
@@ -130,32 +129,35 @@ function linesOf(
 }
 
 /** The files of shards are named with their places. */
-async function verifyAll(dir: string, bucket: BucketOptions): Promise<Verification> {
+async function verifyAll(dir: string, { bucket, isKeyConfigured }: Access): Promise<Verification> {
   const places = await placesIn(dir, bucket).catch((error: unknown) => Promise.reject(databaseExit(error)))
-  if (places === undefined) return verifyWithProgress(dir, bucket)
+  if (places === undefined && !keepsBackups(dir)) return verifyWithProgress(dir)
+  const options = { ...bucket, ...(await keysOfVerification(isKeyConfigured)) }
+  if (places === undefined) return verifyWithProgress(dir, options)
   const files: Verification['files'][number][] = []
   const counts = { encrypted: 0, plain: 0 }
   for (const place of places) {
-    const { files: found, encryption } = await verifyWithProgress(place, bucket)
+    const { files: found, encryption } = await verifyWithProgress(place, options)
     counts.encrypted += encryption?.encrypted ?? 0
     counts.plain += encryption?.plain ?? 0
     if (found.length === 0) say(`There are no backups in ${place}.`)
     for (const file of found) files.push({ ...file, name: `${place}/${file.name}` })
   }
-  const [ok, isKeyChecked] = [files.every((file) => file.ok), await hasStorageKey()]
+  const [ok, isKeyChecked] = [files.every((file) => file.ok), options.storageKey !== undefined]
   const isOfInterest = ok && (isKeyChecked || counts.encrypted > 0)
   return { ok, files, ...(isOfInterest && { encryption: { ...counts, isKeyChecked } }) }
 }
 
-async function verifyWithProgress(dir: string, bucket: BucketOptions): Promise<Verification> {
+const keepsBackups = (dir: string): boolean =>
+  isBucketUrl(dir) || (existsSync(join(dir, 'backups')) && !existsSync(join(dir, 'CURRENT')))
+
+async function verifyWithProgress(dir: string, ofCopies: VerifyBackupOptions = {}): Promise<Verification> {
   const progress = new Progress('verify')
   const collections = new CollectionProgress(() => progress.end())
   const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
   try {
     const { verify, verifyBackup } = await import('../../lib/index.ts')
-    const keepsBackups = existsSync(join(dir, 'backups')) && !existsSync(join(dir, 'CURRENT'))
-    if (keepsBackups || isBucketUrl(dir))
-      return await verifyBackup(dir, { ...bucket, ...(await keysOfRestore()), onProgress })
+    if (keepsBackups(dir)) return await verifyBackup(dir, { ...ofCopies, onProgress })
     return await verify(dir, { ...(await keyFor(dir)), onProgress, onCollectionProgress: collections.update })
   } catch (error) {
     throw databaseExit(error)

@@ -39,12 +39,23 @@ export function refuseBucketFlags({ file, endpoint, region, encryptionKeyFile, r
 }
 
 /** The options of the library for a place, which may also be a directory. */
-export async function bucketOptionsOf(place: string, given: BucketFlags): Promise<BucketOptions> {
+export const bucketOptionsOf = async (place: string, given: BucketFlags): Promise<BucketOptions> =>
+  (await accessTo(place, given)).bucket
+
+export interface Access {
+  readonly bucket: BucketOptions
+  /** Whether the configuration names a key of the database. */
+  readonly isKeyConfigured: boolean
+}
+
+/** Reads the configuration of a bucket only once, because it may be a pipe. */
+export async function accessTo(place: string, given: BucketFlags): Promise<Access> {
   if (!isBucketUrl(place)) {
     // The file may be there for the key of the data directory.
     const { file, ...others } = given
-    refuseBucketFlags(file !== undefined && (await hasStorageKey()) ? others : given)
-    return {}
+    const isKeyConfigured = file !== undefined && (await hasStorageKey())
+    refuseBucketFlags(isKeyConfigured ? others : given)
+    return { bucket: {}, isKeyConfigured }
   }
   const flags = {
     'archive.endpoint': given.endpoint,
@@ -52,9 +63,11 @@ export async function bucketOptionsOf(place: string, given: BucketFlags): Promis
     'archive.request_timeout': given.requestTimeout,
     'archive.encryption_key_file': given.encryptionKeyFile
   }
-  const { config, keyWarnings } = await effectiveConfig(given.file, { flags, opensSecrets: true, secretsOf: 'archive' })
+  const use = { flags, opensSecrets: true, secretsOf: 'archive' }
+  const { config, settings, keyWarnings } = await effectiveConfig(given.file, use)
   for (const warning of keyWarnings) say(warning)
-  return config.archive.bucket
+  const key = config.storage.encryptionKey ?? settings.get('storage.encryption_key_file')?.value
+  return { bucket: config.archive.bucket, isKeyConfigured: key !== undefined }
 }
 
 export const spanText = ({ first, last }: ArchiveSpan): string =>

@@ -10,6 +10,8 @@ import { codeOf, exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { effectiveConfig } from './server-config.ts'
 
+type KeysOfCopies = Pick<RestoreOptions, 'storageKey' | 'allowPlain'>
+
 interface KeyFlags {
   readonly storageKeyFile?: readonly string[]
   readonly allowPlain?: boolean
@@ -64,11 +66,13 @@ async function readKeys({ storageKeyFile, file }: KeyFlags): Promise<Buffer[]> {
   return storage.encryptionKey === undefined ? [] : [parseKey(storage.encryptionKey)]
 }
 
+function warnOfMissingKey(): void {
+  for (const warning of missingKeyWarnings(process.env, 'storage.encryption_key')) say(warning)
+}
+
 function givenKeys(): Promise<Buffer[]> {
   running.keys ??= readKeys(running.flags).then((keys) => {
-    // Looking at the names first saves most commands from loading the code of the configuration.
-    if (keys.length === 0 && Object.keys(process.env).some((name) => /^varve.*(key|crypt)|_encryption_key/i.test(name)))
-      for (const warning of missingKeyWarnings(process.env, 'storage.encryption_key')) say(warning)
+    if (keys.length === 0) warnOfMissingKey()
     return keys
   })
   return running.keys
@@ -95,7 +99,19 @@ export async function keyFor(directory: string, allowsPlain = running.flags.allo
   return keys[0] ?? {}
 }
 
-/** The options for restoring or verifying copies. */
-export async function keysOfRestore(): Promise<Pick<RestoreOptions, 'storageKey' | 'allowPlain'>> {
+export async function keysOfRestore(): Promise<KeysOfCopies> {
   return (await hasStorageKey()) ? { storageKey: await storageKeys(), allowPlain: running.flags.allowPlain } : {}
+}
+
+/**
+ * Copies are verified only with the keys of --storage-key-file. The variables and the configuration have the present key
+ * of a server, which does not open the copies from before its last change, and whose file may be on another machine.
+ */
+export async function keysOfVerification(isKeyConfigured: boolean): Promise<KeysOfCopies> {
+  if (running.flags.storageKeyFile !== undefined) return keysOfRestore()
+  const { VARVE_STORAGE_ENCRYPTION_KEY, VARVE_STORAGE_ENCRYPTION_KEY_FILE } = process.env
+  if (isKeyConfigured || VARVE_STORAGE_ENCRYPTION_KEY || VARVE_STORAGE_ENCRYPTION_KEY_FILE)
+    say("The server's key is not used for backups. To check that a key opens them, give it with --storage-key-file.")
+  else warnOfMissingKey()
+  return {}
 }

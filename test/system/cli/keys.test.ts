@@ -184,7 +184,7 @@ describe('commands', () => {
       await outcome(line(encrypted()), { [variable]: right })
     ]) {
       expect.soft(given, 'right').toMatchObject(works)
-      expect.soft(given.said, 'right').not.toMatch(/another key|Give its key|not used|no key/)
+      expect.soft(given.said, 'right').not.toMatch(/another key|Give its key|was not used|no key/)
     }
 
     const place = encrypted()
@@ -235,7 +235,7 @@ describe('commands', () => {
       expect((await outcome([...line, '--storage-key-file', fileOf(wrong)])).said).toMatch(/was not used/)
   })
 
-  test('verify needs the keys of all backups, and finds damage without them', async () => {
+  test('verify needs the keys of all backups only with its flag, and finds damage without them', async () => {
     const [dir, backups] = [await make('database'), scratch()]
     for (const [old, key] of [[], [undefined, right], [right, next]]) {
       if (key !== undefined) await lib.rewrite(dir, { encryptionKey: old, newEncryptionKey: key })
@@ -244,6 +244,15 @@ describe('commands', () => {
     }
     const verify = (keys: string[], ...more: string[]) =>
       outcome(['verify', backups, ...keys.flatMap((key) => ['--storage-key-file', fileOf(key)]), ...more])
+    const configs = [`encryption_key: "${next}"`, `encryption_key_file: ${JSON.stringify(fresh())}`]
+    for (const scheduled of [
+      await outcome(['verify', backups], { VARVE_STORAGE_ENCRYPTION_KEY: next }),
+      await outcome(['verify', backups], { VARVE_STORAGE_ENCRYPTION_KEY_FILE: fresh() }),
+      await outcome(['verify', backups, '-f', fileOf(`storage: { ${configs[0]} }`)]),
+      await outcome(['verify', urlOf(backups), '-f', fileOf(`storage: { ${configs[0]} }`)]),
+      await outcome(['verify', urlOf(backups), '-f', fileOf(`storage: { ${configs[1]} }`)])
+    ])
+      expect(scheduled).toEqual(saying(true, /only their checksums were checked.*key is not used for backups/s))
     expect(await verify([next, right])).toEqual(saying(false, /Backup 1 .*--allow-plain/))
     expect(await verify([next], '--allow-plain')).toEqual(saying(false, /Backup 2 .*another key/))
     expect(await verify([next, right], '--allow-plain')).toEqual(saying(true, /: 2, plain ones: 1; each encrypted/))
