@@ -104,6 +104,8 @@ export class EmbeddedServer {
       ),
       ...(password !== undefined && { username: user, password })
     }
+    // A program that logs its server must not print the password.
+    Object.defineProperty(this, 'connection', { enumerable: false })
     let [onStart, onFailure] = [(): void => {}, (_: Error): void => {}]
     this.failed = new Promise((resolve) => (onFailure = resolve))
     this.started = new Promise((resolve, reject) => {

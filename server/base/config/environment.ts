@@ -70,7 +70,7 @@ export function missingKeyWarnings(env: Environment, name: `${'storage' | 'archi
     ...[variable, `${variable}_FILE`]
       .filter((own) => env[own]?.trim() === '')
       .map((own) => `${own} is empty, so ${effect}. Give it a value, or unset it if you want none.`),
-    ...Object.keys(env)
+    ...Object.keys(withoutServiceLinks(env))
       .filter(isMisnamed)
       .map(
         (other) =>

@@ -26,7 +26,7 @@ export const text: Reader<string> = {
 
 /** YAML reads [::1] without quotes as a list. A host with a login would appear in the log. */
 export const host: Reader<string> = {
-  what: 'a text',
+  what: 'a host name or an address',
   read: (value) => {
     if (Array.isArray(value) && value.length === 1 && isIPv6(String(value[0]))) return value[0]
     return String(value).includes('@') ? undefined : text.read(value)

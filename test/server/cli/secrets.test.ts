@@ -1,12 +1,14 @@
 // No message repeats a secret, whatever slip has put it in the wrong place.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { variableOf } from '../../../server/base/config/environment.ts'
 import { type KeyName, keyNames, table } from '../../../server/base/config/keys.ts'
 import { loadConfig } from '../../../server/base/config/load.ts'
 import { shownSettings } from '../../../server/base/config/print.ts'
 import { Client } from '../../../server/client/index.ts'
+import { serve } from '../../../server/start/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { run } from './support/in-process.ts'
 
@@ -56,6 +58,20 @@ test('a key that continues the line above is not taken for a part of the data di
   expect(shownFor(`storage:\n  data_dir: ./data\n    encryption_key:${key}\n`)).toMatch(
     /^f.yaml:2: .*setting of a secret/
   )
+})
+
+test('the variables of a service are not taken for a misnamed key', () => {
+  const env = { VARVE_ENCRYPTED_SERVICE_HOST: '10.0.0.7', VARVE_ENCRYPTED_PORT: 'tcp://10.0.0.7:9000' }
+  expect(loadConfig({ env })).toMatchObject({ keyWarnings: [] })
+})
+
+test('a program that logs its server prints no secret', async () => {
+  await using server = await serve({
+    temporary: true,
+    config: { auth: { password }, storage: { encryption_key: key } }
+  })
+  expect(inspect(server, { depth: null }) + JSON.stringify(server)).not.toMatch(leak)
+  expect({ ...server.connection }).toMatchObject({ password })
 })
 
 test('a login or a private key in a setting for addresses or files is refused, and is not shown', () => {

@@ -118,6 +118,7 @@ describe('valid configurations', () => {
   test('every key can be set in a file and in the environment', () => {
     const samples: Readonly<Record<string, readonly [yaml: string, variable: string]>> = {
       'a text': ['"x"', 'x'],
+      'a host name or an address': ['"x"', 'x'],
       'a path in the file system (only archive.url and backup.dir take the URL of a bucket)': ['"x"', 'x'],
       'a path, s3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
       's3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
@@ -276,7 +277,7 @@ describe('invalid configurations', () => {
     ['logging:\n  zzzzzzzz: x\n', ['server.yaml:2: there is no key logging.zzzzzzzz; there are level, format.']],
     ['server:\n  port: 65536\n', ['server.yaml:2: server.port must be a whole number from 0 to 65535, not 65536.']],
     ['server:\n  port: "90x0"\n', ['server.yaml:2: server.port must be a whole number from 0 to 65535, not "90x0".']],
-    ['server:\n  host:\n', ['server.yaml:2: server.host must be a text, not null.']],
+    ['server:\n  host:\n', ['server.yaml:2: server.host must be a host name or an address, not null.']],
     ['server:\n  advertise: a\n', ['server.yaml:2: server.advertise must be host:port, not "a".']],
     ['server:\n  advertise: "a:0"\n', ['server.yaml:2: server.advertise must be host:port, not "a:0".']],
     ['server:\n  advertise: "::1:9000 "\n', ['server.yaml:2: server.advertise must be host:port, not "::1:9000 ".']],
