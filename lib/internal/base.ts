@@ -42,6 +42,7 @@ export { PassDriver } from '../base/pass-driver.ts'
 export { permissionFault } from '../base/permissions.ts'
 export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
+export { secretAssignment, withoutCredentials, withoutSecrets } from '../base/secrets.ts'
 export {
   boundsIn,
   type Indexed,

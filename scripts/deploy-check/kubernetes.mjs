@@ -29,7 +29,7 @@ function deploy(plane, namespace) {
 /** Checks that the claims, secrets and ConfigMap of each pod exist, with the files that the configuration names. */
 function volumeFaults(pods, objects) {
   const find = (kind, name) => objects.find((one) => one.kind === kind && one.metadata.name === name)
-  const config = readFileSync(join(directory, 'config.yaml'), 'utf8')
+  const config = readFileSync(join(directory, 'config.yaml'), 'utf8').replace(/^ *#.*/gm, '')
   return pods.flatMap(({ metadata, spec }) => {
     const [{ name: program, volumeMounts, command, env }] = spec.containers
     const files = volumeMounts.flatMap(({ name, mountPath }) => {
@@ -204,6 +204,7 @@ export async function* checkKubernetes() {
     await plane.start()
     makeCertificates(join(plane.directory, 'k8s-certs'), ['varve'])
     writeFileSync(join(plane.directory, 'k8s-certs', 'password'), 'a password of this check')
+    writeFileSync(join(plane.directory, 'k8s-certs', 'storage.key'), 'ab'.repeat(32))
     writeFileSync(join(plane.directory, '.env'), 'VARVE_ARCHIVE_URL=s3://bucket/orders\n')
     const refusals = deploy(plane, 'default')
     yield ['the API server accepts the documented commands without a warning', refusals]
