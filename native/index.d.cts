@@ -118,10 +118,10 @@ declare namespace native {
    */
   function cancel(job: number): boolean
   /**
-   * Blocks until a job of `append` has ended, and throws its error. The outcome is delivered as usual. REQUIRES: it was
-   * not delivered yet, and the file has no other job.
+   * Blocks until the job has ended, so that `drain` delivers its outcome. A stepped executor runs its tasks meanwhile.
+   * Does nothing if the outcome has been delivered.
    */
-  function finishJob(job: number): void
+  function waitForJob(job: number): void
   /**
    * Makes a flush or compaction pause for `restUs` after each half millisecond of work; 0: full speed. Has no effect on
    * other jobs.

@@ -7,6 +7,7 @@ import { warnIfForbidden } from '../base/permissions.ts'
 import { refuseUrl } from '../base/urls.ts'
 import type { DataKey } from './data-key.ts'
 import { outcome } from './jobs.ts'
+import { resultOf, startTask, type Task } from './tasks.ts'
 
 export type Stat = native.Stat
 
@@ -152,9 +153,13 @@ export class Disk {
   }
 
   /** undefined if nothing exists at the path. */
-  async statIfThere(path: string): Promise<Stat | undefined> {
+  statIfThere(path: string): Promise<Stat | undefined> {
+    return startTask(this.#statIfThere(path))
+  }
+
+  *#statIfThere(path: string): Task<Stat | undefined> {
     try {
-      return await this.stat(path)
+      return yield* resultOf(this.stat(path))
     } catch (error) {
       if (isNotFound(error)) return undefined
       throw error
@@ -175,10 +180,14 @@ export class Disk {
   }
 
   /** Appends to a file, which is created unless it `exists`. Resolves when all of its data is on disk. */
-  async append(path: string, exists: boolean, bytes: Uint8Array): Promise<void> {
-    const file = await outcome(native.openAppend(this.executor, this.fs, path, exists ? 0 : 1))
+  append(path: string, exists: boolean, bytes: Uint8Array): Promise<void> {
+    return startTask(this.#append(path, exists, bytes))
+  }
+
+  *#append(path: string, exists: boolean, bytes: Uint8Array): Task<void> {
+    const file = yield* resultOf(outcome(native.openAppend(this.executor, this.fs, path, exists ? 0 : 1)))
     try {
-      await outcome(native.append(this.executor, file, bytes))
+      yield outcome(native.append(this.executor, file, bytes))
     } finally {
       native.release(file)
     }

@@ -4,10 +4,38 @@
 import native from '#native'
 import { abortedError } from '../base/abort.ts'
 import { toVarveError } from '../base/errors.ts'
+import { type Finisher, finishable, type Outcome } from './tasks.ts'
 
-interface Waiter {
-  readonly resolve: (result: never) => void
-  readonly reject: (error: Error) => void
+class Waiter implements Finisher {
+  readonly #job: number
+  #resolve!: (result: unknown) => void
+  #reject!: (error: unknown) => void
+  #outcome: Outcome | undefined
+  readonly promise = new Promise((resolve, reject) => {
+    this.#resolve = resolve
+    this.#reject = reject
+  })
+
+  constructor(job: number) {
+    this.#job = job
+  }
+
+  resolve(result: unknown): void {
+    this.#outcome ??= { result }
+    this.#resolve(result)
+  }
+
+  reject(error: Error): void {
+    this.#outcome ??= { error }
+    this.#reject(error)
+  }
+
+  finish(): Outcome | undefined {
+    if (this.#outcome !== undefined) return this.#outcome
+    native.waitForJob(this.#job)
+    settleJobs()
+    return this.#outcome
+  }
 }
 
 const waiters = new Map<number, Waiter>()
@@ -21,7 +49,7 @@ function takeOutcomes(outcomes: readonly unknown[]): void {
     if (waiter === undefined) continue
     waiters.delete(job)
     const error = outcomes[i + 1]
-    if (error === undefined) waiter.resolve(outcomes[i + 2] as never)
+    if (error === undefined) waiter.resolve(outcomes[i + 2])
     else waiter.reject(toVarveError(error))
   }
   if (waiters.size === 0 && receiver !== undefined) native.keepAlive(receiver, false)
@@ -34,14 +62,14 @@ function expectOutcome(): void {
 
 /**
  * Resolves with the result of a job; errors are converted to VarveError. Aborting the signal cancels the job if it can
- * still be stopped.
+ * still be stopped. Without a signal, the promise is finishable (tasks.ts).
  */
 export function outcome<Result>(job: native.Job<Result>, signal?: AbortSignal): Promise<Result> {
   expectOutcome()
-  const promise = new Promise<Result>((resolve, reject) => {
-    waiters.set(job, { resolve: resolve as (result: never) => void, reject })
-  })
-  return signal === undefined ? promise : cancelling(job, promise, signal)
+  const waiter = new Waiter(job)
+  waiters.set(job, waiter)
+  const promise = waiter.promise as Promise<Result>
+  return signal === undefined ? finishable(promise, waiter) : cancelling(job, promise, signal)
 }
 
 function cancelling<Result>(job: number, promise: Promise<Result>, signal: AbortSignal): Promise<Result> {
@@ -54,29 +82,7 @@ function cancelling<Result>(job: number, promise: Promise<Result>, signal: Abort
   return promise.finally(() => signal.removeEventListener('abort', cancel))
 }
 
-/** For a job of `append`. `ended` never rejects. `finish` blocks if the job has not ended, and returns its error. */
-export function finishable(job: native.Job<void>): { ended: Promise<void>; finish(): Error | undefined } {
-  let failure: Error | undefined
-  expectOutcome()
-  const ended = new Promise<void>((resolve) => {
-    const reject = (error: Error): void => {
-      failure = error
-      resolve()
-    }
-    waiters.set(job, { resolve, reject })
-  })
-  const finish = (): Error | undefined => {
-    try {
-      if (waiters.has(job)) native.finishJob(job)
-      return failure
-    } catch (error) {
-      return toVarveError(error)
-    }
-  }
-  return { ended, finish }
-}
-
-/** Delivers the outcomes that are ready. Simulations with stepped executors call this. */
+/** Delivers the outcomes that are ready. Callers that block, and simulations with stepped executors, need it. */
 export function settleJobs(): void {
   native.drain()
 }

@@ -1,7 +1,4 @@
 // Append-only files, such as the manifest: each append is one write and one sync.
-#include <mutex>
-#include <optional>
-
 #include "binding/arguments.h"
 #include "binding/exports.h"
 #include "binding/give.h"
@@ -43,8 +40,6 @@ napi_value OpenAppend(napi_env env, napi_callback_info info) {
 struct AppendWork {
   std::shared_ptr<AppendFile> file;
   std::string bytes;
-  std::unique_ptr<std::mutex> mutex = std::make_unique<std::mutex>();
-  std::optional<Status> outcome;
 
   // ENOSPC from a sync means that it is unknown which bytes are on disk. Callers retry after
   // kNoSpace, so it is reported as kIoError.
@@ -55,14 +50,7 @@ struct AppendWork {
     return status.InFile(file->file->path());
   }
 
-  Status Run(JobProgress*) { return Finish(); }
-  Status Finish() {
-    const std::lock_guard lock(*mutex);
-    if (!outcome) outcome = Write();
-    return *outcome;
-  }
-
-  Status Write() {
+  Status Run(JobProgress*) {
     if (!file->failed.ok()) return file->failed;
     Status status = file->file->WriteAt(file->end, bytes);
     if (status.ok()) status = Sync();

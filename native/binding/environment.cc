@@ -14,6 +14,7 @@
 #include "core/util/crc32c.h"
 #include "core/util/free_memory.h"
 #include "core/util/huge_pages.h"
+#include "testing/stepped_executor.h"
 
 namespace varve::binding {
 
@@ -73,6 +74,17 @@ Job* Environment::FindJob(double id) {
   if (!(id >= 1 && id <= static_cast<double>(last_job_))) return nullptr;
   const auto found = jobs_.find(static_cast<uint64_t>(id));
   return found == jobs_.end() ? nullptr : found->second;
+}
+
+void Environment::WaitFor(const Job* job) {
+  // A sync in the kernel's queue has no lane, and ends only when this thread takes it from there.
+  if (!job->executor) direct_syncs_.Finish();
+  for (const std::shared_ptr<ExecutorHandle>& handle : executors_) {
+    if (!handle->stepped || handle->executor.get() != job->executor) continue;
+    while (!outcomes_.Has(job) && handle->stepped->Step()) {
+    }
+  }
+  outcomes_.WaitFor(job);
 }
 
 void Environment::KeepExecutor(std::shared_ptr<ExecutorHandle> executor) {

@@ -46,6 +46,8 @@ class Environment {
   uint64_t AddJob(Job* job);
   Job* FindJob(double id);
   void ForgetJob(uint64_t id) { jobs_.erase(id); }
+  // Blocks until such a job has ended. A stepped executor runs its tasks on this thread meanwhile.
+  void WaitFor(const Job* job);
 
   // Keeps executors alive until SweepExecutors finds them unused. So an executor is always
   // destroyed on this thread, and never by one of its own tasks.

@@ -16,6 +16,7 @@ napi_value RegisterJob(Environment* environment, Job* job) {
 
 void RunJob(Environment* environment, Executor* executor, Lane lane, Job* job) {
   OutcomeQueue* outcomes = &environment->outcomes();
+  job->executor = executor;
   // The executor runs every task exactly once, so the job always reaches the queue, which owns it.
   executor->Submit(lane, [job, outcomes] {
     job->claimed.exchange(true);
@@ -89,13 +90,13 @@ napi_value Cancel(napi_env env, napi_callback_info info) {
   return was_queued;
 }
 
-napi_value FinishJob(napi_env env, napi_callback_info info) {
+napi_value WaitForJob(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
   const double id = arguments.Number(0, "job");
   if (arguments.failed()) return nullptr;
-  Job* job = arguments.environment().FindJob(id);
-  const Status status = job ? job->Finish() : Status::InvalidArgument("job must be pending");
-  return status.ok() ? nullptr : Throw(env, status);
+  Environment& environment = arguments.environment();
+  if (const Job* job = environment.FindJob(id)) environment.WaitFor(job);
+  return nullptr;
 }
 
 napi_value Throttle(napi_env env, napi_callback_info info) {
@@ -127,7 +128,7 @@ napi_value Progress(napi_env env, napi_callback_info info) {
 
 constexpr Export kJobExports[] = {{"drain", Drain},
                                   {"cancel", Cancel},
-                                  {"finishJob", FinishJob},
+                                  {"waitForJob", WaitForJob},
                                   {"throttle", Throttle},
                                   {"progress", Progress}};
 

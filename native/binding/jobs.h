@@ -30,11 +30,8 @@ class Job {
   virtual Status Run() = 0;
   virtual napi_value Result(Environment* environment) = 0;
 
-  // Only for a job that allows it: does the work on this thread, or waits until its lane has done
-  // it.
-  virtual Status Finish() { return Status::InvalidArgument("this job runs only on its lane"); }
-
   uint64_t id = 0;
+  Executor* executor = nullptr;  // set by RunJob
   Status status;
   JobProgress progress;
   // Set by the lane before Run, and by a cancellation. If the cancellation is first, Run sees it.
@@ -52,10 +49,6 @@ class JobOf final : public Job {
       if (progress.cancelled.load(std::memory_order_relaxed)) return Status::Aborted();
     }
     return work_.Run(&progress);
-  }
-  Status Finish() override {
-    if constexpr (requires { work_.Finish(); }) return work_.Finish();
-    return Job::Finish();
   }
   napi_value Result(Environment* environment) override { return work_.Result(environment); }
 

@@ -1,6 +1,8 @@
 // OutcomeQueue: wakes the event loop with a thread-safe function of Node-API.
 #include "binding/outcomes.h"
 
+#include <algorithm>
+
 #include "binding/event_loop.h"
 
 namespace varve::binding {
@@ -35,6 +37,7 @@ void OutcomeQueue::KeepAlive(napi_env env, bool on) {
 void OutcomeQueue::Push(std::unique_ptr<Job> job) {
   {
     std::lock_guard<std::mutex> lock(mutex_);
+    if (job.get() == awaited_) arrived_.notify_one();
     jobs_.push_back(std::move(job));
     if (woken_) return;
     woken_ = true;
@@ -53,6 +56,23 @@ void OutcomeQueue::Add(std::unique_ptr<Job> job) {
 std::vector<std::unique_ptr<Job>> OutcomeQueue::Take() {
   std::lock_guard<std::mutex> lock(mutex_);
   return std::move(jobs_);
+}
+
+bool OutcomeQueue::HasLocked(const Job* job) const {
+  const auto is_job = [job](const std::unique_ptr<Job>& one) { return one.get() == job; };
+  return std::any_of(jobs_.begin(), jobs_.end(), is_job);
+}
+
+bool OutcomeQueue::Has(const Job* job) {
+  std::lock_guard<std::mutex> lock(mutex_);
+  return HasLocked(job);
+}
+
+void OutcomeQueue::WaitFor(const Job* job) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  awaited_ = job;
+  arrived_.wait(lock, [this, job] { return HasLocked(job); });
+  awaited_ = nullptr;
 }
 
 bool OutcomeQueue::AcknowledgeWake() {

@@ -6,6 +6,7 @@
 
 #include <node_api.h>
 
+#include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <vector>
@@ -28,12 +29,19 @@ class OutcomeQueue {
   // themselves.
   void Add(std::unique_ptr<Job> job);
   std::vector<std::unique_ptr<Job>> Take();
+  bool Has(const Job* job);
+  // Blocks until the job is in the queue.
+  void WaitFor(const Job* job);
   // Must be called when a wake-up arrives. Returns whether there are jobs to deliver.
   bool AcknowledgeWake();
 
  private:
-  std::mutex mutex_;  // guards jobs_ and woken_
+  bool HasLocked(const Job* job) const;
+
+  std::mutex mutex_;  // guards jobs_, awaited_ and woken_
   std::vector<std::unique_ptr<Job>> jobs_;
+  const Job* awaited_ = nullptr;
+  std::condition_variable arrived_;
   bool woken_ = false;
   uint32_t keeping_alive_ = 0;  // 0 or 1; the environment's thread only
   std::mutex wake_mutex_;       // guards wake_

@@ -4,6 +4,7 @@ import native from '#native'
 import type { Emit } from '../../base/events.ts'
 import { isFull } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { resultOf, startTask, type Task } from '../../disk/tasks.ts'
 import { tableOptions } from '../../options/options.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
@@ -45,15 +46,18 @@ export class Flusher {
     this.#context = context
   }
 
-  async run(): Promise<void> {
+  run(): Promise<void> {
+    return startTask(this.#run())
+  }
+
+  *#run(): Task<void> {
     const { tree, health, log } = this.#context
     const batch: readonly FrozenMemtable[] = [...tree.frozen].reverse()
     const newest = batch.at(-1)
     if (newest === undefined) return
-    const synced = log.beforeFlush()
-    if (synced !== undefined) await synced
+    yield* log.beforeFlush()
     try {
-      await this.#write(batch, newest)
+      yield* this.#write(batch, newest)
     } catch (error) {
       const bytes = batch.reduce((sum, { memtable }) => sum + native.memtableStats(memtable).bytes, 0)
       if (isFull(error)) health.noteFullDisk(error, bytes)
@@ -61,7 +65,7 @@ export class Flusher {
     }
     const isBusy = tree.frozen.length > 0 || tree.memtableSize.isGrown
     const isBurst = isBusy && health.spaceBytes > roomyMemtables * tree.memtableBytes()
-    await log.dropBelow(newest.upTo.index, isBurst)
+    yield log.dropBelow(newest.upTo.index, isBurst)
     health.noteFreedSpace()
   }
 
@@ -71,21 +75,21 @@ export class Flusher {
     return batch.length > 1 && last !== undefined && (last.plainBytes ?? last.fileBytes) > last.entries * longEntryBytes
   }
 
-  async #write(batch: readonly FrozenMemtable[], newest: FrozenMemtable): Promise<void> {
+  *#write(batch: readonly FrozenMemtable[], newest: FrozenMemtable): Task<void> {
     const { engine, installer, layout, snapshots, emit } = this.#context
     const memtables = batch.map((one) => one.memtable)
     const lasting = layout.lastingOptions()
     const table = this.#isInKeyOrder || this.#isDiskBound(batch) ? lasting : tableOptions
     const bytesMin = layout.largeValueBytes
     const separates = bytesMin > 0 && memtables.some((one) => native.memtableStats(one).valueBytesMax >= bytesMin)
-    if (separates || table.compression !== undefined) await installer.requireFormat2()
+    if (separates || table.compression !== undefined) yield* installer.requireFormat2()
     const output = newFile(this.#context)
     const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
     const facts = flushFacts(snapshots())
-    const result = await outcome(native.flushJob(engine, { memtables, output, table, facts, values }))
+    const result = yield* resultOf(outcome(native.flushJob(engine, { memtables, output, table, facts, values })))
     const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
     const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
-    await installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)
+    yield installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)
     const [before, written] = [this.#last, tables[0]]
     this.#last = written
     this.#isInKeyOrder =

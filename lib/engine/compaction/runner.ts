@@ -8,6 +8,7 @@ import type { Emit } from '../../base/events.ts'
 import { nameOf, tableName } from '../../disk/files.ts'
 import { isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { resultOf, type Task } from '../../disk/tasks.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
@@ -42,15 +43,15 @@ export class CompactionRunner {
     this.#pacing = pacing
   }
 
-  async run(compaction: Compaction): Promise<void> {
+  *run(compaction: Compaction): Task<void> {
     const { tree, installer } = this.#context
     const inputs = compaction.inputs.flatMap(({ tables }) => tables)
     for (const table of inputs) tree.busy.add(table.number)
     try {
       if (compaction.isMove) {
-        await installer.install(moveEdit(compaction), [], [])
+        yield installer.install(moveEdit(compaction), [], [])
         this.counts.moves += inputs.length
-      } else await this.#merge(compaction)
+      } else yield* this.#merge(compaction)
     } catch (error) {
       this.#setAside(error)
       throw error
@@ -60,22 +61,22 @@ export class CompactionRunner {
     }
   }
 
-  async #merge(compaction: Compaction): Promise<void> {
+  *#merge(compaction: Compaction): Task<void> {
     const options = this.#context.layout.lastingOptions()
-    if (options.compression !== undefined) await this.#context.installer.requireFormat2()
+    if (options.compression !== undefined) yield* this.#context.installer.requireFormat2()
     if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
     const isValueGc = compaction.outputLevel === valueLevel
     const { job, files } = (isValueGc ? startValueGc : startMerge)(compaction, options, this.#context)
     const done = outcome(job)
     this.#pacing.begin(job, compaction.isUrgent)
-    const result = await done
+    const result = yield* resultOf(done)
     const { garbage, bytesIn } = result
     const tables = writtenTables(files, result)
     const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
     const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
     const bytesRead = isValueGc ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
     const bytesWritten = bytesOf(tables)
-    await this.#context.installer.install(edit, tables, [])
+    yield this.#context.installer.install(edit, tables, [])
     this.counts.compactions++
     if (isValueGc) this.counts.collections++
     this.counts.compactionBytesRead += bytesRead

@@ -3,6 +3,8 @@
 // A frozen memtable starts a flush. Each installed flush or compaction asks the picker for the next compaction. Failed
 // work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
 // full disk, or without descriptors, they are refused instead.
+//
+// Flushes and compactions are tasks (disk/tasks.ts), so a synchronous write can run their steps itself.
 
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type Cancel, sleep, WakeSignal } from '../../base/clock.ts'
@@ -10,6 +12,9 @@ import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { isFull, isOutOfDescriptors, isPermanent, isShortage } from '../../disk/fs.ts'
+import { settleJobs } from '../../disk/jobs.ts'
+import { afterwards, finish, startTask, type Task, withShortcut } from '../../disk/tasks.ts'
+import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing } from '../tree/pacing.ts'
@@ -71,6 +76,8 @@ export class Scheduler {
   #isShort = false
   /** Number of consecutive compactions that failed for lack of disk space or descriptors. */
   #shortages = 0
+  /** Number of failed attempts of all flushes and compactions. */
+  #failures = 0
   #flushWaiters: ((error: Error) => void)[] = []
 
   constructor(context: SchedulerContext) {
@@ -97,6 +104,11 @@ export class Scheduler {
     return (this.#flushing ?? this.#compacting) !== undefined
   }
 
+  /** Whether a flush or a compaction is running or due. */
+  get hasWork(): boolean {
+    return this.isWorking || this.#pick(this.#context.health.spaceBytes) !== undefined
+  }
+
   get #failure(): Error | undefined {
     return this.#context.installer.failure ?? this.#permanentFailure
   }
@@ -107,7 +119,7 @@ export class Scheduler {
     this.#context.health.reportChange()
     if (this.#closing || this.#gaveUp || this.#failure !== undefined) return
     if (this.#flushing === undefined && this.#context.tree.frozen.length > 0) {
-      this.#flushing = this.#retrying('flush', () => this.#flusher.run()).finally(() => {
+      this.#flushing = afterwards(startTask(this.#retrying('flush', () => this.#flusher.run())), () => {
         this.#flushing = undefined
         this.#flushWaiters = []
         this.#gate.update()
@@ -130,7 +142,8 @@ export class Scheduler {
       this.#checkShortage()
       return
     }
-    this.#compacting = this.#retrying('compaction', () => this.#compactPicked(picked), 1).finally(() => {
+    const compact = (): Promise<void> => startTask(this.#compactPicked(picked))
+    this.#compacting = afterwards(startTask(this.#retrying('compaction', compact, 1)), () => {
       this.#compacting = undefined
       this.#gate.update()
       this.wake()
@@ -166,9 +179,9 @@ export class Scheduler {
 
   // If the disk is too full for a compaction, puts are refused. Otherwise level 0 would grow until writers have to wait
   // for ever.
-  async #compactPicked(compaction: Compaction): Promise<void> {
+  *#compactPicked(compaction: Compaction): Task<void> {
     try {
-      await this.#compact(compaction)
+      yield* this.#compact(compaction)
     } catch (error) {
       const bytes = compaction.inputs.reduce((sum, { tables }) => sum + bytesOf(tables), 0)
       if (isFull(error)) this.#context.health.noteFullDisk(error, bytes)
@@ -176,8 +189,8 @@ export class Scheduler {
     }
   }
 
-  async #compact(compaction: Compaction): Promise<void> {
-    await this.#compactions.run(compaction)
+  *#compact(compaction: Compaction): Task<void> {
+    yield* this.#compactions.run(compaction)
     this.#shortages = 0
   }
 
@@ -206,14 +219,61 @@ export class Scheduler {
     }
   }
 
-  /** Resolves when no flush or compaction is due. */
-  async drain(): Promise<void> {
+  /** Resolves when no flush or compaction is due, or when `mayGoOn` refuses to wait for the next compaction. */
+  async drain(mayGoOn?: () => boolean): Promise<void> {
     for (;;) {
       await this.drainFlushes()
       this.#wakeCompaction()
-      if (this.#compacting === undefined) return
+      if (this.#compacting === undefined || mayGoOn?.() === false) return
       await this.#compacting
     }
+  }
+
+  /**
+   * Returns a test that passes until compactions have read this many further bytes, or an attempt has failed. It also
+   * fails during a requested compaction, which may be of any size.
+   */
+  allowance(bytes: number): () => boolean {
+    const { counts } = this.#compactions
+    const [endBytes, failures] = [counts.compactionBytesRead + bytes, this.#failures]
+    return () => counts.compactionBytesRead < endBytes && this.#failures === failures && this.#paused === 0
+  }
+
+  /** `drain` within an allowance, for writers that wait for it. It never rejects. */
+  workOff(bytes: number): Promise<void> {
+    return this.#pauses.awaited(this.drain(this.allowance(bytes))).catch(noop)
+  }
+
+  /** `workOff` that blocks. */
+  workOffNow(bytes: number): void {
+    const mayGoOn = this.allowance(bytes)
+    this.finishFlushes(0)
+    while (mayGoOn() && this.#finishCompaction());
+  }
+
+  /**
+   * Does for a synchronous writer what the event loop would have done. One flush and one compaction stay in the
+   * background. It waits for a merge only where other writers are slowed down.
+   */
+  catchUp(): void {
+    const { tree } = this.#context
+    this.finishFlushes(1)
+    settleJobs()
+    while ((!this.#pacing.isMerging || tree.backlog >= limits.level0Slow) && this.#finishCompaction());
+  }
+
+  /** Blocks until at most so many memtables are frozen, unless a flush fails. */
+  finishFlushes(frozenMax: number): void {
+    this.wake()
+    // The second flush takes all memtables that were frozen during the first.
+    for (let left = 2; left > 0 && this.#context.tree.frozen.length > frozenMax; left--) finish(this.#flushing)
+  }
+
+  // Returns whether a compaction has succeeded.
+  #finishCompaction(): boolean {
+    const failures = this.#failures
+    this.#pacing.hurry()
+    return finish(this.#compacting) && this.#failures === failures
   }
 
   /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
@@ -229,7 +289,7 @@ export class Scheduler {
       if (picked === undefined || this.#closing) return
       const damage = this.#compactions.damageIn(picked)
       if (damage !== undefined) throw damage
-      await this.#compact(picked).catch((error) => {
+      await startTask(this.#compact(picked)).catch((error) => {
         throw this.#poisonIfPermanent(error)
       })
     })
@@ -260,14 +320,15 @@ export class Scheduler {
     }
   }
 
-  async #retrying(what: string, work: () => Promise<void>, triesMax = Number.POSITIVE_INFINITY): Promise<void> {
+  *#retrying(what: string, work: () => Promise<void>, triesMax = Number.POSITIVE_INFINITY): Task<void> {
     for (let tries = 1; ; tries++) {
       try {
-        await work()
+        yield work()
         this.#context.health.endDescriptorShortage()
         return
       } catch (error) {
         let failures = tries
+        this.#failures++
         if (this.#closing) return
         this.#context.emit('background-error', { what, error: toVarveError(error) })
         if (this.#poisonIfPermanent(error) !== error) return
@@ -287,10 +348,14 @@ export class Scheduler {
         if (tries >= (isShortage(error) ? 2 : toldTries))
           for (const reject of this.#flushWaiters.splice(0)) reject(error as Error)
         const delayMs = backoffMs(failures, isOutOfDescriptors(error) ? descriptorBackoff : backoff)
-        const end = await this.#pauses.paused(sleep(timers, delayMs, this.#wakeSignal))
-        if (end === 'interrupted' || tries >= triesMax) return
+        if ((yield this.#pause(delayMs)) === 'interrupted' || tries >= triesMax) return
       }
     }
+  }
+
+  #pause(ms: number): Promise<unknown> {
+    const endMs = timers.monotonicMs() + ms
+    return withShortcut(this.#pauses.paused(sleep(timers, ms, this.#wakeSignal)), () => timers.monotonicMs() >= endMs)
   }
 
   // After a permanent error nothing is tried again. All further writes are refused, and callers get the returned error.

@@ -20,6 +20,7 @@ import { timers } from '../../base/timers.ts'
 import { join, walName } from '../../disk/files.ts'
 import { attempt, type Disk, isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { afterwards, finish, ignoringError, resultOf, startTask, type Task, withShortcut } from '../../disk/tasks.ts'
 import type { OpenLogs } from './open-logs.ts'
 import { RecycledSegments } from './recycled-segments.ts'
 import type { LogReader, Retention } from './retention.ts'
@@ -191,10 +192,15 @@ export class Log {
 
   /** Creates the next segment in advance. */
   prepare(): Promise<void> {
-    this.#preparing ??= this.#create().finally(() => {
+    this.#preparing ??= afterwards(startTask(this.#create()), () => {
       this.#preparing = undefined
     })
     return this.#preparing
+  }
+
+  /** Blocks until the segment that is being created exists. */
+  finishPreparing(): void {
+    finish(this.#preparing)
   }
 
   // Each append to a full segment gets here, and must not leave another reaction on the promise.
@@ -202,18 +208,19 @@ export class Log {
     if (this.#preparing === undefined) void this.prepare().catch(() => undefined)
   }
 
-  async #create(): Promise<void> {
+  *#create(): Task<void> {
     if (this.#next !== undefined || this.#closed) return
     const { engine, disk, directory, segmentBytes } = this.#options
     const number = this.#options.nextNumber()
     const path = join(directory, walName(number))
     let segment: native.Segment | undefined
     try {
-      const make = (await this.#recycled.moveTo(path)) ? native.recycleSegment : native.createSegment
-      segment = await outcome(make(engine, path, this.#reservesAhead ? segmentBytes : firstReservedBytes, segmentBytes))
-      await disk.syncDirectory(directory)
+      const make = (yield* this.#recycled.moveTo(path)) ? native.recycleSegment : native.createSegment
+      const reservedBytes = this.#reservesAhead ? segmentBytes : firstReservedBytes
+      segment = yield* resultOf(outcome(make(engine, path, reservedBytes, segmentBytes)))
+      yield disk.syncDirectory(directory)
     } catch (error) {
-      await this.#remove(number, segment)
+      yield* this.#remove(number, segment)
       if (isPermanent(error) && !this.#closed) this.#options.onPoison(error as Error)
       throw error
     } finally {
@@ -223,10 +230,10 @@ export class Log {
   }
 
   // A file that cannot be removed here is removed at the next open.
-  async #remove(number: number, segment: native.Segment | undefined): Promise<void> {
+  *#remove(number: number, segment: native.Segment | undefined): Task<void> {
     const { disk, directory } = this.#options
     if (segment !== undefined) native.release(segment)
-    await disk.unlink(join(directory, walName(number))).catch(() => undefined)
+    yield* ignoringError(disk.unlink(join(directory, walName(number))))
   }
 
   /** Switches to the next segment. Returns false, and starts to create one, if it does not exist yet. */
@@ -243,7 +250,7 @@ export class Log {
     try {
       attempt(() => native.activateSegment(engine, next.segment, next.number, random(16), random(8)))
     } catch (error) {
-      if (isFull(error)) void this.#remove(next.number, next.segment)
+      if (isFull(error)) void startTask(this.#remove(next.number, next.segment))
       else native.release(next.segment)
       throw error
     }
@@ -282,7 +289,7 @@ export class Log {
   /** Whether files of dropped segments are kept for reuse. Turning it off removes the kept files. */
   async recycleSegments(keeps: boolean): Promise<void> {
     this.#recycled.keep(keeps)
-    if (!keeps) await this.#recycled.clear()
+    if (!keeps) await startTask(this.#recycled.clear())
   }
 
   /**
@@ -396,11 +403,20 @@ export class Log {
   }
 
   /** Recovery discards a log that ends before the tables do, and with it the history. */
-  beforeFlush(): Promise<void> | undefined {
+  *beforeFlush(): Task<void> {
     this.onFlush?.()
-    return this.#retention.outlivesProcess
-      ? this.sync().catch((error: Error) => this.#noteFailedSync(error))
-      : undefined
+    if (this.#retention.outlivesProcess) yield* this.#trySync()
+  }
+
+  /** Returns whether the log is synced. */
+  *#trySync(): Task<boolean> {
+    try {
+      yield withShortcut(this.sync(), () => this.syncNow())
+      return true
+    } catch (error) {
+      this.#noteFailedSync(error as Error)
+      return false
+    }
   }
 
   /** Keeps the entries from this index on, even if they are flushed, as far as the size of the log allows. */
@@ -426,11 +442,14 @@ export class Log {
    * or removed. `isBurst`: writers have filled another memtable during the flush. A log that keeps entries for others
    * has its own limit, and ignores that.
    */
-  async dropBelow(index: number, isBurst = false): Promise<void> {
-    if (!this.#retention.isOn) return this.dropAll(index, isBurst)
+  dropBelow(index: number, isBurst = false): Promise<void> {
+    return startTask(this.#retention.isOn ? this.#dropUnneeded(index) : this.#drop(index, isBurst))
+  }
+
+  *#dropUnneeded(index: number): Task<void> {
     const { disk, directory } = this.#options
-    const free = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
-    await this.dropAll(Math.min(index, this.#retention.droppable(this.#activeBytes, free)))
+    const free = (yield* ignoringError(disk.freeBytes(directory))) ?? Number.POSITIVE_INFINITY
+    yield* this.#drop(Math.min(index, this.#retention.droppable(this.#activeBytes, free)), false)
   }
 
   /** `dropBelow`, if a reader has released a segment since the flush. */
@@ -439,19 +458,24 @@ export class Log {
   }
 
   /** `dropBelow` without regard to `keepFrom`. */
-  async dropAll(index: number, isBurst = false): Promise<void> {
+  dropAll(index: number): Promise<void> {
+    return startTask(this.#drop(index, false))
+  }
+
+  *#drop(index: number, isBurst: boolean): Task<void> {
     // A segment may only be dropped when a later segment is on disk. With durability 'os' nothing else syncs the log.
-    try {
-      await this.sync()
-    } catch (error) {
-      this.#noteFailedSync(error as Error)
-      return
+    if (!(yield* this.#trySync())) return
+    let paths: string[] | undefined
+    const drop = (): string[] => {
+      paths ??= native.dropSegments(this.#options.engine, index)
+      return paths
     }
-    const paths = await this.#options.whenFree(() => native.dropSegments(this.#options.engine, index))
+    // A caller that blocks anyway does not wait until the event loop has heard of the end of a write thread.
+    yield withShortcut(this.#options.whenFree(drop), drop)
     this.#firstIndex = this.state().firstIndex
     this.#retention.noteFirst(this.#firstIndex)
-    await this.#recycled.add(paths, isBurst)
-    if (!this.#reservesAhead) await this.#recycled.clear()
+    yield* this.#recycled.add(drop(), isBurst)
+    if (!this.#reservesAhead) yield* this.#recycled.clear()
   }
 
   /** Replaces an active segment that has `bytesMin` of records, and drops it if its entries are flushed. */
@@ -518,8 +542,8 @@ export class Log {
   async #removePrepared(): Promise<void> {
     const next = this.#next
     this.#next = undefined
-    if (next !== undefined) await this.#remove(next.number, next.segment)
-    await this.#recycled.clear().catch(() => undefined)
+    if (next !== undefined) await startTask(this.#remove(next.number, next.segment))
+    await startTask(this.#recycled.clear()).catch(() => undefined)
   }
 
   /** Syncs and marks the end of the log, and removes the prepared segments. */

@@ -5,6 +5,7 @@
 // is no longer needed. After the rename, the old segment number in its header shows that the new use has not begun.
 
 import type { Disk } from '../../disk/fs.ts'
+import { resultOf, type Task } from '../../disk/tasks.ts'
 
 interface Kept {
   readonly path: string
@@ -32,33 +33,33 @@ export class RecycledSegments {
   }
 
   /** Adds the files, and removes those beyond the limit. */
-  async add(paths: readonly string[], isBurst: boolean): Promise<void> {
+  *add(paths: readonly string[], isBurst: boolean): Task<void> {
     // In a burst most segments grow beyond their size, because the next one is not ready in time.
     const bytesMax = this.#segmentBytes * (isBurst ? 2 : 1)
     for (const path of paths) {
-      const { size } = await this.#disk.stat(path)
+      const { size } = yield* resultOf(this.#disk.stat(path))
       if (this.#keeps && size <= bytesMax) this.#kept.push({ path, bytes: Math.max(size, this.#segmentBytes) })
-      else await this.#disk.unlink(path)
+      else yield this.#disk.unlink(path)
     }
-    await this.#trim(this.#segmentBytes * (isBurst ? segmentsMax.burst : segmentsMax.calm))
+    yield* this.#trim(this.#segmentBytes * (isBurst ? segmentsMax.burst : segmentsMax.calm))
   }
 
-  async #trim(bytesMax: number): Promise<void> {
+  *#trim(bytesMax: number): Task<void> {
     let room = bytesMax - this.#preparedBytes[0] - this.#preparedBytes[1]
     const count = this.#kept.findIndex(({ bytes }) => {
       room -= bytes
       return room < 0
     })
-    if (count >= 0) for (const { path } of this.#kept.splice(count)) await this.#disk.unlink(path)
+    if (count >= 0) for (const { path } of this.#kept.splice(count)) yield this.#disk.unlink(path)
   }
 
   /** Renames a kept file to this path; returns false if there is none. */
-  async moveTo(path: string): Promise<boolean> {
+  *moveTo(path: string): Task<boolean> {
     const spare = this.#kept.shift()
     this.#preparedBytes = [this.#preparedBytes[1], spare?.bytes ?? this.#segmentBytes]
     if (spare === undefined) return false
     try {
-      await this.#disk.rename(spare.path, path)
+      yield this.#disk.rename(spare.path, path)
     } catch (error) {
       this.#kept.unshift(spare)
       throw error
@@ -72,7 +73,7 @@ export class RecycledSegments {
   }
 
   /** Removes all kept files. */
-  clear(): Promise<void> {
+  clear(): Task<void> {
     return this.#trim(0)
   }
 }

@@ -4,13 +4,14 @@
 import native from '#native'
 import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
+import { ignoringError, type Task, TaskQueue } from '../../disk/tasks.ts'
 import type { LsmTree } from './lsm-tree.ts'
 
 export class FileGc {
   readonly #disk: Disk
   readonly #directory: string
   readonly #tree: LsmTree
-  #running: Promise<void> = Promise.resolve()
+  readonly #queue = new TaskQueue()
 
   constructor(disk: Disk, directory: string, tree: LsmTree) {
     this.#disk = disk
@@ -20,17 +21,16 @@ export class FileGc {
 
   /** Removes the files that are unused. Others remain for a later call. */
   collect(): Promise<void> {
-    this.#running = this.#running.then(() => this.#collectOnce())
-    return this.#running
+    return this.#queue.add(this.#collectOnce())
   }
 
-  async #collectOnce(): Promise<void> {
+  *#collectOnce(): Task<void> {
     for (const [number, { opened }] of this.#tree.obsolete) {
       if (this.#tree.isPinned(number) || native.tableUses(opened.handle) > 0) continue
       this.#tree.obsolete.delete(number)
       native.release(opened.handle)
       // A file that cannot be removed here is removed at the next open.
-      await this.#disk.unlink(join(this.#directory, tableName(number))).catch(() => undefined)
+      yield* ignoringError(this.#disk.unlink(join(this.#directory, tableName(number))))
     }
   }
 }

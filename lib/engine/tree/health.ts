@@ -24,6 +24,7 @@ import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Emit, HealthState } from '../../base/events.ts'
 import { type Disk, isPermanent } from '../../disk/fs.ts'
+import { afterwards, finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
 import { Alarm } from './alarm.ts'
 import type { LsmTree } from './lsm-tree.ts'
 import { bytesOf, liveBytesOf, valueFilesOf } from './version.ts'
@@ -152,28 +153,36 @@ export class Health {
   /** Starts a check of the lock and of the free space. Accepts puts again if there is enough. */
   check(): void {
     if (this.#isClosed || this.#poison !== undefined) return
-    this.#checkingLock ??= this.#checkLock().finally(() => {
+    this.#checkingLock ??= afterwards(startTask(this.#checkLock()), () => {
       this.#checkingLock = undefined
     })
     if (this.#reserveBytes === 0 && this.#stop === undefined) return
-    this.#measuring ??= this.#measure(slackShare).finally(() => {
+    this.#measuring ??= afterwards(startTask(this.#measure(slackShare)), () => {
       this.#measuring = undefined
     })
   }
 
-  async #checkLock(): Promise<void> {
+  /** `check` that blocks until it has the results. */
+  checkNow(): void {
+    // A check that has begun earlier has old results.
+    for (const running of [this.#checkingLock, this.#measuring]) finish(running)
+    this.check()
+    for (const running of [this.#checkingLock, this.#measuring]) finish(running)
+  }
+
+  *#checkLock(): Task<void> {
     const { disk, lock, onLost } = this.#context
     try {
-      await disk.renewLock(lock)
+      yield disk.renewLock(lock)
     } catch (error) {
       // Temporary errors do not prove that the directory was lost.
       if (isPermanent(error) && !this.#isClosed) onLost(error as Error)
     }
   }
 
-  async #measure(slack: number): Promise<void> {
+  *#measure(slack: number): Task<void> {
     const { disk, directory } = this.#context
-    const free = await disk.freeBytes(directory).catch(() => undefined)
+    const free = yield* ignoringError(disk.freeBytes(directory))
     if (this.#isClosed) return
     this.#freeBytes = free
     if (free !== undefined) this.#reserveBytes ??= this.#reserveOf(free)
@@ -185,7 +194,7 @@ export class Health {
     if (free !== undefined) this.#stop.spaceBytesMax = Math.max(this.#stop.spaceBytesMax, this.spaceBytes)
     try {
       // Deletes need a writable log and manifest, even if puts stay refused.
-      await this.#context.resumeAfterFullDisk()
+      yield this.#context.resumeAfterFullDisk()
       const needed = Math.max(this.#requiredBytes(slack), this.#stop.neededBytes)
       if (free === undefined || free >= needed) this.#resumePuts()
     } catch {
@@ -263,7 +272,7 @@ export class Health {
     if (this.#stop !== undefined) {
       this.#alarm.clear()
       this.#stop.neededBytes = 0
-      this.#measuring = this.#measure(0).finally(() => {
+      this.#measuring = afterwards(startTask(this.#measure(0)), () => {
         this.#measuring = undefined
       })
       await this.#measuring

@@ -6,7 +6,8 @@ import type { DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError } from '../../base/errors.ts'
 import { type Format, features } from '../../base/features.ts'
 import { join, tableName } from '../../disk/files.ts'
-import { attempt, type Disk, isFull, isShortage } from '../../disk/fs.ts'
+import { attempt, type Disk, isShortage } from '../../disk/fs.ts'
+import { finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
 import { formatOf, type Manifest } from './manifest.ts'
@@ -55,69 +56,71 @@ export class Installer {
    * `tables` are the new tables of the edit, and `flushed` the memtables that they contain. `before` and `after`
    * are called in the same event-loop turn in which the view changes. If they throw, all further writes are refused.
    */
-  async install(
+  install(
     edit: VersionEdit,
     tables: readonly TableFile[],
     flushed: readonly FrozenMemtable[],
     around?: AroundInstall
   ): Promise<void> {
-    const { disk, directory, tree, fileGc } = this.#context
-    try {
-      if (tables.length > 0) await disk.syncDirectory(directory)
-      for (const table of tables) await tree.open(table)
-      // The manifest must state the format before it names such a table.
-      await this.resumeAfterFullDisk(formatOf(tables, edit.dataFormat))
-    } catch (error) {
-      if (this.#failure === undefined) await this.#discard(tables)
-      throw error
-    }
-    await this.#append(edit, tables, flushed, around)
-    void fileGc.collect().then(this.#context.onFilesRemoved)
+    const installed: Promise<void> = startTask(this.#install(edit, tables, flushed, around, () => finish(installed)))
+    return installed
   }
 
-  async #append(
+  *#install(
     edit: VersionEdit,
     tables: readonly TableFile[],
     flushed: readonly FrozenMemtable[],
-    around: AroundInstall = {}
-  ): Promise<void> {
-    const { tree, manifest, currentNumber, provableIndex } = this.#context
+    around: AroundInstall | undefined,
+    finishNow: () => void
+  ): Task<void> {
+    const { disk, directory, tree, fileGc } = this.#context
     try {
-      await manifest.append(
-        (finishNow) => {
-          if (around.confirm?.(() => this.#finishNow(finishNow)) === false) return undefined
-          // Applying the edit first throws if it is inconsistent. Such an edit must not reach the manifest.
-          applyEdit(tree.version, edit)
-          return { ...edit, syncedIndex: provableIndex(), nextNumber: currentNumber() }
-        },
-        (durable) =>
-          attempt(() => {
-            around.before?.()
-            tree.install(durable, flushed)
-            around.after?.()
-          })
-      )
+      if (tables.length > 0) yield disk.syncDirectory(directory)
+      for (const table of tables) yield tree.open(table)
+      // The manifest must state the format before it names such a table.
+      yield* this.#renewManifest(formatOf(tables, edit.dataFormat))
+    } catch (error) {
+      if (this.#failure === undefined) yield* this.#discard(tables)
+      throw error
+    }
+    try {
+      yield this.#append(edit, flushed, around ?? {}, finishNow)
     } catch (error) {
       if (!isShortage(error)) throw this.#poison(error)
       // An incomplete line is ignored when the manifest is read.
-      await this.#discard(tables)
+      yield* this.#discard(tables)
       throw error
     }
+    void fileGc.collect().then(this.#context.onFilesRemoved)
   }
 
-  // Writes follow at once, so they have to be refused here if the edit may have reached the manifest.
-  #finishNow(finish: () => void): void {
-    try {
-      finish()
-    } catch (error) {
-      if (!isFull(error)) this.#poison(error)
-    }
+  #append(
+    edit: VersionEdit,
+    flushed: readonly FrozenMemtable[],
+    around: AroundInstall,
+    finishNow: () => void
+  ): Promise<void> {
+    const { tree, manifest, currentNumber, provableIndex } = this.#context
+    return manifest.append(
+      () => {
+        if (around.confirm?.(finishNow) === false) return undefined
+        // Applying the edit first throws if it is inconsistent. Such an edit must not reach the manifest.
+        applyEdit(tree.version, edit)
+        return { ...edit, syncedIndex: provableIndex(), nextNumber: currentNumber() }
+      },
+      (durable) =>
+        attempt(() => {
+          around.before?.()
+          tree.install(durable, flushed)
+          around.after?.()
+        })
+    )
   }
 
   /** Must precede a job that may write a file of format 2, so that an older version never sees such a file. */
-  async requireFormat2(): Promise<void> {
+  *requireFormat2(): Task<void> {
     const { format } = features.valueFilesAndCompression
-    if (this.#context.manifest.format < format) await this.resumeAfterFullDisk(format)
+    if (this.#context.manifest.format < format) yield* this.#renewManifest(format)
   }
 
   /** Must precede the first entry of this format in the log, so that an older version never sees one. */
@@ -131,19 +134,23 @@ export class Installer {
   }
 
   /** Makes the manifest writable again after a full disk. Rejects if there is still no space. */
-  async resumeAfterFullDisk(format?: Format): Promise<void> {
+  resumeAfterFullDisk(format?: Format): Promise<void> {
+    return startTask(this.#renewManifest(format))
+  }
+
+  *#renewManifest(format: Format | undefined): Task<void> {
     try {
-      await this.#context.manifest.renew(this.#context.nextNumber, format)
+      yield this.#context.manifest.renew(this.#context.nextNumber, format)
     } catch (error) {
       throw isShortage(error) ? error : this.#poison(error)
     }
   }
 
-  async #discard(tables: readonly TableFile[]): Promise<void> {
+  *#discard(tables: readonly TableFile[]): Task<void> {
     const { disk, directory, tree } = this.#context
     for (const { number } of tables) {
       tree.forget(number)
-      await disk.unlink(join(directory, tableName(number))).catch(() => undefined)
+      yield* ignoringError(disk.unlink(join(directory, tableName(number))))
     }
   }
 

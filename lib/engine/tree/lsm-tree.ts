@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.ts'
 import type { VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { resultOf, startTask, type Task } from '../../disk/tasks.ts'
 import { limits } from '../../options/options.ts'
 import type { CacheSizing } from './cache-size.ts'
 import { garbageBacklogOf } from './garbage.ts'
@@ -170,11 +171,15 @@ export class LsmTree {
   }
 
   /** Opens a new table in advance, so that `install` is synchronous. */
-  async open(file: TableFile): Promise<void> {
+  open(file: TableFile): Promise<void> {
+    return startTask(this.#open(file))
+  }
+
+  *#open(file: TableFile): Task<void> {
     const { engine, directory, tableBytes } = this.#options
     const path = join(directory, tableName(file.number))
     const job = native.openTable(engine, path, file.number, file.id, poolingOf(file, tableBytes))
-    const { table, pinnedBytes } = await outcome(job)
+    const { table, pinnedBytes } = yield* resultOf(outcome(job))
     this.#tables.set(file.number, { handle: table, pinnedBytes })
   }
 

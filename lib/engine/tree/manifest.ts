@@ -20,7 +20,8 @@ import { type Format, features, firstFormat, newestFormat } from '../../base/fea
 import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
 import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
-import { finishable, outcome } from '../../disk/jobs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { ignoringError, resultOf, startTask, type Task, TaskQueue } from '../../disk/tasks.ts'
 import {
   applyEdit,
   emptyVersion,
@@ -185,10 +186,13 @@ export function readableEdits(bytes: Buffer): VersionEdit[] {
 }
 
 /** The name of the manifest in CURRENT; undefined if CURRENT does not exist. */
-export async function currentManifest(disk: Disk, directory: string): Promise<string | undefined> {
+export const currentManifest = (disk: Disk, directory: string): Promise<string | undefined> =>
+  startTask(readCurrent({ disk, directory }))
+
+function* readCurrent({ disk, directory }: Location): Task<string | undefined> {
   const path = join(directory, currentName)
-  if ((await disk.statIfThere(path)) === undefined) return undefined
-  return manifestNameIn(path, await disk.readFile(path, 4096))
+  if ((yield disk.statIfThere(path)) === undefined) return undefined
+  return manifestNameIn(path, yield* resultOf(disk.readFile(path, 4096)))
 }
 
 export function manifestNameIn(path: string, bytes: Buffer): string {
@@ -217,33 +221,33 @@ interface Location {
 
 /** Makes this manifest the current one. REQUIRES: its content is on disk. */
 export async function putInForce(disk: Disk, directory: string, manifest: string): Promise<void> {
-  await writeCurrent({ disk, directory }, manifest)
-  await renameCurrent({ disk, directory })
+  await startTask(writeCurrent({ disk, directory }, manifest))
+  await startTask(renameCurrent({ disk, directory }))
 }
 
-async function writeCurrent({ disk, directory }: Location, manifest: string): Promise<void> {
-  await disk.writeFile(join(directory, temporaryName(currentName)), checkedLine(Buffer.from(manifest)))
+function* writeCurrent({ disk, directory }: Location, manifest: string): Task<void> {
+  yield disk.writeFile(join(directory, temporaryName(currentName)), checkedLine(Buffer.from(manifest)))
   // The name of the manifest must be durable before CURRENT refers to it.
-  await disk.syncDirectory(directory)
+  yield disk.syncDirectory(directory)
 }
 
-async function renameCurrent({ disk, directory }: Location): Promise<void> {
-  await disk.rename(join(directory, temporaryName(currentName)), join(directory, currentName))
-  await disk.syncDirectory(directory)
+function* renameCurrent({ disk, directory }: Location): Task<void> {
+  yield disk.rename(join(directory, temporaryName(currentName)), join(directory, currentName))
+  yield disk.syncDirectory(directory)
 }
 
 // Creates a manifest with its first line, and returns its name. Removes the files again if that fails.
-async function writeFirst(place: Location, number: number, first: Buffer): Promise<string> {
+function* writeFirst(place: Location, number: number, first: Buffer): Task<string> {
   const { disk, directory } = place
   const name = manifestName(number)
   const path = join(directory, name)
   const temporary = join(directory, temporaryName(currentName))
   try {
-    await disk.append(path, false, first)
-    await writeCurrent(place, name)
+    yield disk.append(path, false, first)
+    yield* writeCurrent(place, name)
     return name
   } catch (error) {
-    for (const left of [temporary, path]) await disk.unlink(left).catch(() => undefined)
+    for (const left of [temporary, path]) yield* ignoringError(disk.unlink(left))
     throw error
   }
 }
@@ -254,7 +258,7 @@ const editBytesMax = { open: 2 << 20, closed: 8 << 10 } as const
 export class Manifest {
   readonly #place: Location
   #name: string
-  #queue: Promise<void> = Promise.resolve()
+  readonly #queue = new TaskQueue()
   /** The state that the file describes. */
   #version: Version
   /** The error of an append. The file may end in a part of a line, so nothing may follow. */
@@ -282,8 +286,8 @@ export class Manifest {
     nextNumber: number
   ): Promise<Manifest> {
     const place = { disk, directory }
-    const name = await writeFirst(place, number, encodeState(version, nextNumber))
-    await renameCurrent(place)
+    const name = await startTask(writeFirst(place, number, encodeState(version, nextNumber)))
+    await startTask(renameCurrent(place))
     return new Manifest(place, name, version, formatOfVersion(version))
   }
 
@@ -293,42 +297,38 @@ export class Manifest {
 
   /**
    * Appends the edit that `make` returns, if any, and then calls `install` with it. Both happen in the order of the
-   * calls. After `make` has returned an edit, `finishNow` blocks until that is installed, or throws.
+   * calls.
    */
-  append(
-    make: (finishNow: () => void) => VersionEdit | undefined,
-    install: (edit: VersionEdit) => void
-  ): Promise<void> {
-    return this.#queued(async () => {
-      const file = await this.#open()
-      try {
-        const edit = make(() => finish())
-        if (edit === undefined) return
-        const line = encodeEdit(edit)
-        const job = finishable(native.append(this.#place.disk.executor, file, line))
-        let isInstalled = false
-        const finish = (): void => {
-          this.#failure ??= job.finish()
-          if (this.#failure !== undefined) throw this.#failure
-          if (isInstalled) return
-          isInstalled = true
-          this.#editBytes += line.length
-          this.#version = applyEdit(this.#version, edit)
-          install(edit)
-        }
-        await job.ended
-        finish()
-      } finally {
-        native.release(file)
-      }
-    })
+  append(make: () => VersionEdit | undefined, install: (edit: VersionEdit) => void): Promise<void> {
+    return this.#queue.add(this.#append(make, install))
   }
 
-  async #open(): Promise<native.AppendFile> {
+  *#append(make: () => VersionEdit | undefined, install: (edit: VersionEdit) => void): Task<void> {
+    const file = yield* this.#open()
+    try {
+      const edit = make()
+      if (edit === undefined) return
+      const line = encodeEdit(edit)
+      const job = native.append(this.#place.disk.executor, file, line)
+      try {
+        yield outcome(job)
+      } catch (error) {
+        this.#failure = error
+        throw error
+      }
+      this.#editBytes += line.length
+      this.#version = applyEdit(this.#version, edit)
+      install(edit)
+    } finally {
+      native.release(file)
+    }
+  }
+
+  *#open(): Task<native.AppendFile> {
     if (this.#failure !== undefined) throw this.#failure
     const { disk, directory } = this.#place
     try {
-      return await outcome(native.openAppend(disk.executor, disk.fs, join(directory, this.#name), 0))
+      return yield* resultOf(outcome(native.openAppend(disk.executor, disk.fs, join(directory, this.#name), 0)))
     } catch (error) {
       if (!isOutOfDescriptors(error)) this.#failure = error
       throw error
@@ -342,28 +342,30 @@ export class Manifest {
    * process can have written.
    */
   renew(nextNumber: () => number, format: Format = 1): Promise<void> {
-    return this.#queued(async () => {
-      const isLong = this.#editBytes > this.#editBytesMax
-      if (!isFull(this.#failure) && (await this.#isInForce()) && format <= this.#format && !isLong) return
-      const stated = format > this.#format ? format : this.#format
-      const number = nextNumber()
-      const name = await writeFirst(this.#place, number, encodeState(this.#version, number + 1, stated))
-      const { disk, directory } = this.#place
-      const nameBefore = this.#name
-      try {
-        await renameCurrent(this.#place)
-      } catch (error) {
-        // It is unknown which manifest is the current one, so neither may be written. More free space does not help.
-        throw new VarveError('VARVE_IO_ERROR', `CURRENT could not be replaced: ${String((error as Error).message)}`, {
-          cause: error
-        })
-      }
-      this.#name = name
-      this.#failure = undefined
-      this.#format = stated
-      this.#editBytes = 0
-      await disk.unlink(join(directory, nameBefore)).catch(() => undefined)
-    })
+    return this.#queue.add(this.#renew(nextNumber, format))
+  }
+
+  *#renew(nextNumber: () => number, format: Format): Task<void> {
+    const isLong = this.#editBytes > this.#editBytesMax
+    if (!isFull(this.#failure) && (yield* this.#isInForce()) && format <= this.#format && !isLong) return
+    const stated = format > this.#format ? format : this.#format
+    const number = nextNumber()
+    const name = yield* writeFirst(this.#place, number, encodeState(this.#version, number + 1, stated))
+    const { disk, directory } = this.#place
+    const nameBefore = this.#name
+    try {
+      yield* renameCurrent(this.#place)
+    } catch (error) {
+      // It is unknown which manifest is the current one, so neither may be written. More free space does not help.
+      throw new VarveError('VARVE_IO_ERROR', `CURRENT could not be replaced: ${String((error as Error).message)}`, {
+        cause: error
+      })
+    }
+    this.#name = name
+    this.#failure = undefined
+    this.#format = stated
+    this.#editBytes = 0
+    yield* ignoringError(disk.unlink(join(directory, nameBefore)))
   }
 
   /** Lets the next `renew` replace a file that has edits. They name the first and last keys of removed tables. */
@@ -376,12 +378,12 @@ export class Manifest {
     this.#editBytesMax = editBytesMax.closed
   }
 
-  async #isInForce(): Promise<boolean> {
+  *#isInForce(): Task<boolean> {
     const { disk, directory } = this.#place
     let named: string | undefined
     try {
-      const isThere = (await disk.statIfThere(join(directory, this.#name))) !== undefined
-      named = await currentManifest(disk, directory)
+      const isThere = (yield disk.statIfThere(join(directory, this.#name))) !== undefined
+      named = yield* readCurrent(this.#place)
       if (isThere && named === this.#name) return true
     } catch (error) {
       // An I/O error does not prove that the files have changed.
@@ -391,13 +393,7 @@ export class Manifest {
     throw new VarveError('VARVE_LOCKED', `Another process has written ${named} into ${directory}.`, { file: directory })
   }
 
-  #queued(work: () => Promise<void>): Promise<void> {
-    const turn = this.#queue.then(work)
-    this.#queue = turn.catch(() => undefined)
-    return turn
-  }
-
-  async close(): Promise<void> {
-    await this.#queue
+  close(): Promise<void> {
+    return this.#queue.ended()
   }
 }

@@ -63,6 +63,16 @@ export class Pacing {
     native.throttle(this.#job, next)
   }
 
+  /** Whether the job of a compaction is running, as far as the outcomes of jobs were delivered. */
+  get isMerging(): boolean {
+    return this.#job !== undefined && native.progress(this.#job) !== undefined
+  }
+
+  /** A writer waits for the compaction, so that runs at full speed. */
+  hurry(): void {
+    this.#pace(0)
+  }
+
   /** Controls this compaction until `end`. */
   begin(job: number, isUrgent = false): void {
     this.#isUrgent = isUrgent

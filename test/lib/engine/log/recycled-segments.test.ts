@@ -1,5 +1,6 @@
 // Which files of dropped log segments are kept for reuse.
 import { expect, test } from 'vitest'
+import { startTask } from '../../../../lib/disk/tasks.ts'
 import { RecycledSegments } from '../../../../lib/engine/log/recycled-segments.ts'
 
 /** Drops files of these sizes from a log with segments of 100 bytes. */
@@ -11,7 +12,7 @@ async function dropped(sizes: number[], isBurst: boolean) {
     rename: async (from: string, to: string) => files.set(to, files.get(from) as number).delete(from)
   }
   const recycled = new RecycledSegments(disk as never, 100)
-  await recycled.add([...files.keys()], isBurst)
+  await startTask(recycled.add([...files.keys()], isBurst))
   return { files, recycled }
 }
 
@@ -27,7 +28,7 @@ test('a burst keeps more and longer files, within a limit', async () => {
 
 test('after a burst the long files in use count towards the usual limit', async () => {
   const { files, recycled } = await dropped([150, 150, 100, 100, 100], true)
-  for (const path of ['active', 'next']) await recycled.moveTo(path)
-  await recycled.add([], false)
+  for (const path of ['active', 'next']) await startTask(recycled.moveTo(path))
+  await startTask(recycled.add([], false))
   expect(Object.fromEntries(files)).toEqual({ active: 150, next: 150, old2: 100 })
 })

@@ -9,9 +9,9 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'lib/engine/compaction/flusher.ts',
-        find: 'await installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)',
-        replace: `await installer.install({ add: [], remove: [], flushed: newest.upTo }, [], [])
-    await installer.install({ add, remove: [] }, tables, batch)`
+        find: 'yield installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)',
+        replace: `yield installer.install({ add: [], remove: [], flushed: newest.upTo }, [], [])
+    yield installer.install({ add, remove: [] }, tables, batch)`
       }
     ]
   },
@@ -137,8 +137,8 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'lib/engine/tree/installer.ts',
-        find: 'if (tables.length > 0) await',
-        replace: 'if (tables.length > 0 && around === undefined) await'
+        find: 'if (tables.length > 0) yield',
+        replace: 'if (tables.length > 0 && around === undefined) yield'
       }
     ]
   },
