@@ -62,13 +62,39 @@ export class ExpiryLogger {
     }
   }
 
+  /** A short run is closing, which has ended `run`: makes the steps that are due. */
+  async finish(stepsMax: number): Promise<void> {
+    const store = this.#store
+    const { time, turn, writer } = store.context
+    writer.drainSync()
+    const { position, start, isCopy } = this.#progress()
+    if (isCopy && start > position) return
+    const cursor = new Cursor(this.#history, Math.max(position, start))
+    try {
+      for (let left = stepsMax; left > 0; left--) {
+        writer.drainSync()
+        const due = store.pageNow({ space: systemSpace, span: dueSpan(time.now()) }, stepEntries)
+        if (due.length === 0 && cursor.isAtEnd) return
+        await Promise.all(this.#step(cursor, due))
+        await turn.spend(stepEntries)
+      }
+    } finally {
+      cursor.close()
+    }
+  }
+
+  /** `position`: how far the schedule has followed the log, which begins after `start`. */
+  #progress(): { position: number; start: number; isCopy: boolean } {
+    const position = Number(this.#store.entryNow(systemSpace, positionKey)?.value.toString() ?? 0)
+    const { start, lineage } = this.#history
+    // A restored history begins before the skipped sequences.
+    return { position, start, isCopy: Math.max(start, lineage.fork?.sequence ?? 0) - position >= gapMin }
+  }
+
   async #follow(): Promise<never> {
     const store = this.#store
     const { time, turn } = store.context
-    const position = Number(store.entryNow(systemSpace, positionKey)?.value.toString() ?? 0)
-    const { start, lineage } = this.#history
-    // A restored history begins before the skipped sequences.
-    const isCopy = Math.max(start, lineage.fork?.sequence ?? 0) - position >= gapMin
+    const { position, start, isCopy } = this.#progress()
     const cursor = new Cursor(this.#history, Math.max(position, start))
     try {
       if (isCopy && start > position) await this.#noteEntries(position, start)

@@ -5,13 +5,7 @@ import native from '#native'
 import { isNotFound, isShortage } from '../disk/fs.ts'
 import type { Manifest } from '../engine/tree/manifest.ts'
 import type { Components } from './components.ts'
-import { shrinkAtClose } from './shrinking.ts'
-
-/**
- * At close, a memtable larger than this is flushed so that the next open is quick. A smaller one is replayed from the
- * log, unless the database is small (shrinking.ts).
- */
-const closeFlushBytes = 3 << 20
+import { freezeBeforeClose, shrinkAtClose } from './shrinking.ts'
 
 /**
  * Closes all components, whatever fails. Rejects afterwards if something could not be written and no earlier error or
@@ -28,6 +22,7 @@ async function closeOnce(components: Components): Promise<void> {
   await Promise.allSettled(components.copies)
   await components.spaceCompressions.store()
   if (components.usedCaches !== undefined) await components.usedCaches.close()
+  await components.shortRun.finish()
   if (components.evictors !== undefined) await components.evictors.close()
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined
@@ -74,7 +69,8 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
     // If the files of the log were removed, its records are lost on disk but still in memory, so they are flushed.
     const isLogLost = isNotFound(writer.failure?.cause)
     if (isOwner && (isLogLost || writer.failure === undefined)) {
-      if (isLogLost || native.memtableStats(tree.memtable).bytes > closeFlushBytes) components.rotate()
+      if (isLogLost) components.rotate()
+      else freezeBeforeClose(components)
       if (tree.frozen.length > 0) await scheduler.drainFlushes()
       if (!isLogLost) await shrinkAtClose(components)
     }

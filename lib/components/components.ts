@@ -51,6 +51,7 @@ import { settingsWith } from '../options/stored-options.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { AccessRules, Admin, ConditionalWrites, OpenMode } from './open-mode.ts'
 import type { Recovered } from './recovery.ts'
+import { ShortRun } from './short-run.ts'
 import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
 import { SpaceCompressions } from './space-compressions.ts'
 
@@ -85,6 +86,7 @@ export class Components {
   readonly transactions: Transactions
   readonly spaces: Spaces
   readonly orphanGc: OrphanGc = new OrphanGc(this)
+  readonly shortRun: ShortRun = new ShortRun(this)
   readonly turn = new Turn()
   readonly slabs = new Slabs()
   readonly pins: Pins
@@ -190,6 +192,7 @@ export class Components {
     if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
     else this.scheduler.wakeSoon()
     this.idleMaintenance.wake()
+    this.shortRun.begin()
   }
 
   #makeLog(): Log {
@@ -300,7 +303,7 @@ export class Components {
   }
 
   #writerContext(): WriterContext {
-    const { engine, tree, log, scheduler, idleMaintenance, health, turn, settings, emit, time } = this
+    const { engine, tree, log, scheduler, idleMaintenance, health, fileGc, turn, settings, emit, time } = this
     const { durability, memtableBytes } = settings
     const rules = {
       durability,
@@ -308,7 +311,7 @@ export class Components {
       budget: budgetOf(settings),
       refusal: this.#isMember ? memberRefusal() : undefined
     }
-    return { engine, tree, log, scheduler, idleMaintenance, health, turn, clock: time.stamp, emit, ...rules }
+    return { engine, tree, log, scheduler, idleMaintenance, health, fileGc, turn, clock: time.stamp, emit, ...rules }
   }
 
   #spacesContext(): SpacesContext {
@@ -392,6 +395,7 @@ export class Components {
   /** Refuses further calls, ends those that wait, and cancels the running copies. */
   beginClosing(): void {
     this.isClosed = true
+    this.shortRun.beginClosing()
     this.#collections?.endWaits()
     this.#history?.wake()
     this.#abort()
@@ -462,7 +466,18 @@ export class Components {
     this.access.beforeRead()
   }
 
+  /** Precedes each write of the program. */
   checkWritable(): void {
+    this.#checkMayWrite()
+    this.shortRun.hasWritten = true
+  }
+
+  /** `checkWritable` for the writes of background work. */
+  checkBackgroundWrite(): void {
+    if (!this.shortRun.isFinishing) this.#checkMayWrite()
+  }
+
+  #checkMayWrite(): void {
     this.access.beforeWrite()
     if (this.settings.readOnly) throw readOnlyRefusal()
     if (this.applier !== undefined) throw memberRefusal()
@@ -494,10 +509,19 @@ export class Components {
 
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */
   flushSoon(): boolean {
-    const { readOnly, attach } = this.settings
-    if (this.isClosed || readOnly || attach || this.writer.failure !== undefined) return false
+    if (!this.#canFlush) return false
     this.writer.whenFree(() => this.rotate()).catch(this.#onPoison)
     return true
+  }
+
+  /** Blocks until the frozen memtables are flushed, if the database can flush. */
+  finishFlushes(): void {
+    if (this.#canFlush && this.tree.frozen.length > 0) this.scheduler.finishFlushes(0)
+  }
+
+  get #canFlush(): boolean {
+    const { readOnly, attach } = this.settings
+    return !this.isClosed && !readOnly && !attach && this.writer.failure === undefined
   }
 
   /** Freezes the memtable unless it is empty. */

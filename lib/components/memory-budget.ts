@@ -26,6 +26,8 @@ export interface BudgetUser {
   readonly tree: LsmTree
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */
   flushSoon(): boolean
+  /** Blocks until the frozen memtables are flushed, if the database can flush. */
+  finishFlushes(): void
 }
 
 /** The shares of the budget for the memtables that accept writes, and for the writes between two checks. */
@@ -45,6 +47,7 @@ export class SharedBudget implements MemoryBudget {
   readonly #alarm = new Alarm(() => this.#check())
   #capacityBytes: number
   #writtenBytes = 0
+  #frozenBytes = 0
 
   constructor({ memoryBytes, blockCacheBytes }: Pick<Settings, 'memoryBytes' | 'blockCacheBytes'>) {
     this.memoryBytes = memoryBytes
@@ -65,15 +68,24 @@ export class SharedBudget implements MemoryBudget {
     if (this.#writtenBytes >= this.memoryBytes * share.step) this.#check()
   }
 
+  /** Precedes a synchronous write. Blocks for the flushes of all databases, if frozen memtables fill the rest of the budget. */
+  catchUp(): void {
+    if (this.#frozenBytes <= this.memoryBytes * (1 - share.memtables)) return
+    this.#frozenBytes = 0
+    for (const user of this.#users) user.finishFlushes()
+  }
+
   #check(): void {
     this.#writtenBytes = 0
     const active = [...this.#users].map((user) => ({ user, bytes: usedBytesOf(user.tree.memtable) }))
     let activeBytes = active.reduce((sum, { bytes }) => sum + bytes, 0)
-    let takenBytes = activeBytes
+    let pinnedBytes = 0
+    this.#frozenBytes = 0
     for (const { tree } of this.#users) {
-      takenBytes += tree.frozen.reduce((sum, { memtable }) => sum + usedBytesOf(memtable), tree.pinnedBytes())
+      pinnedBytes += tree.pinnedBytes()
+      for (const { memtable } of tree.frozen) this.#frozenBytes += usedBytesOf(memtable)
     }
-    const capacityBytes = this.#capacityFor(takenBytes)
+    const capacityBytes = this.#capacityFor(activeBytes + this.#frozenBytes + pinnedBytes)
     const [any] = this.#users
     if (any !== undefined && capacityBytes !== this.#capacityBytes) {
       native.setCacheBytes(any.engine, capacityBytes)

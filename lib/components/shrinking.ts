@@ -29,6 +29,11 @@ const longShare = 1 / 4
 const longBytesMin = { start: 40 << 10, idle: 1 << 20 } as const
 /** `open` and `close` wait for the flush of a log, and for the compactions of files, of at most this size. */
 const quickBytes = 4 << 20
+/**
+ * At close, a memtable larger than this is flushed so that the next open is quick. A smaller one is replayed from the
+ * log, unless the log is long.
+ */
+const closeFlushBytes = 3 << 20
 
 const fileBytesOf = ({ tree }: ShrinkingContext): number => bytesOf(tree.version.levels.flat())
 
@@ -96,6 +101,11 @@ export async function shrinkAtOpen(components: ShrinkingContext): Promise<void> 
   } catch {
     // The log still has all entries.
   }
+}
+
+/** REQUIRES: no thread is writing. */
+export function freezeBeforeClose(components: ShrinkingContext): void {
+  if (native.memtableStats(components.tree.memtable).bytes > closeFlushBytes) components.rotate()
 }
 
 export async function shrinkAtClose(components: ShrinkingContext): Promise<void> {

@@ -186,10 +186,11 @@ export async function openComponents(
     }
   }
   if (components.settings.logExpiries && components.recovered.manifest !== undefined && role === 'standalone') {
-    await closingOnError(
-      components,
-      async () => void new ExpiryLogger(components.history, new IndexStore(components)).run()
-    )
+    await closingOnError(components, async () => {
+      const logger = new ExpiryLogger(components.history, new IndexStore(components))
+      components.shortRun.passes.push((stepsMax) => logger.finish(stepsMax))
+      void logger.run()
+    })
   }
   return components
 }

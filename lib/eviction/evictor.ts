@@ -121,6 +121,12 @@ export class Evictor {
     return (this.#hasGivenUp || this.isStopped) && this.liveBytes > this.maxBytes
   }
 
+  /** Whether the files are too large for the bound. Unlike `liveBytes`, this is known before the initial scan. */
+  get hasOutgrownBound(): boolean {
+    const { maxBytes: bytes, sample } = this
+    return this.#files.exceeds({ bytes, spaces: this.#countedSpaces, hasCollections: sample.hasCollections })
+  }
+
   /** Whether removals have ended the process, so that nothing is evicted (disk/attempts.ts). */
   get isStopped(): boolean {
     return this.#removals.stopReason() !== undefined

@@ -89,6 +89,11 @@ export class FileBound implements SpaceLimit {
     void Promise.resolve().then(() => this.#context.flushSoon())
   }
 
+  /** Whether the cache's files are larger than compactions leave those of this data. */
+  exceeds(data: BoundedData): boolean {
+    return this.#ownBytes(data) > compactsFrom * data.bytes
+  }
+
   /** Measures the files again, after the bound or the estimate has changed without a write. */
   refresh(): void {
     this.#memtable = undefined

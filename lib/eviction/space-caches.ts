@@ -70,14 +70,19 @@ export class SpaceCaches implements CacheBounds {
     }))
   }
 
-  /** Waits up to `closeMsMax` for the evictors to finish. Otherwise a short-lived process would never evict. */
+  /**
+   * Waits up to `closeMsMax` for the evictors to finish. Otherwise a short-lived process would never evict. A short run
+   * waits longer for a cache that has outgrown its bound, because each run has to read all of its keys first.
+   */
   async close(): Promise<void> {
-    const { writer } = this.#context
+    const { writer, shortRun } = this.#context
     await writer.drain()?.catch(noop)
     if (writer.counts.records === 0) return
     const settled = new WakeSignal()
     void Promise.all([...this.#evictors.values()].map((evictor) => evictor.settled())).then(() => settled.wake())
     await sleep(keepAliveTimers, closeMsMax, settled)
+    for (const evictor of this.#evictors.values())
+      if (shortRun.isFinishing && evictor.hasOutgrownBound) await evictor.settled()
   }
 
   #end(space: KnownSpace): void {

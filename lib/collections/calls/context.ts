@@ -27,6 +27,7 @@ export interface CollectionsContext extends SourceContext {
   readonly orphanGcPasses: Set<Promise<void>>
   readonly emit: Emit
   readonly isClosed: boolean
+  readonly shortRun: { readonly isFinishing: boolean }
   /** What the manifest states. `prepareFormat` raises it. */
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>

@@ -2,6 +2,7 @@
 // (structures/orphans.ts), and one removes expired fields (field-removal.ts). Each step is a decision.
 
 import { noop } from '../../base/empty.ts'
+import { mixed } from '../../base/hash.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { tiers } from '../../engine/read/reader.ts'
@@ -10,6 +11,7 @@ import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
 import type { PaceHost } from '../structures/orphan-pace.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
+import { ownerKey } from '../structures/sub-entries.ts'
 import type { CollectionsContext } from './context.ts'
 import { RemovalPass, type RemovalStep, removalPauseMs, removalStep, removalWorkOf } from './field-removal.ts'
 import { LocalStore, sourceOf } from './store.ts'
@@ -25,7 +27,7 @@ function decide<Step>(
 ): Promise<Decided<Step> | undefined> {
   let spentMs = 0
   return context.decisions.run([], (tier) => {
-    if (context.isClosed || !mayRun()) return undefined
+    if ((context.isClosed && !context.shortRun.isFinishing) || !mayRun()) return undefined
     const startMs = timers.monotonicMs()
     const mayBlock = tier === tiers.mayBlock
     try {
@@ -54,6 +56,7 @@ const ownersPerStep = 64
 /** The pause after a step is this many times as long as the step. */
 const pauseFactor = 30
 const pauseMsMax = 1_000
+const fruitlessStepsMax = 4
 
 export class LocalOrphanPass {
   readonly #context: CollectionsContext
@@ -101,6 +104,24 @@ export class LocalOrphanPass {
   async runWhole(): Promise<boolean> {
     while (!this.#context.isClosed && (await this.#storedStep())) if (!this.#pass.isRunning) return true
     return false
+  }
+
+  /** Makes steps as long as they find orphans. It begins at an arbitrary owner, so many short runs visit all. */
+  async runWhileFruitful(stepsMax: number): Promise<void> {
+    const hash = mixed(this.#context.now().sequence)
+    let from: Uint8Array | undefined = ownerKey(Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8))
+    for (
+      let [steps, fruitless, ends] = [0, 0, 0];
+      steps < stepsMax && fruitless < fruitlessStepsMax && ends < 2;
+      steps++
+    ) {
+      const step: OrphanStep | undefined = await this.#decide(from)
+      if (step === undefined) return
+      await this.#written
+      fruitless = step.orphans > 0 ? 0 : fruitless + 1
+      from = step.next
+      if (from === undefined) ends++
+    }
   }
 
   /** Unlike the steps for which writers wait, it waits until its deletes are stored, and rejects if they are not. */
@@ -182,10 +203,11 @@ export class LocalRemovalPass {
   }
 
   /** Removes the fields that have expired before the call. Writers may add later ones as fast as they are removed. */
-  async runWhole(): Promise<void> {
+  async runWhole(stepsMax = Number.POSITIVE_INFINITY): Promise<void> {
     const { time, turn } = this.#context
     const untilMs = time.now()
-    while ((await this.#pass.step()) && this.#pass.dueMs <= untilMs) await turn.spend(stepWeight)
+    for (let left = stepsMax; left > 0 && (await this.#pass.step()) && this.#pass.dueMs <= untilMs; left--)
+      await turn.spend(stepWeight)
     await Promise.all(this.#unstored.splice(0))
   }
 

@@ -107,6 +107,12 @@ export class OrphanGc {
     if (this.#context.dataFormat >= features.fieldExpiry.format) await this.#createRemovalPass().runWhole()
   }
 
+  /** A short run is closing: makes some steps of both passes. REQUIRES: the database is no member. */
+  async finish(stepsMax: number): Promise<void> {
+    if (this.#fieldDriver !== undefined) await this.#createRemovalPass().runWhole(stepsMax)
+    if (this.#orphanDriver !== undefined) await this.#createOrphanPass().runWhileFruitful(stepsMax)
+  }
+
   /** Removes all orphans, beside the pass in the background. REQUIRES: the database is no member. */
   async removeOrphans(): Promise<void> {
     if (this.#isEnded || this.#context.dataFormat < features.collections.format) return

@@ -96,6 +96,8 @@ export class IdleMaintenance {
   /** The state for which the share of garbage was last estimated. */
   #estimated: { readonly version: Version; readonly sequence: number; readonly ranges: number } | undefined
   #isOver = false
+  /** Limits the work while the database is closing. */
+  #mayGoOn = (): boolean => true
   readonly counts: IdleMaintenanceCounts = { reclaims: 0, estimates: 0, emptyRecords: 0 }
 
   constructor(context: IdleMaintenanceContext) {
@@ -178,7 +180,7 @@ export class IdleMaintenance {
 
   async #run(): Promise<void> {
     try {
-      while (!this.#isOver && !this.#haveWritesResumed() && (await this.#step()));
+      while (!this.#isOver && this.#mayGoOn() && !this.#haveWritesResumed() && (await this.#step()));
     } catch (error) {
       this.#report(error)
     }
@@ -222,8 +224,8 @@ export class IdleMaintenance {
     this.#waitsForPins = false
     this.#waitsForTime = false
     this.#makeRoom()
-    await scheduler.drain()
-    if (this.#isOver) return false
+    await scheduler.drain(() => this.#mayGoOn())
+    if (this.#isOver || !this.#mayGoOn()) return false
     const { sequence, timeMs } = pinned()
     if (await this.#compact(() => this.#reclaimable(Math.min(position().timeMs, timeMs), sequence))) return true
     if (this.#isMemtableWorth()) return await this.#flush()
@@ -340,6 +342,15 @@ export class IdleMaintenance {
     const entryBytesOf = (file: TableFile): number => file.fileBytes / (this.#isStill ? 1 : Math.max(1, file.entries))
     const hiddenBytes = tree.version.levels.flat().reduce((most, file) => Math.max(most, entryBytesOf(file)), 0)
     return (position().sequence - last.sequence) * hiddenBytes < fileBytes * worthEstimating
+  }
+
+  /** The database is closing: does at once what is worth doing, as long as `mayGoOn` passes. */
+  async finish(mayGoOn: () => boolean): Promise<void> {
+    this.#mayGoOn = mayGoOn
+    this.#alarm.end()
+    await this.#running
+    this.#written = this.#context.written()
+    await this.#run()
   }
 
   /** Starts no further work. */

@@ -1,17 +1,20 @@
 // Backpressure: resolves the promises of written records, and delays them while flushes and compactions do not keep up.
-// It never blocks the event loop.
 //
-// A synchronous write cannot wait for flushes, compactions or evictions, because the event loop runs their steps. So it
-// passes where others would wait. Such writes may add the size of one memtable, and are then refused until the wait is
-// over.
+// Only a synchronous write blocks the event loop. It passes where others would wait, and a loop of such writes keeps
+// the event loop from running the steps of background work. So after each quarter of a memtable, a write *catches up*:
+// it runs those steps itself. Evictions need the event loop, so writes that are a memtable ahead of them are refused.
 
 import { sleep } from '../../base/clock.ts'
 import { wouldBlock } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
+import { finish } from '../../disk/tasks.ts'
 import { limits } from '../../options/options.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
+import type { Log } from '../log/log.ts'
 import type { Turn } from '../read/turn.ts'
+import type { FileGc } from '../tree/file-gc.ts'
+import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { memtableEntryBytes } from '../tree/memtable-size.ts'
 import type { PendingRecord } from './pending-record.ts'
@@ -19,6 +22,9 @@ import type { PendingRecord } from './pending-record.ts'
 export interface BackpressureContext {
   readonly tree: LsmTree
   readonly scheduler: Scheduler
+  readonly log: Log
+  readonly health: Health
+  readonly fileGc: FileGc
   readonly turn: Turn
   readonly memtableBytes: number
   readonly emit: Emit
@@ -32,6 +38,8 @@ const rate = { flush: 400_000, level0: 60_000, perTable: 0.9 } as const
 /** The time for the syncs of a flush, however small the memtable is. */
 const flushMsMin = 8
 const delayMsMax = 1000
+/** A segment of the log has half the size of a memtable, so the next one is ready in time. */
+const catchUpShare = 1 / 4
 
 /** Most work of a merge is done once for each entry, so the bytes of long entries count less. */
 const mergeCostOf = (bytes: number, operations: number): number => Math.min(bytes, bytes / 6 + 100 * operations)
@@ -41,6 +49,9 @@ export class Backpressure {
   writtenBytes = 0
   /** Returns what writers have to wait for, if the removal of dead collections is behind. */
   keepUpWithOrphans: (() => Promise<void> | undefined) | undefined
+  /** If it is not 0, the first writers wait for the flushes that are due, and for compactions of so many bytes. */
+  overdueBytes = 0
+  #overdue: Promise<void> | undefined
   readonly #context: BackpressureContext
   /** Makes closing wait for a delayed record. */
   readonly #track: (work: Promise<unknown>) => void
@@ -48,7 +59,10 @@ export class Backpressure {
   #stalls = 0
   /** When the bytes that were written under pressure are within the allowed rate. */
   #paidUntilMs = 0
-  /** What synchronous writes have added while others would have waited, and whether that wait still lasts. */
+  /** What synchronous writes have added since they have caught up, or since the event loop has turned without a stall. */
+  #aheadBytes = 0
+  #awaitsTurn = false
+  /** What synchronous writes have added while others would have waited for evictions, and whether that wait still lasts. */
   #passedBytes = 0
   #isPassing = false
 
@@ -94,33 +108,84 @@ export class Backpressure {
     else void delay.then(record.resolveDurable)
   }
 
-  /** Throws if a synchronous write has to be refused. */
+  /** Precedes a synchronous write. It may run listeners. REQUIRES: no thread is writing. */
+  catchUp(): void {
+    const { tree, scheduler, log, health, fileGc, memtableBytes } = this.#context
+    if (this.#aheadBytes < memtableBytes * catchUpShare) return
+    // A listener that writes must not begin the same again.
+    const aheadBytes = this.#aheadBytes
+    this.#aheadBytes = 0
+    log.finishPreparing()
+    scheduler.catchUp()
+    finish(fileGc.collect())
+    health.checkNow()
+    if (tree.frozen.length >= limits.frozenMax) this.#aheadBytes += aheadBytes
+    else if (this.#isStalled && tree.pressure() < 2) this.#recover()
+  }
+
+  /** Throws if a synchronous write has to be refused. REQUIRES: `catchUp` has preceded it. */
   checkPassable(): void {
-    if (!this.#isPassing || this.#passedBytes < this.#context.memtableBytes) return
-    throw wouldBlock(
-      'Synchronous writes are too far ahead of flushes, compactions or evictions, which need the event loop.'
-    )
+    const { tree, health, memtableBytes } = this.#context
+    if (this.#aheadBytes >= memtableBytes * catchUpShare && tree.frozen.length >= limits.frozenMax)
+      throw (
+        health.refusal ??
+        wouldBlock(
+          "The memtables are full, and their flush fails (see the event 'background-error') or has called this listener."
+        )
+      )
+    if (this.#isPassing && this.#passedBytes >= memtableBytes)
+      throw wouldBlock('Synchronous writes are too far ahead of the evictions of a cache, which need the event loop.')
   }
 
   /** `admit` for a synchronous write. */
   pass(bytes: number, operations: number, eviction: Promise<void> | undefined): void {
-    if (eviction === undefined && this.#context.tree.pressure() < 2) {
-      // The end of a wait alone proves nothing, because that for an eviction ends after a second in any case.
-      if (!this.#isPassing) this.#passedBytes = 0
-      return
+    const { tree, scheduler, fileGc } = this.#context
+    const addedBytes = bytes + operations * memtableEntryBytes
+    this.#aheadBytes += addedBytes
+    if (!this.#awaitsTurn) {
+      this.#awaitsTurn = true
+      timers.nextTurn(this.#noteTurn)
     }
-    this.#passedBytes += bytes + operations * memtableEntryBytes
+    if (this.overdueBytes > 0) {
+      const { overdueBytes } = this
+      this.overdueBytes = 0
+      scheduler.workOffNow(overdueBytes)
+      finish(fileGc.collect())
+    }
+    if (!this.#isStalled && tree.pressure() === 2) this.#track(this.#stall())
+    if (eviction !== undefined) this.#passEviction(addedBytes, eviction)
+    // The end of a wait alone proves nothing, because it ends after a second in any case.
+    else if (!this.#isPassing) this.#passedBytes = 0
+  }
+
+  readonly #noteTurn = (): void => {
+    this.#awaitsTurn = false
+    if (this.#context.tree.pressure() < 2) this.#aheadBytes = 0
+  }
+
+  #passEviction(bytes: number, eviction: Promise<void>): void {
+    this.#passedBytes += bytes
     if (this.#isPassing) return
     this.#isPassing = true
-    const wait = eviction ?? this.#stall()
     this.#track(
-      wait.finally(() => {
+      eviction.finally(() => {
         this.#isPassing = false
       })
     )
   }
 
-  #delayOf({ eviction }: PendingRecord): Promise<void> | undefined {
+  #awaitOverdue(record: PendingRecord): Promise<void> {
+    const { scheduler, fileGc } = this.#context
+    this.#overdue ??= scheduler.workOff(this.overdueBytes).then(async () => {
+      await fileGc.collect()
+      this.overdueBytes = 0
+    })
+    return this.#overdue.then(() => this.#delayOf(record))
+  }
+
+  #delayOf(record: PendingRecord): Promise<void> | undefined {
+    if (this.overdueBytes > 0) return this.#awaitOverdue(record)
+    const { eviction } = record
     const orphans = this.keepUpWithOrphans?.()
     const removal = eviction?.then(() => orphans) ?? orphans
     return removal === undefined ? this.#delay() : removal.then(() => this.#delay())

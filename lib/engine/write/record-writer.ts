@@ -15,21 +15,17 @@ import { isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { type Durability, limits } from '../../options/options.ts'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
-import type { Log } from '../log/log.ts'
-import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
 import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
 import { type PendingRecord, type RecordFacts, rejectRecord } from './pending-record.ts'
 
 export interface RecordWriterContext extends BackpressureContext {
   readonly engine: native.Engine
-  readonly log: Log
   readonly idleMaintenance: IdleMaintenance
-  readonly health: Health
   readonly durability: Durability
   readonly clock: () => number
   /** The memory that the database shares with others. */
-  readonly budget: { noteWritten(payloadBytes: number, operations: number): void } | undefined
+  readonly budget: { noteWritten(payloadBytes: number, operations: number): void; catchUp(): void } | undefined
 }
 
 export class RecordWriter {
@@ -67,6 +63,13 @@ export class RecordWriter {
       return
     }
     this.answer(record)
+  }
+
+  /** @see Backpressure.catchUp */
+  catchUp(): void {
+    if (this.failure !== undefined) return
+    this.backpressure.catchUp()
+    this.#context.budget?.catchUp()
   }
 
   /**

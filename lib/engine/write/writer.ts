@@ -208,6 +208,7 @@ export class Writer {
     if (this.#unfinished > 0 || this.#isAtFront)
       throw wouldBlock('A synchronous write was called within another write, by a codec, an index or a listener.')
     this.drainSync()
+    if (!this.#closed) this.#recordWriter.catchUp()
     const refusal = this.#refusal()
     if (refusal !== undefined) throw refusal
     this.#recordWriter.backpressure.checkPassable()

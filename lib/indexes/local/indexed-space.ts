@@ -89,6 +89,11 @@ export class IndexedSpace implements Derived {
     }
   }
 
+  /** Resolves when all builds and sweeps have ended. */
+  static async idle(context: IndexContext): Promise<void> {
+    for (const indexed of IndexedSpace.#all(context)) for (const live of indexed.#live.values()) await live.idle()
+  }
+
   /** The ids under which the indexes of a space store their entries. */
   static idsOfIndexes(context: IndexContext, spaceId: number): number[] {
     const indexed = IndexedSpace.#all(context).find(({ space }) => space.id === spaceId)
@@ -248,8 +253,11 @@ export class IndexedSpace implements Derived {
       return known
     }
     store.context.writer.drainSync()
-    if (!hasMark(store, record.id, 'complete'))
-      return this.#resumeBuild(record.id, definition) ?? this.#create(definition, 'it lacks entries')
+    if (!hasMark(store, record.id, 'complete')) {
+      const inherited = this.#resumeBuild(record.id, definition) ?? this.#create(definition, 'it lacks entries')
+      inherited.isInherited = true
+      return inherited
+    }
     const live = new LiveIndex(store, space, record, definition)
     if (!agreesWithIndex(live, hasMark(store, record.id, 'swept'))) return this.#create(definition, disagrees)
     live.resume()

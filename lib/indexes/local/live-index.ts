@@ -39,6 +39,8 @@ export class LiveIndex implements StoredIndex {
   /** A promise that settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
+  /** Whether an earlier run has left the build. The close of a short run waits for such a build. */
+  isInherited = false
   /** The error that has made the index unusable. The index is then neither maintained nor read. */
   failure: Error | undefined
   /** The error for an entry that the index has refused. The index is still maintained, but it is not read. */
@@ -69,7 +71,8 @@ export class LiveIndex implements StoredIndex {
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#runner = new StepRunner(context, space, () => {
       // Closing finishes all accepted writes, and so the builds for which they wait.
-      if (context.spaces.blocked.lastOf() === undefined) context.checkOpen()
+      const isAwaited = context.spaces.blocked.lastOf() !== undefined
+      if (!isAwaited && !(this.isInherited && context.shortRun.isFinishing)) context.checkOpen()
       this.#checkMaintained()
     })
   }

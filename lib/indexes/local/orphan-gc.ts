@@ -42,7 +42,8 @@ export class IndexOrphanGc {
     const { context } = index.store
     this.#index = index
     this.#runner = new StepRunner(context, index.space, () => {
-      if (this.#tasks[0] === wholeIndex || this.#closingEntries >= closingEntriesMax) context.checkOpen()
+      const isWhole = this.#tasks[0] === wholeIndex
+      if (isWhole ? !context.shortRun.isFinishing : this.#closingEntries >= closingEntriesMax) context.checkOpen()
       check()
     })
   }

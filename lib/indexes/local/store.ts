@@ -38,7 +38,9 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
+  readonly shortRun: { readonly isFinishing: boolean }
   checkWritable(): void
+  checkBackgroundWrite(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot
 }
 
@@ -211,7 +213,7 @@ export class IndexStore {
     done: Promise<void>
   } {
     const { engine, writer, spaces } = this.context
-    this.context.checkWritable()
+    this.context.checkBackgroundWrite()
     writer.drainSync()
     const before = native.visibleSequence(engine)
     const done = spaces.blocked.pass(() => spaces.write(each, false))

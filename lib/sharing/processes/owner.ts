@@ -369,6 +369,7 @@ export class Owner {
     if (this.hasOthers && this.components.archiver !== undefined)
       await this.components.archiver.prepareHandover(() => this.hasOthers)
     this.#alarm.end()
+    this.components.shortRun.hasSuccessor = this.hasOthers
     const closing = [this.#listener?.close(), this.#requests.close()]
     for (const peer of this.#peers) this.#forget(peer)
     await Promise.allSettled(closing)

@@ -24,16 +24,23 @@ test('a write during a running sync survives a kill, and the writers of that syn
   expect(await db.count()).toBe(120)
 })
 
-test('a loop that does not return to the event loop is refused in the end, and keeps nothing on the heap', async () => {
+test('a loop that does not return to the event loop flushes, and keeps nothing on the heap', async () => {
   const path = scratch()
   const { code, stdout, stderr } = await runNode(['--expose-gc', program, path, 'loop'])
   expect([code, stderr]).toEqual([0, ''])
   const said = JSON.parse(stdout)
-  expect(said.code).toBe('VARVE_WOULD_BLOCK')
+  expect(said.flushes).toBeGreaterThan(3)
   // One promise with a reaction takes over 100 bytes.
   expect(said.bytesPerWrite).toBeLessThan(40)
   await using db = await open(path)
   expect(await db.space('new').count()).toBe(said.count)
+})
+
+test('a kill within such a loop loses no write that has returned', async () => {
+  const path = scratch()
+  const { stdout } = await runNode([program, path, 'killed-loop'])
+  await using db = await open(path)
+  expect(await db.count()).toBe(Number(stdout))
 })
 
 test('an attached thread, a sharing process and a reader refuse them, and see those of the owner', async () => {

@@ -1,4 +1,4 @@
-// Writes without await from a CommonJS module: node sync-writes.cjs <directory> exit|kill|loop
+// Writes without await from a CommonJS module: node sync-writes.cjs <directory> exit|kill|loop|killed-loop
 'use strict'
 const { writeSync } = require('node:fs')
 const { open } = require('varve')
@@ -41,12 +41,21 @@ const programs = {
       return process.memoryUsage().heapUsed
     }
     const before = heapBytes()
-    let count = 0
-    try {
-      for (; count < 1e6; count++) space.putSync(`key ${count}`, 'value')
-    } catch ({ code }) {
-      writeSync(1, JSON.stringify({ code, count, bytesPerWrite: (heapBytes() - before) / count }))
-    }
+    const count = 100_000
+    for (let i = 0; i < count; i++) space.putSync(`key ${i}`, 'value')
+    const { flushes } = db.stats().background
+    writeSync(1, JSON.stringify({ count, flushes, bytesPerWrite: (heapBytes() - before) / count }))
+  },
+
+  // The kill comes between two steps of the sixth flush.
+  'killed-loop'(db) {
+    let [count, flushes] = [0, 0]
+    db.on('flush', () => {
+      if (++flushes < 6) return
+      writeSync(1, String(count))
+      process.kill(process.pid, 'SIGKILL')
+    })
+    for (; count < 100_000; count++) db.putSync(`key ${count}`, 'v'.repeat(1000))
   }
 }
 

@@ -1,13 +1,14 @@
-// putSync, delSync and batchSync. A Machine runs no job during a call, so one that waited for a thread would hang here.
+// putSync, delSync and batchSync. During a call, a Machine runs jobs only while the call waits for one.
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { timers } from '../../../../lib/base/timers.ts'
-import type { Database, OpenOptions, VarveError } from '../../../../lib/index.ts'
+import { Flusher } from '../../../../lib/engine/compaction/flusher.ts'
+import { createMemoryBudget, type Database, type OpenOptions, type VarveError } from '../../../../lib/index.ts'
 import { limits } from '../../../../lib/options/options.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { keyAt } from '../../support/caches.ts'
+import { keyAt, keysFrom, opened } from '../../support/caches.ts'
 import { failureOf } from '../../support/databases.ts'
-import { Machine, useMachineTime } from '../../support/machine.ts'
+import { filesOf, Machine, useMachineTime } from '../../support/machine.ts'
 import { enter, started } from '../../support/members.ts'
 
 useMachineTime()
@@ -153,19 +154,121 @@ describe('a power cut', () => {
 })
 
 describe('a loop that does not return to the event loop', () => {
-  test.each([false, true])('fills five memtables at most; after a write on a thread: %s', async (isAfterLarge) => {
+  const loopBytes = 64 * memtableBytes
+  const loopCount = Math.ceil(loopBytes / value.length)
+  const bytesIn = async (machine: Machine, ending: string): Promise<number> =>
+    [...(await filesOf(machine))].reduce((sum, [name, { length }]) => sum + (name.endsWith(ending) ? length : 0), 0)
+
+  test.each<[string, OpenOptions, number]>([
+    ['by default', {}, 0],
+    ['with jobs in another order', {}, 7],
+    ['with a history', { historyBytes: 2 * memtableBytes }, 0],
+    ['with encryption', { encryptionKey: Buffer.alloc(32, 1) }, 3],
+    ['with large values and synced writes', { largeValueBytes: 512, durability: 'sync' }, 5]
+  ])('stores any amount in bounded memtables and a bounded log: %s', async (_, options, order) => {
+    const { machine, db } = await onMachine({ memtableBytes, ...options }, new Machine(1, order))
+    const large = db.put('large', 'x'.repeat(limits.slicedBytes + 1))
+    let [frozenMax, logBytesMax] = [0, 0]
+    for (let i = 0; i < loopCount; i++) {
+      db.putSync(keyAt(i), value)
+      if (i < loopCount / 8) continue
+      const { memory, log } = db.stats()
+      frozenMax = Math.max(frozenMax, memory.frozen)
+      logBytesMax = Math.max(logBytesMax, log.bytes)
+    }
+    expect(frozenMax).toBeLessThanOrEqual(2)
+    expect(logBytesMax).toBeLessThan(10 * memtableBytes)
+    await machine.run(Promise.all([large, db.close()]))
+    expect([...(await onMachine(options, machine)).db.keys()]).toHaveLength(loopCount + 1)
+  })
+
+  test('merges what it overwrites, and removes the files', async () => {
+    const { machine, db } = await onMachine({ memtableBytes, compression: 'none' })
+    for (let i = 0; i < 2 * loopCount; i++) db.putSync(keyAt(i % 100), value)
+    expect(db.stats().levels[0]?.tables).toBeLessThanOrEqual(limits.level0Slow)
+    native.memoryCrash(machine.fs, 0)
+    expect(await bytesIn(machine, '.sst')).toBeLessThan(loopBytes / 2)
+  })
+
+  test('keeps indexes and a feed right', async () => {
     const { machine, db } = await onMachine({ memtableBytes })
-    const stalls: unknown[] = []
-    db.on('stall', ({ reason }) => stalls.push(reason))
-    const large = isAfterLarge ? db.put('large', 'x'.repeat(limits.slicedBytes + 1)) : undefined
+    const users = db.space('users', { valueEncoding: 'json' })
+    const [byMail, byGroup] = [users.index('mail', 'mail', { unique: true }), users.index('group', 'group')]
+    await using feed = users.changes()
+    const first = feed.next()
+    for (let i = 0; i < 1000; i++) users.putSync(keyAt(i % 700), { mail: `${i}@example.com`, group: i % 10, value })
+    expect(thrownBy(() => users.putSync('other', { mail: '300@example.com' })).code).toBe('VARVE_DUPLICATE_KEY')
+    expect(db.stats().background.flushes).toBeGreaterThan(5)
+    expect(await machine.run(Promise.all([byMail.count(), byGroup.count({ eq: 3 })]))).toEqual([700, 70])
+    expect(await machine.run(first)).toMatchObject({ key: keyAt(0) })
+    for (let i = 1; i < 1000; i++) expect((await machine.run(feed.next()))?.key).toBe(keyAt(i % 700))
+  })
+
+  test('continues a flush that the event loop has begun, at each of its steps', async () => {
+    for (let steps = 0; steps < 16; steps++) {
+      const { machine, db } = await onMachine({ memtableBytes })
+      db.putSync('first', value)
+      const flushed = db.flush()
+      for (let left = steps; left > 0; left--) await machine.advance()
+      for (let i = 0; i < 400; i++) db.putSync(keyAt(i), value, { sync: i === 399 })
+      await machine.run(flushed)
+      expect(await keysAfterPowerCut(machine, db)).toHaveLength(401)
+    }
+  })
+
+  test.each([150, 333, 777, 1500])('leaves a prefix of its writes after a power cut at write %i', async (count) => {
+    const { machine, db } = await onMachine({ memtableBytes, durability: 'os' }, new Machine(1, count))
+    for (let i = 0; i < count; i++) db.putSync(keyAt(i), value)
+    const keys = await keysAfterPowerCut(machine, db)
+    expect(keys).toEqual(keysFrom(0, keys.length))
+    expect((count - keys.length) * value.length).toBeLessThan(3 * memtableBytes)
+  })
+
+  test('stops before the reserve of the disk is used', async () => {
+    const machine = new Machine(1)
+    const limits = { diskReserveBytes: 1 << 20 }
+    native.memoryCapacity(machine.fs, 3 << 20)
+    const { db } = await onMachine({ memtableBytes, compression: 'none', limits }, machine)
     const { count, error } = putUntilRefused(db)
-    expect([error.code, stalls, db.health]).toEqual(['VARVE_WOULD_BLOCK', ['pressure'], 'slowed'])
-    expect(count * value.length).toBeGreaterThan(3 * memtableBytes)
+    expect([error.code, db.health]).toEqual(['VARVE_DISK_FULL', 'stopped'])
+    expect(db.stats().disk.freeBytes).toBeGreaterThan(limits.diskReserveBytes)
+    db.delSync(keyAt(0), { sync: true })
+    expect(await keysAfterPowerCut(machine, db)).toHaveLength(count - 1)
+  })
+
+  test('is refused while its flushes fail, and goes on when they succeed', async () => {
+    const { db } = await onMachine({ memtableBytes })
+    const errors: unknown[] = []
+    db.on('background-error', ({ what }) => errors.push(what))
+    const flush = vi.spyOn(Flusher.prototype, 'run').mockImplementation(() => {
+      throw new Error('The test fails the flush.')
+    })
+    const { count, error } = putUntilRefused(db)
+    expect([error.code, errors[0]]).toEqual(['VARVE_WOULD_BLOCK', 'flush'])
     expect(count * value.length).toBeLessThan((limits.frozenMax + 1) * memtableBytes)
-    expect([db.getSync(keyAt(count - 1)), db.getSync(keyAt(count))]).toEqual([value, undefined])
-    await machine.run(Promise.all([large, db.put(keyAt(count), value)]))
-    db.putSync('again', '1', { sync: true })
-    expect(await keysAfterPowerCut(machine, db)).toHaveLength(count + (isAfterLarge ? 3 : 2))
+    flush.mockRestore()
+    vi.spyOn(timers, 'monotonicMs').mockReturnValue(timers.monotonicMs() + 10_000)
+    for (let i = count; i < 1000; i++) db.putSync(keyAt(i), value)
+    expect([...db.keys()]).toHaveLength(1000)
+  })
+
+  test('stores what the listeners of its flushes write', async () => {
+    const { db } = await onMachine({ memtableBytes })
+    let flushes = 0
+    db.on('flush', () => db.putSync(`flush ${flushes++}`, '1'))
+    for (let i = 0; i < 1000; i++) db.putSync(keyAt(i), value)
+    expect(flushes).toBeGreaterThan(5)
+    expect([...db.keys()]).toHaveLength(1000 + flushes)
+  })
+
+  test('keeps the databases of a budget within it', async () => {
+    const memoryBytes = 16 << 20
+    const memoryBudget = createMemoryBudget({ memoryBytes })
+    const all: Database[] = []
+    while (all.length < 12) all.push(await opened({ memoryBudget, memtableBytes: memoryBytes }))
+    const long = value.repeat(50)
+    for (const db of all) for (let i = 0; i < 60; i++) db.putSync(keyAt(i), long)
+    expect(all.filter((db) => db.stats().background.flushes > 0).length).toBeGreaterThan(5)
   })
 
   test('exceeds the bound of a cache by one memtable at most, until the evictions have caught up', async () => {

@@ -1,0 +1,96 @@
+// ShortRun: makes a series of short runs finish the background work that each of them would only begin and cancel.
+//
+// A *run* lasts from `open` to `close` or to the end of the process. Only runs that write wait for anything:
+//
+// - The close of a short run does what an idle database would do. A first run leaves that to the second.
+// - A run without a close cannot do so. So the first write waits if earlier runs have left flushes or compactions.
+//
+// Compactions get an allowance that follows from the writes of the run, and passes get a number of steps. The build and
+// the sweep of an index may have to start over in each run, so `close` waits for the end of those that it has inherited.
+
+import native from '#native'
+import { noop } from '../base/empty.ts'
+import { timers } from '../base/timers.ts'
+import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import type { Components } from './components.ts'
+import { freezeBeforeClose } from './shrinking.ts'
+
+/** A longer run has had the time for what it has inherited. */
+const shortMsMax = 60_000
+/** The bytes that compactions may read, for each byte that the run has written, and in all. */
+const allowance = { perByte: 16, least: 64 << 20, most: 1 << 30 } as const
+/** The most steps of one pass. A step takes a few milliseconds. */
+const passStepsMax = 1_000
+/** Work is overdue if level 0 and the log have the writes of so many earlier runs. One crash does not cause that. */
+const overdueRuns = 2
+
+export class ShortRun {
+  /** Whether the program has called a write. Background work does not count. */
+  hasWritten = false
+  /** Is set if another process continues the work. */
+  hasSuccessor = false
+  /** Further passes that `close` continues. Each makes at most the given number of steps. */
+  readonly passes: ((stepsMax: number) => Promise<void>)[] = []
+  readonly #components: Components
+  readonly #openedMs = timers.monotonicMs()
+  #isFinishing = false
+
+  constructor(components: Components) {
+    this.#components = components
+  }
+
+  /** Whether background work continues although the database is closing. */
+  get isFinishing(): boolean {
+    const { scheduler, writer, health } = this.#components
+    return this.#isFinishing && !scheduler.gaveUp && (writer.failure ?? health.refusal) === undefined
+  }
+
+  /** The sequence after which each run has begun, including this one. Runs without writes are left out. */
+  get #starts(): number[] {
+    const { manifest, version } = this.#components.recovered
+    const isOwner = manifest !== undefined && version.member === undefined
+    return isOwner ? (version.lineage?.sessions ?? []).map(([, after]) => after) : []
+  }
+
+  /** Lets the first writers wait if work is overdue. It has to precede all writes. */
+  begin(): void {
+    const { tree, scheduler, writer } = this.#components
+    const { levels, flushed } = tree.version
+    const merged = Math.min(flushed.sequence, ...(levels[0] ?? []).map(({ sequenceFirst }) => sequenceFirst - 1))
+    const ends = this.#starts.slice(1)
+    if (ends.filter((end) => end > merged).length < overdueRuns) return
+    if (scheduler.hasWork || native.memtableStats(tree.memtable).bytes >= tree.memtableSize.bytes)
+      writer.backpressure.overdueBytes = allowance.most
+  }
+
+  /** Decides whether background work continues. It has to run in the turn in which the database begins to close. */
+  beginClosing(): void {
+    const { scheduler, temporary, skipsUnbuiltIndexes: isServed } = this.#components
+    const isShort = !isServed && timers.monotonicMs() - this.#openedMs < shortMsMax
+    const hasPredecessor = (this.#starts.at(-1) ?? 0) > 0
+    this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor && temporary === undefined
+    // Work that fails is not repeated, and nothing waits for it.
+    if (this.#isFinishing) scheduler.end()
+  }
+
+  /** Never rejects: the next run tries again what has failed. */
+  async finish(): Promise<void> {
+    if (this.isFinishing) await this.#finish().catch(noop)
+    this.#isFinishing = false
+  }
+
+  async #finish(): Promise<void> {
+    const components = this.#components
+    const { writer, scheduler, idleMaintenance, orphanGc, spaces } = components
+    await writer.drain()
+    if (writer.counts.records === 0) return
+    if (spaces.hasAnyDerived) await IndexedSpace.idle(components)
+    for (const pass of [(stepsMax: number) => orphanGc.finish(stepsMax), ...this.passes])
+      await pass(passStepsMax).catch(noop)
+    // Compactions come last, because the passes make garbage.
+    await writer.whenFree(() => freezeBeforeClose(components))
+    const bytes = Math.min(Math.max(allowance.perByte * writer.counts.payloadBytes, allowance.least), allowance.most)
+    const isAllowed = scheduler.allowance(bytes)
+    await idleMaintenance.finish(() => this.isFinishing && isAllowed())
+  }
+}

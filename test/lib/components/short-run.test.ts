@@ -1,0 +1,215 @@
+// A series of short runs finishes the background work that each of them leaves.
+import { createHash } from 'node:crypto'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import native from '#native'
+import { timers } from '../../../lib/base/timers.ts'
+import { InitialScan } from '../../../lib/eviction/size-estimate.ts'
+import type { Database, OpenOptions } from '../../../lib/index.ts'
+import { keyAt, keysFrom, subEntryBytes } from '../support/caches.ts'
+import { filesOf, Machine, machineTime, useMachineTime } from '../support/machine.ts'
+
+useMachineTime()
+afterEach(() => void vi.restoreAllMocks())
+
+const MiB = 1 << 20
+const dateMs = 1_700_000_000_000
+const noise = createHash('shake128', { outputLength: 6000 }).digest('base64')
+
+/** Puts of about `bytes` in all. The values do not compress. */
+const rows = (bytes: number, valueBytes = 2000, more = {}) =>
+  keysFrom(0, bytes / valueBytes).map((key) => ({
+    type: 'put' as const,
+    key,
+    value: noise.slice(0, valueBytes),
+    ...more
+  }))
+
+class Series {
+  readonly machine = new Machine(1)
+  readonly #options: OpenOptions
+
+  constructor(options: OpenOptions = {}) {
+    this.#options = { compression: 'none', ...options }
+  }
+
+  /** Resolves to the events of background work, after the run has been closed or killed. */
+  async run(work: (db: Database) => unknown, { isKilled = false, laterMs = 0 } = {}): Promise<string[]> {
+    const { machine } = this
+    const said: string[] = []
+    const db = await machine.run(machine.open({ ...this.#options, clock: () => dateMs + laterMs }))
+    for (const event of ['compaction', 'background-error'] as const) db.on(event, () => said.push(event))
+    await machine.run(Promise.resolve(work(db)))
+    if (isKilled) native.memoryCrash(machine.fs, 0)
+    await machine.run(isKilled ? db.close().catch(() => undefined) : db.close())
+    if (!isKilled) expect(said).not.toContain('background-error')
+    return said
+  }
+
+  async bytes(): Promise<number> {
+    return [...(await filesOf(this.machine)).values()].reduce((sum, { length }) => sum + length, 0)
+  }
+}
+
+const writeOnce = (db: Database): Promise<void> => db.put('visit', '1')
+
+describe('runs that replace the same data keep the files in proportion to it', () => {
+  const dataBytes = 5 * MiB
+  test.each([
+    ['close', 2000, false, (db: Database, all: never) => db.batchSync(all)],
+    ['close, with large values', 8000, false, (db: Database, all: never) => db.batch(all)],
+    ['a kill after batchSync', 2000, true, (db: Database, all: never) => db.batchSync(all, { sync: true })],
+    ['a kill after batch', 8000, true, (db: Database, all: never) => db.batch(all, { sync: true })]
+  ])('%s', async (_, valueBytes, isKilled, write) => {
+    const series = new Series({ memtableBytes: 4 * MiB })
+    const all = rows(dataBytes, valueBytes)
+    for (let run = 0; run < (isKilled ? 16 : 6); run++) {
+      await series.run((db) => write(db, all as never), { isKilled })
+      expect(await series.bytes()).toBeLessThan((isKilled ? 12 : 3) * dataBytes)
+    }
+    await series.run((db) => expect([...db.keys()]).toHaveLength(all.length))
+  })
+})
+
+test.each([
+  ['a deleted range', {}, (db: Database) => db.clear()],
+  ['expired entries', { ttl: 1000 }, writeOnce]
+])('a small run frees the space of %s', async (_, more, work) => {
+  const series = new Series()
+  await series.run((db) => db.batch(rows(6 * MiB, 2000, more)))
+  await series.run(work, { laterMs: 5000 })
+  expect(await series.bytes()).toBeLessThan(MiB)
+})
+
+describe('close waits for no compaction', () => {
+  async function withGarbage(): Promise<Series> {
+    const series = new Series()
+    const events = await series.run(async (db) => {
+      for (let i = 0; i < 2; i++) await db.batch(rows(6 * MiB)).then(() => db.flush())
+    })
+    expect(events).toEqual([])
+    return series
+  }
+
+  test('in a first run, or in one that only reads', async () => {
+    const series = await withGarbage()
+    expect(await series.run((db) => db.transaction((tx) => tx.get(keyAt(0))))).toEqual([])
+    expect(await series.run(writeOnce)).toContain('compaction')
+  })
+
+  test('in a long run', async () => {
+    const series = await withGarbage()
+    const said = await series.run((db) => {
+      const { monotonicMs } = timers
+      vi.spyOn(timers, 'monotonicMs').mockImplementation(() => monotonicMs() + 61_000)
+      return writeOnce(db)
+    })
+    expect(said).toEqual([])
+  })
+
+  test('that fails', async () => {
+    const series = await withGarbage()
+    await series.machine.run(
+      series.machine.open({}).then(async (db) => {
+        await writeOnce(db)
+        native.memoryCapacity(series.machine.fs, 1)
+        await db.close()
+      })
+    )
+    native.memoryCapacity(series.machine.fs, 1 << 30)
+    await series.run((db) => expect(db.getSync('visit')).toBe('1'))
+  })
+})
+
+describe('indexes', () => {
+  const count = 6000
+  const fill = (db: Database) =>
+    db.space('users').batch(keysFrom(0, count).map((key) => ({ type: 'put', key, value: JSON.stringify({ key }) })))
+  const declarations = {
+    field: (db: Database) => db.space('users', { valueEncoding: 'json' }).index('key', 'key'),
+    function: (db: Database) => db.space('users').index('key', (text) => text)
+  }
+
+  /** Runs `work` in a run that only reads, and returns the number of records that background work writes there. */
+  async function recordsAfter(series: Series, work: (db: Database) => Promise<unknown>): Promise<number> {
+    let records = 0
+    await series.run(async (db) => {
+      await work(db)
+      await new Promise((resolve) => machineTime().after(100, () => resolve(undefined)))
+      records = db.stats().writes.records
+    })
+    return records
+  }
+
+  test.each(['field', 'function'] as const)('the second run that writes ends the build of one by %s', async (kind) => {
+    const series = new Series()
+    const declare = declarations[kind]
+    await series.run(fill)
+    const outcomes: Promise<string>[] = []
+    for (const work of [writeOnce, (db: Database) => db.get('visit'), writeOnce]) {
+      await series.run((db) => {
+        outcomes.push(
+          declare(db).ready.then(
+            () => 'built',
+            ({ code }) => code
+          )
+        )
+        return work(db)
+      })
+    }
+    expect(await Promise.all(outcomes)).toEqual(['VARVE_CLOSED', 'VARVE_CLOSED', 'built'])
+    expect(await recordsAfter(series, async (db) => expect(await declare(db).count()).toBe(count))).toBe(0)
+  })
+
+  test('a run ends the sweep that a kill has left', async () => {
+    const series = new Series()
+    await series.run((db) => fill(db).then(() => declarations.field(db).ready))
+    const range = { gte: keyAt(10) }
+    await series.run((db) => db.space('users').batchSync([{ type: 'deleteRange', range }], { sync: true }), {
+      isKilled: true
+    })
+    await series.run(writeOnce)
+    expect(await recordsAfter(series, async (db) => expect(await declarations.field(db).count()).toBe(10))).toBe(0)
+  })
+})
+
+test('a run removes the elements of replaced collections, and expired fields', async () => {
+  const series = new Series()
+  const fields = keysFrom(0, 1500).map((key): [string, string] => [key, 'v'.repeat(20)])
+  await series.run(async (db) => {
+    await db.hash('replaced').setMany(fields)
+    await db.hash('expiring').setMany(fields, { ttl: 1000 })
+    await db.hash('expiring').set('lasting', '1')
+    await db.put('replaced', 'text')
+    expect(await subEntryBytes(db)).toBeGreaterThan(100_000)
+  })
+  await series.run(writeOnce, { laterMs: 5000 })
+  await series.run(async (db) => expect(await subEntryBytes(db)).toBeLessThan(1000), { laterMs: 5000 })
+})
+
+test('runs log the expiries that are due', async () => {
+  const series = new Series({ logExpiries: true, historyBytes: MiB })
+  await series.run((db) => db.batchSync(rows(600, 2, { ttl: 1000 })))
+  await series.run((db) => db.putSync('visit', '1'), { laterMs: 5000 })
+  const db = await series.machine.run(series.machine.open({ readOnly: true, lock: true }))
+  const types: string[] = []
+  const follow = async () => {
+    for await (const { type } of db.changes({ since: 0, follow: false })) types.push(type)
+  }
+  await series.machine.run(follow().finally(() => db.close()))
+  expect(types.filter((type) => type === 'expire')).toHaveLength(300)
+})
+
+test('runs keep a cache near its bound although its keys take more than a second to read', async () => {
+  const { step } = InitialScan.prototype
+  vi.spyOn(InitialScan.prototype, 'step').mockImplementation(async function (this: InitialScan) {
+    await new Promise((resolve) => machineTime().after(1500, () => resolve(undefined)))
+    return step.call(this)
+  })
+  const series = new Series()
+  const maxBytes = 256 << 10
+  for (let run = 0; run < 16; run++) {
+    const fresh = rows(maxBytes / 2).map((row) => ({ ...row, key: `${run} ${row.key}` }))
+    await series.run((db) => db.space('cache', { maxBytes }).batchSync(fresh))
+  }
+  await series.run((db) => expect([...db.space('cache').keys()].length * 2000).toBeLessThan(3 * maxBytes))
+})
