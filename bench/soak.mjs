@@ -1,6 +1,7 @@
 // A month of virtual time at a constant amount of live data (soak/site.mjs). Disk, memory, descriptors and threads must
 // stay level. One database is never closed, and another one is restarted each night, because a restart hides some leaks
-// and causes others. Descriptors and threads are counted only on Linux.
+// and causes others. A third is open only for its work, so it is never idle. Descriptors and threads are counted only on
+// Linux.
 
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -33,9 +34,10 @@ function heapBytes() {
  * A gauge is read each hour, and its curve has the highest value of each day. `isNightly`: it is read once a day.
  * `growthMax`: by how many percent it may grow and still count as level.
  */
-const gaugesOf = ([kept, restarted]) => [
+const gaugesOf = ([kept, restarted, short]) => [
   { name: 'disk, never closed', unit: 'MB', growthMax: 15, read: () => megabytes(bytesIn(kept)) },
   { name: 'disk, restarted', unit: 'MB', growthMax: 15, read: () => megabytes(bytesIn(restarted)) },
+  { name: 'disk, short runs', unit: 'MB', growthMax: 15, read: () => megabytes(bytesIn(short)) },
   { name: 'heap and buffers', unit: 'MB', growthMax: 10, read: () => megabytes(heapBytes()), isNightly: true },
   { name: 'resident memory', unit: 'MB', growthMax: 15, read: () => megabytes(process.memoryUsage.rss()) },
   { name: 'descriptors', unit: '', growthMax: 15, read: () => countOf('fd') },
@@ -51,11 +53,14 @@ async function rest(time, sites) {
   }
 }
 
-/** Returns the value of each gauge. */
-async function liveADay(time, sites, gauges) {
+/** Returns the value of each gauge. `sites` are open, and `job` is opened each hour. */
+async function liveADay(time, sites, job, gauges) {
   const values = gauges.map(() => 0)
   for (let hour = 1; hour <= hours; hour++) {
     for (const site of sites) await site.workForAnHour()
+    await job.open()
+    await job.workForAnHour()
+    await job.close()
     time.jump(hourMs)
     await sleep(1)
     if (hour === hours) await rest(time, sites)
@@ -83,13 +88,15 @@ function lineOf({ name, unit, values, early, late, isLevel }) {
 export async function run({ count: days = sized(30, 3), entries, directory, UsageError }) {
   if (days < warmUpDays + 3) throw new UsageError(`soak takes at least ${warmUpDays + 3} days, not --count=${days}.`)
   const time = new JumpingTime()
-  const paths = ['kept', 'restarted'].map((name) => join(directory, name))
-  const [gauges, sites] = [gaugesOf(paths), paths.map((path) => new Site(path, time.dateMs, entries))]
+  const paths = ['kept', 'restarted', 'short'].map((name) => join(directory, name))
+  const gauges = gaugesOf(paths)
+  const sites = paths.map((path) => new Site(path, time.dateMs, entries))
+  const job = sites.pop()
   const readings = []
   try {
     for (const site of sites) await site.open()
     while (readings.length < days) {
-      readings.push(await liveADay(time, sites, gauges))
+      readings.push(await liveADay(time, sites, job, gauges))
       process.stdout.write(readings.length < days ? '.' : '.\n')
       await sites[1].close()
       if (readings.length < days) await sites[1].open()
