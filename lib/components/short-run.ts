@@ -65,10 +65,10 @@ export class ShortRun {
 
   /** Decides whether background work continues. It has to run in the turn in which the database begins to close. */
   beginClosing(): void {
-    const { scheduler, temporary, skipsUnbuiltIndexes: isServed } = this.#components
+    const { scheduler, skipsUnbuiltIndexes: isServed } = this.#components
     const isShort = !isServed && timers.monotonicMs() - this.#openedMs < shortMsMax
     const hasPredecessor = (this.#starts.at(-1) ?? 0) > 0
-    this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor && temporary === undefined
+    this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor
     // Work that fails is not repeated, and nothing waits for it.
     if (this.#isFinishing) scheduler.end()
   }

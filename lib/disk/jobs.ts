@@ -4,37 +4,19 @@
 import native from '#native'
 import { abortedError } from '../base/abort.ts'
 import { toVarveError } from '../base/errors.ts'
-import { type Finisher, finishable, type Outcome } from './tasks.ts'
+import { Work } from './tasks.ts'
 
-class Waiter implements Finisher {
+class Waiter extends Work {
   readonly #job: number
-  #resolve!: (result: unknown) => void
-  #reject!: (error: unknown) => void
-  #outcome: Outcome | undefined
-  readonly promise = new Promise((resolve, reject) => {
-    this.#resolve = resolve
-    this.#reject = reject
-  })
 
   constructor(job: number) {
+    super()
     this.#job = job
   }
 
-  resolve(result: unknown): void {
-    this.#outcome ??= { result }
-    this.#resolve(result)
-  }
-
-  reject(error: Error): void {
-    this.#outcome ??= { error }
-    this.#reject(error)
-  }
-
-  finish(): Outcome | undefined {
-    if (this.#outcome !== undefined) return this.#outcome
+  finish(): void {
     native.waitForJob(this.#job)
     settleJobs()
-    return this.#outcome
   }
 }
 
@@ -49,8 +31,7 @@ function takeOutcomes(outcomes: readonly unknown[]): void {
     if (waiter === undefined) continue
     waiters.delete(job)
     const error = outcomes[i + 1]
-    if (error === undefined) waiter.resolve(outcomes[i + 2])
-    else waiter.reject(toVarveError(error))
+    waiter.end(error === undefined ? { result: outcomes[i + 2] } : { error: toVarveError(error) })
   }
   if (waiters.size === 0 && receiver !== undefined) native.keepAlive(receiver, false)
 }
@@ -69,13 +50,13 @@ export function outcome<Result>(job: native.Job<Result>, signal?: AbortSignal): 
   const waiter = new Waiter(job)
   waiters.set(job, waiter)
   const promise = waiter.promise as Promise<Result>
-  return signal === undefined ? finishable(promise, waiter) : cancelling(job, promise, signal)
+  return signal === undefined ? promise : cancelling(job, promise, signal)
 }
 
 function cancelling<Result>(job: number, promise: Promise<Result>, signal: AbortSignal): Promise<Result> {
   // A job that has not started will do nothing, so the caller need not wait for the jobs before it, such as a compaction.
   const cancel = (): void => {
-    if (native.cancel(job)) waiters.get(job)?.reject(abortedError('The job', signal))
+    if (native.cancel(job)) waiters.get(job)?.end({ error: abortedError('The job', signal) })
   }
   if (signal.aborted) cancel()
   signal.addEventListener('abort', cancel, { once: true })

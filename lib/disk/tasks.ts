@@ -5,87 +5,140 @@
 // *finishable*: the promises of jobs (jobs.ts), of other tasks, and of `withShortcut`. A promise that `then`, `catch`,
 // `finally` or an async function has made is not.
 
+import { noop } from '../base/empty.ts'
+
 export type Task<Result> = Generator<Promise<unknown>, Result, unknown>
 
-export type Outcome = { readonly result: unknown } | { readonly error: unknown }
+type Outcome = { readonly result: unknown } | { readonly error: unknown }
 
-export interface Finisher {
-  /** Blocks until the work has ended. Returns undefined if it needs the event loop. */
-  finish(): Outcome | undefined
+const ofPromise = Symbol('work')
+type Finishable = Promise<unknown> & { [ofPromise]?: Work }
+
+/**
+ * The work behind a finishable promise. Tasks wait for it without a reaction to that promise, because reactions would
+ * pile up in the queue of microtasks while a caller blocks again and again.
+ */
+export abstract class Work {
+  readonly promise: Promise<unknown>
+  outcome: Outcome | undefined
+  #resolve: (result: unknown) => void = noop
+  #reject: (error: unknown) => void = noop
+  #waiting: RunningTask[] | undefined
+
+  constructor() {
+    const promise: Finishable = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
+    promise[ofPromise] = this
+    this.promise = promise
+  }
+
+  /** Blocks until there is an outcome, unless the work needs the event loop. */
+  abstract finish(): void
+
+  /** Only the first call has an effect. */
+  end(outcome: Outcome): void {
+    if (this.outcome !== undefined) return
+    this.outcome = outcome
+    if ('error' in outcome) this.#reject(outcome.error)
+    else this.#resolve(outcome.result)
+    if (this.#waiting !== undefined) for (const task of this.#waiting.splice(0)) this.wakeAtEnd(task)
+  }
+
+  wakeAtEnd(task: RunningTask): void {
+    if (this.outcome === undefined) {
+      this.#waiting ??= []
+      this.#waiting.push(task)
+      return
+    }
+    // The task handles the error.
+    if ('error' in this.outcome) this.promise.catch(noop)
+    ready.add(task)
+    if (!isResumeDue) void Promise.resolve().then(resumeReady)
+    isResumeDue = true
+  }
 }
 
-const finisher = Symbol('finisher')
-type Finishable = Promise<unknown> & { [finisher]?: Finisher }
+/** The tasks whose wait has ended. One microtask resumes them, unless `finish` comes first. */
+const ready = new Set<RunningTask>()
+let isResumeDue = false
 
-export function finishable<Result>(promise: Promise<Result>, by: Finisher): Promise<Result> {
-  ;(promise as Finishable)[finisher] = by
-  return promise
+function resumeReady(): void {
+  for (const task of ready) task.resume()
+  isResumeDue = false
 }
-
-const outcomeNow = (promise: Finishable | undefined): Outcome | undefined => promise?.[finisher]?.finish()
 
 /**
  * Blocks until the work of the promise has succeeded or failed. Returns false if there is no work, if the rest of it
  * needs the event loop, or if the caller runs within one of its steps. The reactions to the promise run later as usual.
  */
-export const finish = (promise: Promise<unknown> | undefined): boolean => outcomeNow(promise) !== undefined
+export function finish(promise: Finishable | undefined): boolean {
+  const work = promise?.[ofPromise]
+  if (work !== undefined && work.outcome === undefined) work.finish()
+  return work?.outcome !== undefined
+}
 
-class RunningTask implements Finisher {
-  readonly #settle: (outcome: Outcome) => void
+/** A wait for any promise. */
+class Wait extends Work {
+  readonly #shortcut: (() => unknown) | undefined
+
+  constructor(promise: Promise<unknown>, shortcut?: () => unknown) {
+    super()
+    this.#shortcut = shortcut
+    promise.then(
+      (result) => this.end({ result }),
+      (error: unknown) => this.end({ error })
+    )
+  }
+
+  finish(): void {
+    try {
+      if (this.#shortcut !== undefined && this.#shortcut() !== false) this.end({ result: undefined })
+    } catch (error) {
+      this.end({ error })
+    }
+  }
+}
+
+class RunningTask extends Work {
   readonly #task: Task<unknown>
   /** Undefined during a step, and after the last one. */
-  #awaited: Promise<unknown> | undefined
-  #outcome: Outcome | undefined
+  #awaited: Work | undefined
 
-  constructor(task: Task<unknown>, settle: (outcome: Outcome) => void) {
+  constructor(task: Task<unknown>) {
+    super()
     this.#task = task
-    this.#settle = settle
-    this.#resume(undefined, { result: undefined })
+    this.#step({ result: undefined })
   }
 
-  finish(): Outcome | undefined {
-    while (this.#outcome === undefined) {
-      const awaited = this.#awaited
-      const outcome = outcomeNow(awaited)
-      if (outcome === undefined) return undefined
-      this.#resume(awaited, outcome)
-    }
-    return this.#outcome
+  finish(): void {
+    while (finish(this.#awaited?.promise)) this.resume()
   }
 
-  // Both `finish` and the event loop report the end of a wait. Only the first report counts.
-  #resume(ended: Promise<unknown> | undefined, outcome: Outcome): void {
-    if (ended !== this.#awaited) return
+  /** Makes the next step if the wait has ended. */
+  resume(): void {
+    ready.delete(this)
+    const outcome = this.#awaited?.outcome
+    if (outcome !== undefined) this.#step(outcome)
+  }
+
+  #step(outcome: Outcome): void {
     this.#awaited = undefined
     try {
       const next = 'error' in outcome ? this.#task.throw(outcome.error) : this.#task.next(outcome.result)
-      if (next.done === true) this.#outcome = { result: next.value }
-      else this.#await(next.value)
+      if (next.done === true) return this.end({ result: next.value })
+      this.#awaited = (next.value as Finishable)[ofPromise] ?? new Wait(next.value)
+      this.#awaited.wakeAtEnd(this)
     } catch (error) {
-      this.#outcome = { error }
+      this.end({ error })
     }
-    if (this.#outcome !== undefined) this.#settle(this.#outcome)
-  }
-
-  #await(awaited: Promise<unknown>): void {
-    this.#awaited = awaited
-    awaited.then(
-      (result) => this.#resume(awaited, { result }),
-      (error: unknown) => this.#resume(awaited, { error })
-    )
   }
 }
 
 /** Runs the task up to its first wait, and returns a finishable promise of its result. */
-export function startTask<Result>(task: Task<Result>): Promise<Result> {
-  let running: RunningTask | undefined
-  const promise = new Promise<Result>((resolve, reject) => {
-    running = new RunningTask(task, (outcome) =>
-      'error' in outcome ? reject(outcome.error) : resolve(outcome.result as Result)
-    )
-  })
-  return finishable(promise, running as RunningTask)
-}
+export const startTask = <Result>(task: Task<Result>): Promise<Result> =>
+  new RunningTask(task).promise as Promise<Result>
 
 /** `yield* resultOf(promise)` is the `await` of a task that needs the result. */
 export function* resultOf<Result>(promise: Promise<Result>): Task<Result> {
@@ -114,17 +167,8 @@ export const afterwards = <Result>(promise: Promise<Result>, call: () => void): 
   )
 
 /** Makes a wait finishable. `shortcut` does at once what it waits for, or returns false if that is not possible yet. */
-export function withShortcut(wait: Promise<unknown>, shortcut: () => unknown): Promise<unknown> {
-  const finish = (): Outcome | undefined => {
-    try {
-      return shortcut() === false ? undefined : { result: undefined }
-    } catch (error) {
-      return { error }
-    }
-  }
-  // Others may share the given promise.
-  return finishable(wait.then(), { finish })
-}
+export const withShortcut = (wait: Promise<unknown>, shortcut: () => unknown): Promise<unknown> =>
+  new Wait(wait, shortcut).promise
 
 /** Runs tasks one after the other. To finish one of them also finishes those before it. */
 export class TaskQueue {
@@ -143,6 +187,6 @@ export class TaskQueue {
 
   /** Resolves when the tasks so far have succeeded or failed. */
   async ended(): Promise<void> {
-    await this.#last.catch(() => undefined)
+    await this.#last.catch(noop)
   }
 }

@@ -83,6 +83,8 @@ test.each([
     if (reads) db.snapshot().close()
     const [isAcknowledged, isPut] = await machine.run(Promise.all([ended, put]))
     native.memoryFaults(machine.fs, null)
+    // A compaction that has met the fault reports it after it has removed its files.
+    while (await machine.advance());
     if (db.stats().health !== 'poisoned') await machine.run(db.resume().then(() => db.put('next', '')))
     const { isLoaded, content } = await crash(scene, 'kill')
     expect([isLoaded || !isAcknowledged, content.has('other') || !isPut]).toEqual([true, true])
