@@ -67,8 +67,8 @@ export class ExpiryLogger {
     const store = this.#store
     const { time, turn, writer } = store.context
     writer.drainSync()
-    const { position, start, isCopy } = this.#progress()
-    if (isCopy && start > position) return
+    const { position, start, lacksPuts } = this.#progress()
+    if (lacksPuts) return
     const cursor = new Cursor(this.#history, Math.max(position, start))
     try {
       for (let left = stepsMax; left > 0; left--) {
@@ -84,20 +84,21 @@ export class ExpiryLogger {
   }
 
   /** `position`: how far the schedule has followed the log, which begins after `start`. */
-  #progress(): { position: number; start: number; isCopy: boolean } {
+  #progress(): { position: number; start: number; lacksPuts: boolean } {
     const position = Number(this.#store.entryNow(systemSpace, positionKey)?.value.toString() ?? 0)
     const { start, lineage } = this.#history
     // A restored history begins before the skipped sequences.
-    return { position, start, isCopy: Math.max(start, lineage.fork?.sequence ?? 0) - position >= gapMin }
+    const isCopy = Math.max(start, lineage.fork?.sequence ?? 0) - position >= gapMin
+    return { position, start, lacksPuts: isCopy && start > position }
   }
 
   async #follow(): Promise<never> {
     const store = this.#store
     const { time, turn } = store.context
-    const { position, start, isCopy } = this.#progress()
+    const { position, start, lacksPuts } = this.#progress()
     const cursor = new Cursor(this.#history, Math.max(position, start))
     try {
-      if (isCopy && start > position) await this.#noteEntries(position, start)
+      if (lacksPuts) await this.#noteEntries(position, start)
       for (;;) {
         const nowMs = time.now()
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)

@@ -4,7 +4,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { timers } from '../../../lib/base/timers.ts'
 import { InitialScan } from '../../../lib/eviction/size-estimate.ts'
-import type { Database, OpenOptions } from '../../../lib/index.ts'
+import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
+import { scratchInMemory } from '../../support/directory.ts'
 import { keyAt, keysFrom, subEntryBytes } from '../support/caches.ts'
 import { filesOf, Machine, machineTime, useMachineTime } from '../support/machine.ts'
 
@@ -78,6 +79,16 @@ test.each([
   await series.run((db) => db.batch(rows(6 * MiB, 2000, more)))
   await series.run(work, { laterMs: 5000 })
   expect(await series.bytes()).toBeLessThan(MiB)
+})
+
+test('the only process of a shared database frees the space of a deleted range', async () => {
+  const path = scratchInMemory()
+  for (const work of [(db: Database) => db.batch(rows(6 * MiB)), (db: Database) => db.clear()]) {
+    await using db = await open(path, { shared: true, compression: 'none' })
+    await work(db)
+  }
+  await using db = await open(path, { readOnly: true })
+  expect(db.stats().levels.reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThan(MiB)
 })
 
 describe('close waits for no compaction', () => {

@@ -1,7 +1,8 @@
 // Synchronous writes in processes of their own, with the threads and the disk of the system.
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { open } from '../../../lib/index.ts'
+import { open, restore } from '../../../lib/index.ts'
 import { failureOf } from '../../lib/support/databases.ts'
 import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
@@ -41,6 +42,20 @@ test('a kill within such a loop loses no write that has returned', async () => {
   const { stdout } = await runNode([program, path, 'killed-loop'])
   await using db = await open(path)
   expect(await db.count()).toBe(Number(stdout))
+})
+
+test('the archive gets all writes of such a loop', async () => {
+  const { href: url } = pathToFileURL(scratch())
+  const db = await open(scratch(), { memtableBytes: 256 << 10, archive: { url } })
+  await db.put('first', '1')
+  await db.flushArchive()
+  for (let i = 0; i < 3000; i++) db.putSync(`key ${i}`, 'v'.repeat(1000))
+  expect(db.stats().background.flushes).toBeGreaterThan(5)
+  await db.close()
+  const path = join(scratch(), 'restored')
+  await restore(url, path)
+  await using restored = await open(path)
+  expect(await restored.count()).toBe(3001)
 })
 
 test('an attached thread, a sharing process and a reader refuse them, and see those of the owner', async () => {

@@ -72,8 +72,8 @@ export const mixedMutants: readonly MixedMutant[] = [
     'logs no expiries for the last puts before a copy',
     [mirror],
     'lib/changes/expiry-logger.ts',
-    'if (isCopy && start > position)',
-    'if (false)'
+    'if (lacksPuts) await',
+    'if (false) await'
   ),
   mutant(
     'accepts duplicates during a build',
