@@ -11,9 +11,19 @@
 import native from '#native'
 import { noop } from '../base/empty.ts'
 import { timers } from '../base/timers.ts'
+import type { OrphanGc } from '../collections/calls/orphan-gc.ts'
+import type { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
-import type { Components } from './components.ts'
-import { freezeBeforeClose } from './shrinking.ts'
+import type { IndexContext } from '../indexes/local/store.ts'
+import type { Recovered } from './recovery.ts'
+import { freezeBeforeClose, type ShrinkingContext } from './shrinking.ts'
+
+type ShortRunContext = IndexContext &
+  ShrinkingContext & {
+    readonly recovered: Recovered
+    readonly idleMaintenance: IdleMaintenance
+    readonly orphanGc: OrphanGc
+  }
 
 /** A longer run has had the time for what it has inherited. */
 const shortMsMax = 60_000
@@ -31,11 +41,11 @@ export class ShortRun {
   hasSuccessor = false
   /** Further passes that `close` continues. Each makes at most the given number of steps. */
   readonly passes: ((stepsMax: number) => Promise<void>)[] = []
-  readonly #components: Components
+  readonly #components: ShortRunContext
   readonly #openedMs = timers.monotonicMs()
   #isFinishing = false
 
-  constructor(components: Components) {
+  constructor(components: ShortRunContext) {
     this.#components = components
   }
 

@@ -127,9 +127,9 @@ class RunningTask extends Work {
     this.#awaited = undefined
     try {
       const next = 'error' in outcome ? this.#task.throw(outcome.error) : this.#task.next(outcome.result)
-      if (next.done === true) return this.end({ result: next.value })
-      this.#awaited = (next.value as Finishable)[ofPromise] ?? new Wait(next.value)
-      this.#awaited.wakeAtEnd(this)
+      if (next.done === true) this.end({ result: next.value })
+      else this.#awaited = (next.value as Finishable)[ofPromise] ?? new Wait(next.value)
+      this.#awaited?.wakeAtEnd(this)
     } catch (error) {
       this.end({ error })
     }

@@ -53,11 +53,10 @@ test('finish stops at an ordinary promise and at a shortcut that refuses, and th
 
 test('a step cannot finish its own task', async () => {
   const { copy } = setUp()
-  const task: Promise<boolean> = startTask(
-    (function* () {
-      yield* copy('a')
-      return finish(task)
-    })()
-  )
+  function* finishItself(): Task<boolean> {
+    yield* copy('a')
+    return finish(task)
+  }
+  const task = startTask(finishItself())
   expect([finish(task), await task]).toEqual([true, false])
 })

@@ -201,7 +201,7 @@ describe('a loop that does not return to the event loop', () => {
     expect(db.stats().background.flushes).toBeGreaterThan(5)
     expect(await machine.run(Promise.all([byMail.count(), byGroup.count({ eq: 3 })]))).toEqual([700, 70])
     expect(await machine.run(first)).toMatchObject({ key: keyAt(0) })
-    for (let i = 1; i < 1000; i++) expect((await machine.run(feed.next()))?.key).toBe(keyAt(i % 700))
+    for (let i = 1; i < 1000; i++) expect(await machine.run(feed.next())).toMatchObject({ key: keyAt(i % 700) })
   })
 
   test('continues a flush that the event loop has begun, at each of its steps', async () => {
