@@ -59,7 +59,9 @@ export class Flusher {
     try {
       yield* this.#write(batch, newest)
     } catch (error) {
-      const bytes = batch.reduce((sum, { memtable }) => sum + native.memtableStats(memtable).bytes, 0)
+      // The memtables are released already if a listener of 'flush' has thrown.
+      const held = batch.filter((one) => tree.frozen.includes(one))
+      const bytes = held.reduce((sum, { memtable }) => sum + native.memtableStats(memtable).bytes, 0)
       if (isFull(error)) health.noteFullDisk(error, bytes)
       throw error
     }

@@ -261,6 +261,17 @@ describe('a loop that does not return to the event loop', () => {
     expect([...db.keys()]).toHaveLength(1000 + flushes)
   })
 
+  test('reports the error that a listener of its flush throws', async () => {
+    const { db } = await onMachine({ memtableBytes })
+    const messages: string[] = []
+    db.on('background-error', ({ error }) => messages.push(error.message))
+    db.on('flush', () => {
+      throw new Error('from the listener')
+    })
+    for (let i = 0; i < 1000 && messages.length === 0; i++) db.putSync(keyAt(i), value)
+    expect(messages).toEqual(['from the listener'])
+  })
+
   test('keeps the databases of a budget within it', async () => {
     const memoryBytes = 16 << 20
     const memoryBudget = createMemoryBudget({ memoryBytes })
