@@ -40,7 +40,9 @@ export class LocalAdmin implements Admin {
   }
 
   compact(span: CompactedSpan): Promise<void> {
-    return runCompaction(this.#components, span)
+    const { shortRun } = this.#components
+    shortRun.requestedCompactions++
+    return runCompaction(this.#components, span).finally(() => shortRun.requestedCompactions--)
   }
 
   async resume(): Promise<void> {

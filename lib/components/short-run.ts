@@ -5,8 +5,8 @@
 // - The close of a short run does what an idle database would do. A first run leaves that to the second.
 // - A run without a close cannot do so. So the first write waits if earlier runs have left flushes or compactions.
 //
-// Compactions get an allowance that follows from the writes of the run, and passes get a number of steps. The build and
-// the sweep of an index may have to start over in each run, so `close` waits for the end of those that it has inherited.
+// Compactions get an allowance that follows from the writes of the run, and passes get a number of steps. Builds and
+// sweeps of indexes, and the scan of a cache, may have to start over in each run, so they get a generous time instead.
 
 import native from '#native'
 import { noop } from '../base/empty.ts'
@@ -27,6 +27,8 @@ type ShortRunContext = IndexContext &
 
 /** A longer run has had the time for what it has inherited. */
 const shortMsMax = 60_000
+/** The time that one close gives to indexes and caches. */
+const waitMsMax = 30_000
 /** The bytes that compactions may read, for each byte that the run has written, and in all. */
 const allowance = { perByte: 16, least: 64 << 20, most: 1 << 30 } as const
 /** The most steps of one pass. A step takes a few milliseconds. */
@@ -39,10 +41,13 @@ export class ShortRun {
   hasWritten = false
   /** Is set if another process continues the work. */
   hasSuccessor = false
+  /** The number of running calls of `compact`. Their merges may be of any size, so `close` has to cancel them. */
+  requestedCompactions = 0
   /** Further passes that `close` continues. Each makes at most the given number of steps. */
   readonly passes: ((stepsMax: number) => Promise<void>)[] = []
   readonly #components: ShortRunContext
   readonly #openedMs = timers.monotonicMs()
+  #closingMs = 0
   #isFinishing = false
 
   constructor(components: ShortRunContext) {
@@ -53,6 +58,11 @@ export class ShortRun {
   get isFinishing(): boolean {
     const { scheduler, writer, health } = this.#components
     return this.#isFinishing && !scheduler.gaveUp && (writer.failure ?? health.refusal) === undefined
+  }
+
+  /** How much longer `close` waits for indexes and caches. */
+  get remainingMs(): number {
+    return this.isFinishing ? Math.max(0, this.#closingMs + waitMsMax - timers.monotonicMs()) : 0
   }
 
   /** The sequence after which each run has begun, including this one. Runs without writes are left out. */
@@ -76,7 +86,8 @@ export class ShortRun {
   /** Decides whether background work continues. It has to run in the turn in which the database begins to close. */
   beginClosing(): void {
     const { scheduler, skipsUnbuiltIndexes: isServed } = this.#components
-    const isShort = !isServed && timers.monotonicMs() - this.#openedMs < shortMsMax
+    this.#closingMs = timers.monotonicMs()
+    const isShort = !isServed && this.#closingMs - this.#openedMs < shortMsMax
     const hasPredecessor = (this.#starts.at(-1) ?? 0) > 0
     this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor
     // Work that fails is not repeated, and nothing waits for it.
@@ -94,9 +105,10 @@ export class ShortRun {
     const { writer, scheduler, idleMaintenance, orphanGc, spaces } = components
     await writer.drain()
     if (writer.counts.records === 0) return
-    if (spaces.hasAnyDerived) await IndexedSpace.idle(components)
+    if (spaces.hasAnyDerived) await IndexedSpace.finishAll(components).catch(noop)
     for (const pass of [(stepsMax: number) => orphanGc.finish(stepsMax), ...this.passes])
       await pass(passStepsMax).catch(noop)
+    if (this.requestedCompactions > 0) return
     // Compactions come last, because the passes make garbage.
     await writer.whenFree(() => freezeBeforeClose(components))
     const bytes = Math.min(Math.max(allowance.perByte * writer.counts.payloadBytes, allowance.least), allowance.most)

@@ -17,7 +17,11 @@ import type { Evictor } from './evictor.ts'
 import type { CacheStats } from './stats.ts'
 import type { CacheBounds, EvictionContext, EvictorOptions, Victim } from './types.ts'
 
-type SpaceCachesContext = EvictionContext & CollectionsContext & { addEvictor(options: EvictorOptions): Evictor }
+type SpaceCachesContext = EvictionContext &
+  CollectionsContext & {
+    readonly shortRun: { readonly remainingMs: number }
+    addEvictor(options: EvictorOptions): Evictor
+  }
 
 interface Removal {
   readonly keys: number
@@ -28,6 +32,12 @@ interface Removal {
 const closeMsMax = 1_000
 /** The number of victims in one decision, if any has sub-entries. Their deletion takes about a millisecond. */
 const collectionsAtOnce = 8
+
+async function settledWithin(ms: number, evictors: readonly Evictor[]): Promise<void> {
+  const settled = new WakeSignal()
+  void Promise.all(evictors.map((evictor) => evictor.settled())).then(() => settled.wake())
+  await sleep(keepAliveTimers, ms, settled)
+}
 
 export class SpaceCaches implements CacheBounds {
   readonly #context: SpaceCachesContext
@@ -78,11 +88,11 @@ export class SpaceCaches implements CacheBounds {
     const { writer, shortRun } = this.#context
     await writer.drain()?.catch(noop)
     if (writer.counts.records === 0) return
-    const settled = new WakeSignal()
-    void Promise.all([...this.#evictors.values()].map((evictor) => evictor.settled())).then(() => settled.wake())
-    await sleep(keepAliveTimers, closeMsMax, settled)
-    for (const evictor of this.#evictors.values())
-      if (shortRun.isFinishing && evictor.hasOutgrownBound) await evictor.settled()
+    const evictors = [...this.#evictors.values()]
+    await settledWithin(closeMsMax, evictors)
+    const { remainingMs } = shortRun
+    const outgrown = remainingMs > 0 ? evictors.filter((evictor) => evictor.hasOutgrownBound) : []
+    if (outgrown.length > 0) await settledWithin(remainingMs, outgrown)
   }
 
   #end(space: KnownSpace): void {

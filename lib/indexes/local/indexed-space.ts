@@ -89,9 +89,21 @@ export class IndexedSpace implements Derived {
     }
   }
 
-  /** Resolves when all builds and sweeps have ended. */
-  static async idle(context: IndexContext): Promise<void> {
-    for (const indexed of IndexedSpace.#all(context)) for (const live of indexed.#live.values()) await live.idle()
+  /** A short run is closing: waits until all builds and sweeps have ended, or have used up their time. */
+  static async finishAll(context: IndexContext): Promise<void> {
+    const all = IndexedSpace.#all(context).flatMap((indexed) => [...indexed.#live.values()])
+    for (const live of all) await live.idle()
+    if (!context.shortRun.isFinishing) return
+    for (const { isInterrupted, definition } of all) {
+      if (!isInterrupted) continue
+      // Only this format lets the next run continue the build (`#resumeBuild`).
+      if (definition.declaration !== undefined)
+        await context.installer.requireDataFormat(features.hashAndVectorIndexes.format)
+      else {
+        const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, or use an index by field.`
+        logWarning(context.settings, text)
+      }
+    }
   }
 
   /** The ids under which the indexes of a space store their entries. */

@@ -41,6 +41,8 @@ export class LiveIndex implements StoredIndex {
   isComplete = true
   /** Whether an earlier run has left the build. The close of a short run waits for such a build. */
   isInherited = false
+  /** Whether `close` has ended an inherited build. Writes still maintain the index, or the build could not continue. */
+  isInterrupted = false
   /** The error that has made the index unusable. The index is then neither maintained nor read. */
   failure: Error | undefined
   /** The error for an entry that the index has refused. The index is still maintained, but it is not read. */
@@ -72,7 +74,7 @@ export class LiveIndex implements StoredIndex {
     this.#runner = new StepRunner(context, space, () => {
       // Closing finishes all accepted writes, and so the builds for which they wait.
       const isAwaited = context.spaces.blocked.lastOf() !== undefined
-      if (!isAwaited && !(this.isInherited && context.shortRun.isFinishing)) context.checkOpen()
+      if (!isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()
       this.#checkMaintained()
     })
   }
@@ -197,8 +199,14 @@ export class LiveIndex implements StoredIndex {
     built.catch((error) => {
       if (built !== this.built || error === this.refusal) return
       if (retry?.mayPass(error) === true) this.#retry = retry
+      else if (this.#isInterruption(error)) this.isInterrupted = true
       else this.failure ??= toVarveError(error)
     })
+  }
+
+  #isInterruption(error: unknown): boolean {
+    const isClosing = this.store.context.isClosed && error instanceof VarveError && error.code === 'VARVE_CLOSED'
+    return isClosing && this.isInherited && this.failure === undefined
   }
 
   async #build(): Promise<void> {

@@ -43,7 +43,7 @@ export class IndexOrphanGc {
     this.#index = index
     this.#runner = new StepRunner(context, index.space, () => {
       const isWhole = this.#tasks[0] === wholeIndex
-      if (isWhole ? !context.shortRun.isFinishing : this.#closingEntries >= closingEntriesMax) context.checkOpen()
+      if (isWhole ? context.shortRun.remainingMs === 0 : this.#closingEntries >= closingEntriesMax) context.checkOpen()
       check()
     })
   }

@@ -38,7 +38,7 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
-  readonly shortRun: { readonly isFinishing: boolean }
+  readonly shortRun: { readonly isFinishing: boolean; readonly remainingMs: number }
   checkWritable(): void
   checkBackgroundWrite(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot

@@ -2,9 +2,13 @@
 import { createHash } from 'node:crypto'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import native from '#native'
+import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
 import { timers } from '../../../lib/base/timers.ts'
+import { CompactionRunner } from '../../../lib/engine/compaction/runner.ts'
+import { Evictor } from '../../../lib/eviction/evictor.ts'
 import { InitialScan } from '../../../lib/eviction/size-estimate.ts'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
+import { StepRunner } from '../../../lib/indexes/local/steps.ts'
 import { scratchInMemory } from '../../support/directory.ts'
 import { keyAt, keysFrom, subEntryBytes } from '../support/caches.ts'
 import { filesOf, Machine, machineTime, useMachineTime } from '../support/machine.ts'
@@ -171,6 +175,49 @@ describe('indexes', () => {
     expect(await recordsAfter(series, async (db) => expect(await declare(db).count()).toBe(count))).toBe(0)
   })
 
+  /** Lets each step of a build take 4 seconds while the database closes, so that one close has time for eight. */
+  function slowDownSteps(): void {
+    const [{ monotonicMs }, { write }] = [timers, StepRunner.prototype]
+    let addedMs = 0
+    vi.spyOn(timers, 'monotonicMs').mockImplementation(() => monotonicMs() + addedMs)
+    vi.spyOn(StepRunner.prototype, 'write').mockImplementation(async function (this: StepRunner, ...all) {
+      const result = await write.apply(this, all)
+      if (this.store.context.isClosed) addedMs += 4000
+      return result
+    })
+  }
+
+  async function isBuiltByRun(series: Series, declare: (typeof declarations)['field' | 'function']): Promise<boolean> {
+    let isBuilt = false
+    await series.run((db) => {
+      declare(db).ready.then(
+        () => (isBuilt = true),
+        () => undefined
+      )
+      db.putSync('visit', '1')
+    })
+    return isBuilt
+  }
+
+  test('a long build by field is spread over several closes', async () => {
+    const series = new Series()
+    await series.run(fill)
+    slowDownSteps()
+    let runs = 1
+    while (!(await isBuiltByRun(series, declarations.field))) expect(++runs).toBeLessThan(40)
+    expect(runs).toBeGreaterThan(2)
+    expect(await recordsAfter(series, async (db) => expect(await declarations.field(db).count()).toBe(count))).toBe(0)
+  })
+
+  test('close gives up a long build by function, and warns', async () => {
+    const logger = { warn: vi.fn(), error: vi.fn() }
+    const series = new Series({ logger })
+    await series.run(fill)
+    slowDownSteps()
+    for (let run = 0; run < 2; run++) expect(await isBuiltByRun(series, declarations.function)).toBe(false)
+    expect(logger.warn.mock.calls).toEqual([[expect.stringContaining("index 'key' takes longer than close waits")]])
+  })
+
   test('a run ends the sweep that a kill has left', async () => {
     const series = new Series()
     await series.run((db) => fill(db).then(() => declarations.field(db).ready))
@@ -223,4 +270,42 @@ test('runs keep a cache near its bound although its keys take more than a second
     await series.run((db) => db.space('cache', { maxBytes }).batchSync(fresh))
   }
   await series.run((db) => expect([...db.space('cache').keys()].length * 2000).toBeLessThan(3 * maxBytes))
+})
+
+test('close does not wait for a cache whose keys take an hour to read', async () => {
+  const series = new Series()
+  const write = (db: Database) => db.space('cache', { maxBytes: 256 << 10 }).batchSync(rows(4 * MiB))
+  await series.run(write)
+  const { step } = InitialScan.prototype
+  let steps = 0
+  vi.spyOn(InitialScan.prototype, 'step').mockImplementation(async function (this: InitialScan) {
+    await new Promise((resolve) => machineTime().after(1000, () => resolve(undefined)))
+    return ++steps < 3600 ? undefined : step.call(this)
+  })
+  vi.spyOn(Evictor.prototype, 'hasOutgrownBound', 'get').mockReturnValue(true)
+  await series.run(write)
+  expect(steps).toBeGreaterThan(10)
+  expect(steps).toBeLessThan(60)
+})
+
+test('close cancels a requested compaction for which idle maintenance waits', async () => {
+  const series = new Series()
+  await series.run((db) => db.batch(rows(6 * MiB)))
+  const { close } = CompactionRunner.prototype
+  const cancelled = new WakeSignal()
+  const run = vi.spyOn(CompactionRunner.prototype, 'run')
+  vi.spyOn(CompactionRunner.prototype, 'close').mockImplementation(function (this: CompactionRunner) {
+    cancelled.wake()
+    close.call(this)
+  })
+  let end: unknown
+  await series.run(async (db) => {
+    await writeOnce(db)
+    run.mockImplementation(function* () {
+      end = yield sleep(timers, 3_600_000, cancelled)
+    })
+    db.compact().catch(() => undefined)
+    await new Promise((resolve) => machineTime().after(20_000, () => resolve(undefined)))
+  })
+  expect(end).toBe('interrupted')
 })
