@@ -62,16 +62,43 @@ export class ExpiryLogger {
     }
   }
 
-  async #follow(): Promise<never> {
+  /** A short run is closing, which has ended `run`: makes the steps that are due. */
+  async finish(stepsMax: number): Promise<void> {
     const store = this.#store
-    const { time, turn } = store.context
-    const position = Number(store.entryNow(systemSpace, positionKey)?.value.toString() ?? 0)
+    const { time, turn, writer } = store.context
+    writer.drainSync()
+    const { position, start, lacksPuts } = this.#progress()
+    if (lacksPuts) return
+    const cursor = new Cursor(this.#history, Math.max(position, start))
+    try {
+      for (let left = stepsMax; left > 0; left--) {
+        writer.drainSync()
+        const due = store.pageNow({ space: systemSpace, span: dueSpan(time.now()) }, stepEntries)
+        if (due.length === 0 && cursor.isAtEnd) return
+        await Promise.all(this.#step(cursor, due))
+        await turn.spend(stepEntries)
+      }
+    } finally {
+      cursor.close()
+    }
+  }
+
+  /** `position`: how far the schedule has followed the log, which begins after `start`. */
+  #progress(): { position: number; start: number; lacksPuts: boolean } {
+    const position = Number(this.#store.entryNow(systemSpace, positionKey)?.value.toString() ?? 0)
     const { start, lineage } = this.#history
     // A restored history begins before the skipped sequences.
     const isCopy = Math.max(start, lineage.fork?.sequence ?? 0) - position >= gapMin
+    return { position, start, lacksPuts: isCopy && start > position }
+  }
+
+  async #follow(): Promise<never> {
+    const store = this.#store
+    const { time, turn } = store.context
+    const { position, start, lacksPuts } = this.#progress()
     const cursor = new Cursor(this.#history, Math.max(position, start))
     try {
-      if (isCopy && start > position) await this.#noteEntries(position, start)
+      if (lacksPuts) await this.#noteEntries(position, start)
       for (;;) {
         const nowMs = time.now()
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)

@@ -17,7 +17,11 @@ import type { Evictor } from './evictor.ts'
 import type { CacheStats } from './stats.ts'
 import type { CacheBounds, EvictionContext, EvictorOptions, Victim } from './types.ts'
 
-type SpaceCachesContext = EvictionContext & CollectionsContext & { addEvictor(options: EvictorOptions): Evictor }
+type SpaceCachesContext = EvictionContext &
+  CollectionsContext & {
+    readonly shortRun: { readonly remainingMs: number }
+    addEvictor(options: EvictorOptions): Evictor
+  }
 
 interface Removal {
   readonly keys: number
@@ -28,6 +32,12 @@ interface Removal {
 const closeMsMax = 1_000
 /** The number of victims in one decision, if any has sub-entries. Their deletion takes about a millisecond. */
 const collectionsAtOnce = 8
+
+async function settledWithin(ms: number, evictors: readonly Evictor[]): Promise<void> {
+  const settled = new WakeSignal()
+  void Promise.all(evictors.map((evictor) => evictor.settled())).then(() => settled.wake())
+  await sleep(keepAliveTimers, ms, settled)
+}
 
 export class SpaceCaches implements CacheBounds {
   readonly #context: SpaceCachesContext
@@ -70,14 +80,19 @@ export class SpaceCaches implements CacheBounds {
     }))
   }
 
-  /** Waits up to `closeMsMax` for the evictors to finish. Otherwise a short-lived process would never evict. */
+  /**
+   * Waits up to `closeMsMax` for the evictors to finish. Otherwise a short-lived process would never evict. A short run
+   * waits longer for a cache that has outgrown its bound, because each run has to read all of its keys first.
+   */
   async close(): Promise<void> {
-    const { writer } = this.#context
+    const { writer, shortRun } = this.#context
     await writer.drain()?.catch(noop)
     if (writer.counts.records === 0) return
-    const settled = new WakeSignal()
-    void Promise.all([...this.#evictors.values()].map((evictor) => evictor.settled())).then(() => settled.wake())
-    await sleep(keepAliveTimers, closeMsMax, settled)
+    const evictors = [...this.#evictors.values()]
+    await settledWithin(closeMsMax, evictors)
+    const { remainingMs } = shortRun
+    const outgrown = remainingMs > 0 ? evictors.filter((evictor) => evictor.hasOutgrownBound) : []
+    if (outgrown.length > 0) await settledWithin(remainingMs, outgrown)
   }
 
   #end(space: KnownSpace): void {

@@ -89,6 +89,23 @@ export class IndexedSpace implements Derived {
     }
   }
 
+  /** A short run is closing: waits until all builds and sweeps have ended, or have used up their time. */
+  static async finishAll(context: IndexContext): Promise<void> {
+    const all = IndexedSpace.#all(context).flatMap((indexed) => [...indexed.#live.values()])
+    for (const live of all) await live.idle()
+    if (!context.shortRun.isFinishing) return
+    for (const { isInterrupted, definition } of all) {
+      if (!isInterrupted) continue
+      // Only this format lets the next run continue the build (`#resumeBuild`).
+      if (definition.declaration !== undefined)
+        await context.installer.requireDataFormat(features.hashAndVectorIndexes.format)
+      else {
+        const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, or use an index by field.`
+        logWarning(context.settings, text)
+      }
+    }
+  }
+
   /** The ids under which the indexes of a space store their entries. */
   static idsOfIndexes(context: IndexContext, spaceId: number): number[] {
     const indexed = IndexedSpace.#all(context).find(({ space }) => space.id === spaceId)
@@ -248,8 +265,11 @@ export class IndexedSpace implements Derived {
       return known
     }
     store.context.writer.drainSync()
-    if (!hasMark(store, record.id, 'complete'))
-      return this.#resumeBuild(record.id, definition) ?? this.#create(definition, 'it lacks entries')
+    if (!hasMark(store, record.id, 'complete')) {
+      const inherited = this.#resumeBuild(record.id, definition) ?? this.#create(definition, 'it lacks entries')
+      inherited.isInherited = true
+      return inherited
+    }
     const live = new LiveIndex(store, space, record, definition)
     if (!agreesWithIndex(live, hasMark(store, record.id, 'swept'))) return this.#create(definition, disagrees)
     live.resume()

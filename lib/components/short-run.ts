@@ -1,0 +1,118 @@
+// ShortRun: makes a series of short runs finish the background work that each of them would only begin and cancel.
+//
+// A *run* lasts from `open` to `close` or to the end of the process. Only runs that write wait for anything:
+//
+// - The close of a short run does what an idle database would do. A first run leaves that to the second.
+// - A run without a close cannot do so. So the first write waits if earlier runs have left flushes or compactions.
+//
+// Compactions get an allowance that follows from the writes of the run, and passes get a number of steps. Builds and
+// sweeps of indexes, and the scan of a cache, may have to start over in each run, so they get a generous time instead.
+
+import native from '#native'
+import { noop } from '../base/empty.ts'
+import { timers } from '../base/timers.ts'
+import type { OrphanGc } from '../collections/calls/orphan-gc.ts'
+import type { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
+import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import type { IndexContext } from '../indexes/local/store.ts'
+import type { Recovered } from './recovery.ts'
+import { freezeBeforeClose, type ShrinkingContext } from './shrinking.ts'
+
+type ShortRunContext = IndexContext &
+  ShrinkingContext & {
+    readonly recovered: Recovered
+    readonly idleMaintenance: IdleMaintenance
+    readonly orphanGc: OrphanGc
+  }
+
+/** A longer run has had the time for what it has inherited. */
+const shortMsMax = 60_000
+/** The time that one close gives to indexes and caches. */
+const waitMsMax = 30_000
+/** The bytes that compactions may read, for each byte that the run has written, and in all. */
+const allowance = { perByte: 16, least: 64 << 20, most: 1 << 30 } as const
+/** The most steps of one pass. A step takes a few milliseconds. */
+const passStepsMax = 1_000
+/** Work is overdue if level 0 and the log have the writes of so many earlier runs. One crash does not cause that. */
+const overdueRuns = 2
+
+export class ShortRun {
+  /** Whether the program has called a write. Background work does not count. */
+  hasWritten = false
+  /** Is set if another process continues the work. */
+  hasSuccessor = false
+  /** The number of running calls of `compact`. Their merges may be of any size, so `close` has to cancel them. */
+  requestedCompactions = 0
+  /** Further passes that `close` continues. Each makes at most the given number of steps. */
+  readonly passes: ((stepsMax: number) => Promise<void>)[] = []
+  readonly #components: ShortRunContext
+  readonly #openedMs = timers.monotonicMs()
+  #closingMs = 0
+  #isFinishing = false
+
+  constructor(components: ShortRunContext) {
+    this.#components = components
+  }
+
+  /** Whether background work continues although the database is closing. */
+  get isFinishing(): boolean {
+    const { scheduler, writer, health } = this.#components
+    return this.#isFinishing && !scheduler.gaveUp && (writer.failure ?? health.refusal) === undefined
+  }
+
+  /** How much longer `close` waits for indexes and caches. */
+  get remainingMs(): number {
+    return this.isFinishing ? Math.max(0, this.#closingMs + waitMsMax - timers.monotonicMs()) : 0
+  }
+
+  /** The sequence after which each run has begun, including this one. Runs without writes are left out. */
+  get #starts(): number[] {
+    const { manifest, version } = this.#components.recovered
+    const isOwner = manifest !== undefined && version.member === undefined
+    return isOwner ? (version.lineage?.sessions ?? []).map(([, after]) => after) : []
+  }
+
+  /** Lets the first writers wait if work is overdue. It has to precede all writes. */
+  begin(): void {
+    const { tree, scheduler, writer } = this.#components
+    const { levels, flushed } = tree.version
+    const merged = Math.min(flushed.sequence, ...(levels[0] ?? []).map(({ sequenceFirst }) => sequenceFirst - 1))
+    const ends = this.#starts.slice(1)
+    if (ends.filter((end) => end > merged).length < overdueRuns) return
+    if (scheduler.hasWork || native.memtableStats(tree.memtable).bytes >= tree.memtableSize.bytes)
+      writer.backpressure.overdueBytes = allowance.most
+  }
+
+  /** Decides whether background work continues. It has to run in the turn in which the database begins to close. */
+  beginClosing(): void {
+    const { scheduler, skipsUnbuiltIndexes: isServed } = this.#components
+    this.#closingMs = timers.monotonicMs()
+    const isShort = !isServed && this.#closingMs - this.#openedMs < shortMsMax
+    const hasPredecessor = (this.#starts.at(-1) ?? 0) > 0
+    this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor
+    // Work that fails is not repeated, and nothing waits for it.
+    if (this.#isFinishing) scheduler.end()
+  }
+
+  /** Never rejects: the next run tries again what has failed. */
+  async finish(): Promise<void> {
+    if (this.isFinishing) await this.#finish().catch(noop)
+    this.#isFinishing = false
+  }
+
+  async #finish(): Promise<void> {
+    const components = this.#components
+    const { writer, scheduler, idleMaintenance, orphanGc, spaces } = components
+    await writer.drain()
+    if (writer.counts.records === 0) return
+    if (spaces.hasAnyDerived) await IndexedSpace.finishAll(components).catch(noop)
+    for (const pass of [(stepsMax: number) => orphanGc.finish(stepsMax), ...this.passes])
+      await pass(passStepsMax).catch(noop)
+    if (this.requestedCompactions > 0) return
+    // Compactions come last, because the passes make garbage.
+    await writer.whenFree(() => freezeBeforeClose(components))
+    const bytes = Math.min(Math.max(allowance.perByte * writer.counts.payloadBytes, allowance.least), allowance.most)
+    const isAllowed = scheduler.allowance(bytes)
+    await idleMaintenance.finish(() => this.isFinishing && isAllowed())
+  }
+}
