@@ -426,6 +426,25 @@ describe('failures', () => {
     expect([thrownBy(() => db.delSync('a')).code, db.health]).toEqual(['VARVE_POISONED', 'poisoned'])
   })
 
+  test.each([false, true])('a loop loses no write if a step of a flush fails (for ever: %s)', async (forever) => {
+    const long = value.repeat(20)
+    let failures = 0
+    for (let atCall = 1; atCall < 400; atCall += 41) {
+      const { machine, db } = await onMachine({ memtableBytes, durability: 'sync', compression: 'none' })
+      db.on('background-error', () => failures++)
+      native.memoryFaults(machine.fs, { atCall, forever })
+      const stored: string[] = []
+      try {
+        for (let i = 0; i < 30; stored.push(keyAt(i++))) db.putSync(keyAt(i), long)
+      } catch (error) {
+        expect((error as VarveError).code).toMatch(/^VARVE_(POISONED|IO_ERROR|WOULD_BLOCK)$/)
+      }
+      native.memoryFaults(machine.fs, null)
+      expect((await keysAfterPowerCut(machine, db)).slice(0, stored.length)).toEqual(stored)
+    }
+    expect(failures).toBeGreaterThan(0)
+  })
+
   test('a member of a cluster refuses them', async () => {
     const machine = await started()
     const member = await enter(machine)
