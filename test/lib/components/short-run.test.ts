@@ -210,7 +210,7 @@ describe('indexes', () => {
   })
 
   test('close gives up a long build by function, and warns', async () => {
-    const logger = { warn: vi.fn(), error: vi.fn() }
+    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
     const series = new Series({ logger })
     await series.run(fill)
     slowDownSteps()
