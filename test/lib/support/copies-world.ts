@@ -6,6 +6,7 @@ import { openIn } from '../../../lib/database/open.ts'
 import { outcome } from '../../../lib/disk/jobs.ts'
 import { type OpenOptions, VarveError } from '../../../lib/index.ts'
 import { layoutAt } from '../../support/layouts.ts'
+import { closeAsItIs } from './databases.ts'
 import { type Files, filesOf, Machine, machineWith } from './machine.ts'
 
 export const options: OpenOptions = { memtableBytes: 16 << 10, tableBytes: 32 << 10, blockCacheBytes: 0 }
@@ -24,13 +25,13 @@ export async function smallDatabase(seed: number): Promise<{ files: Files; entri
   for (let round = 0; round < 3; round++) {
     for (let i = round; i < 60; i += 1 + round) void db.put(`key${i}`, `${round} ${'v'.repeat(2 * i)}`)
     await machine.run(db.flush())
-    await machine.run(db.close())
+    await machine.run(closeAsItIs(db))
     db = await openAt(machine, '/data', layoutAt(round + 1))
   }
   expect(db.stats().values.files).toBe(3)
   await machine.run(db.put('last', 'in the log', { sync: true }))
   const entries = await machine.run(db.iterator().all())
-  await machine.run(db.close())
+  await machine.run(closeAsItIs(db))
   const files = await filesOf(machine)
   machine.release()
   return { files, entries }

@@ -1,7 +1,7 @@
 // Databases for tests, in temporary directories or on an in-memory file system that can fail and crash.
 
 import native from '#native'
-import type { Database } from '../../../lib/database/database.ts'
+import { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
 import { open, VarveError } from '../../../lib/index.ts'
 import type { OpenOptions } from '../../../lib/options/options.ts'
@@ -51,4 +51,10 @@ export function idsOf(db: { describe(): string }): Map<string, number> {
   return new Map(
     [...line.matchAll(/(\d+) ("(?:[^"\\]|\\.)*")/g)].map((match) => [JSON.parse(match[2] as string), Number(match[1])])
   )
+}
+
+/** Closes without the compactions of a short run, so that the files stay as the test has made them. */
+export function closeAsItIs(db: Database): Promise<void> {
+  Database.componentsOf(db).shortRun.hasSuccessor = true
+  return db.close()
 }

@@ -84,7 +84,8 @@ test('the database of a member has the settings of that of a single server', asy
   const settingsOf = async (isMember: boolean) =>
     whileServing(await configured(isMember), ({ served }) => {
       const { components } = served.database as unknown as { components: Components }
-      const { given: _, durability: __, archive, ...settings } = components.settings
+      // Only a single server listens for 'time-ahead', because a cluster keeps expiring.
+      const { given: _, durability: __, events: ___, archive, ...settings } = components.settings
       return { ...settings, archive: { ...archive, url: undefined, onProgress: undefined } }
     })
   const member = await settingsOf(true)

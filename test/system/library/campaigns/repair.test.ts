@@ -6,7 +6,7 @@ import type { Database } from '../../../../lib/database/database.ts'
 import { parseName } from '../../../../lib/disk/files.ts'
 import type { Lost, OpenOptions, Repair } from '../../../../lib/index.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
-import { lineOf } from '../../../lib/support/databases.ts'
+import { closeAsItIs, lineOf } from '../../../lib/support/databases.ts'
 import {
   directory,
   type Files,
@@ -74,7 +74,7 @@ async function write(machine: Machine): Promise<Database> {
     if (round === 0) await machine.run(db.compact())
     else await machine.run(db.flush())
     await machine.run(db.drain())
-    await machine.run(db.close())
+    await machine.run(closeAsItIs(db))
     db = await machine.run(machine.open({ ...options, ...layoutAt(round) }))
   }
   for (let i = 0; i < 60; i++) {
@@ -91,7 +91,7 @@ beforeAll(async () => {
   const machine = new Machine(seedOf('repair'))
   const db = await write(machine)
   live = await filesOf(machine)
-  await machine.run(db.close())
+  await machine.run(closeAsItIs(db))
   files = await filesOf(machine)
   machine.release()
 })
