@@ -23,6 +23,7 @@ export const errorCodes = {
   VARVE_CLOSED: 'The database, snapshot or iterator was closed, or the space dropped.',
   VARVE_TOO_LARGE: 'A key, value or batch is over its limit, or a value does not fit into the given buffer.',
   VARVE_CONFLICT: 'A transaction conflicted with other writes more often than it may be retried.',
+  VARVE_SELF_CONFLICT: 'The function of a transaction keeps writing through the database what it reads.',
   VARVE_TRANSACTION_TOO_LARGE: 'A transaction read more entries than it may.',
   VARVE_DUPLICATE_KEY: 'Two entries would have the same key in a unique index.',
   VARVE_WRONG_TYPE: 'The key holds another type than the call works on.',
@@ -48,6 +49,7 @@ export interface ErrorDetails {
   readonly sequence?: number
   readonly valueBytes?: number
   readonly key?: 'storage' | 'bucket' | undefined
+  readonly index?: string | undefined
 }
 
 /**
@@ -64,6 +66,8 @@ export class VarveError extends Error {
   declare readonly valueBytes?: number
   /** Only with VARVE_ENCRYPTION_KEY: whether it concerns the key of the database or that of a bucket. */
   declare readonly key?: 'storage' | 'bucket'
+  /** Only with VARVE_DUPLICATE_KEY: the name of the unique index. */
+  declare readonly index?: string
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -73,6 +77,7 @@ export class VarveError extends Error {
     this.offset = details.offset
     if (details.sequence !== undefined) this.sequence = details.sequence
     if (details.valueBytes !== undefined) this.valueBytes = details.valueBytes
+    if (details.index !== undefined) this.index = details.index
     if (code === 'VARVE_ENCRYPTION_KEY') this.key = details.key ?? 'storage'
   }
 }

@@ -9,6 +9,7 @@ import type { DataFormat } from '../base/data-format.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
 import { checkOptions, warnOfIgnored } from '../base/known-options.ts'
+import { readSelection } from '../base/selection.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType } from '../bytes/codec.ts'
 import {
@@ -20,6 +21,7 @@ import {
   type KeyOf,
   type OptionsFor,
   type ValueEncoding,
+  type ValueEncodingFor,
   type ValueOf
 } from '../bytes/encodings.ts'
 import { closeComponents } from '../components/closing.ts'
@@ -29,12 +31,21 @@ import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
+import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { compressionOf } from '../options/options.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
+import { ofSpace } from './parameters.ts'
 import { Space } from './space.ts'
-import { batchOptions, type SpaceOptions } from './space-options.ts'
+import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
+
+/**
+ * What the function of `db.transaction` gets. If the values are `unknown`, it also fits a parameter `tx: Transaction`.
+ * It is not exported, because the declarations of a program would then have to import it from this file.
+ */
+type TransactionOf<Key, Value> = Transaction<Key, Value> &
+  (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
 
 /**
  * An open database, returned by `open`.
@@ -76,6 +87,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     name: string,
     options?: CallEncodings<AskedKey, AskedValue> & SpaceOptions
   ): Space<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
+  /** Returns the key space with this name, with an explicit type of values: `db.space<User>('users', { valueEncoding: 'json' })`. */
+  space<ItsValue>(
+    name: string,
+    ...options: OptionsFor<ValueEncodingFor<ItsValue, Value> & SpaceOptions>
+  ): Space<Key, ItsValue>
   /**
    * Returns the key space with this name, with explicit types of keys and values:
    * `db.space<string, User>('users', { valueEncoding: 'json' })`.
@@ -124,6 +140,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
+    this.components.spaces.blocked.gate?.force()
     return new StoredSource(this.components, options)
   }
 
@@ -228,6 +245,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** The names of all existing spaces, sorted by their bytes. The default space has no name and is not included. */
   spaces(): string[] {
     this.components.checkOpen()
+    this.components.spaces.settle()
     return this.components.spaces.names()
   }
 
@@ -235,9 +253,9 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Removes a space and all of its entries in one atomic write. Does nothing if the space does not exist. Existing
    * `Space` objects for it refuse all calls with VARVE_CLOSED afterwards. Open iterators still return its entries.
    */
-  async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
+  async dropSpace(name: string, options?: { readonly sync?: boolean }, ...further: []): Promise<void> {
     this.components.checkWritable()
-    warnOfIgnored('dropSpace', options, batchOptions)
+    readSelection(ofSpace.dropSpace, options, further)
     const dropped = this.components.admin.dropSpace(name, options?.sync === true)
     this.components.usedCaches?.noteDrop(name, dropped)
     await dropped
@@ -248,6 +266,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * compaction keeps all entries that the snapshot can see.
    */
   snapshot(): Snapshot {
+    this.components.spaces.blocked.gate?.force()
     return this.components.snapshot(this.snapshot)
   }
 
@@ -299,7 +318,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * together, or none if it throws. The function reads from a snapshot and sees its own writes. If another write
    * changes an entry or range that it has read, the function runs again. So it should have no other side effects.
    *
-   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
+   * @throws VarveError: VARVE_CONFLICT (only where `retries` is given), VARVE_SELF_CONFLICT (if the function keeps
+   *   writing through the database what it reads through the transaction), VARVE_TRANSACTION_TOO_LARGE, VARVE_CLOSED (also
    *   if the database is closed while the function runs)
    * @example
    * await db.transaction(async (tx) => {
@@ -308,7 +328,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * })
    */
   async transaction<Result>(
-    work: (transaction: Transaction<Key, Value>) => Promise<Result> | Result,
+    work: (transaction: TransactionOf<Key, Value>) => Promise<Result> | Result,
     options: TransactionOptions = {}
   ): Promise<Result> {
     this.components.checkWritable()
@@ -317,7 +337,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     checkRetries(options.retries)
     const { components } = this
     return components.transactions.run((attempt) => {
-      const result = work(new Transaction<Key, Value>(components, attempt, this))
+      const result = work(new Transaction<Key, Value>(components, attempt, this) as TransactionOf<Key, Value>)
       return unlessInterrupted(Promise.resolve(result), components.byClosing)
     }, options)
   }
@@ -363,6 +383,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
+    const { logger } = this.components.settings
+    warnOfUnsetKey(options, 'encryptionKey', `this backup of ${this.path} has no key of its own`, logger)
     return this.components.admin.copy((source) => backup(source, dest, options))
   }
 
@@ -370,7 +392,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Uploads at once, and resolves when all earlier writes can be restored from the archive. It looks for lost objects,
    * and waits for the base backup that replaces them. If it rejects, the upload is still repeated in the background.
    *
-   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT,
+   * VARVE_ENCRYPTION_KEY
    */
   flushArchive(): Promise<void> {
     return this.components.admin.flushArchive()
@@ -380,7 +403,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Makes a base backup in the archive at once, and resolves when it can be restored. `incremental: false` uploads all
    * tables again, which replaces those that `verifyBackup` has found damaged.
    *
-   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT,
+   * VARVE_ENCRYPTION_KEY
    */
   async backupToArchive(options: Pick<BackupOptions, 'incremental'> = {}): Promise<Backup> {
     checkOptions('backupToArchive', options, ['incremental'])

@@ -4,6 +4,7 @@
 import native from '#native'
 import { noop } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
+import { warnIfUnheard } from '../base/events.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
 import { startArchiver } from '../components/archiving.ts'
@@ -15,10 +16,14 @@ import { shrinkAtOpen } from '../components/shrinking.ts'
 import { checkPath } from '../disk/directory.ts'
 import { Disk } from '../disk/fs.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
-import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import { aheadMsMax } from '../engine/log/time.ts'
+import { IndexedSpace, logWarning } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
+import { warnOfKeysAtOpen } from '../options/key-warnings.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
+import { flag } from '../options/values.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
+import { type Opens, threadOpens } from '../sharing/processes/thread-opens.ts'
 import { openLiveReader } from '../sharing/readers/live-reader.ts'
 import { sharedName } from '../sharing/rpc/messages.ts'
 import { openAttachedThread } from '../sharing/threads/attached-thread.ts'
@@ -37,6 +42,11 @@ export interface TemporaryOptions<
   readonly temporary: true
 }
 
+interface NotTemporary {
+  /** Must not be true, because a temporary database has no path. */
+  readonly temporary?: boolean | undefined
+}
+
 /**
  * Creates a database in a temporary directory, for example for a test.
  *
@@ -47,6 +57,10 @@ export interface TemporaryOptions<
 export function open<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
   options: TemporaryOptions<AskedKey, AskedValue>
 ): Promise<Database<KeyOf<AskedKey, string>, ValueOf<AskedValue, string>>>
+/** Creates a database in a temporary directory, with an explicit type of values. */
+export function open<Value>(
+  options: Omit<TemporaryOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<string, Value>
+): Promise<Database<string, Value>>
 /** Creates a database in a temporary directory, with explicit types of keys and values. */
 export function open<Key, Value>(
   options: Omit<TemporaryOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>
@@ -63,15 +77,22 @@ export function open<Key, Value>(
  */
 export function open<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
   path: string,
-  options?: OpenOptions<AskedKey, AskedValue>
+  options?: OpenOptions<AskedKey, AskedValue> & NotTemporary
 ): Promise<Database<KeyOf<AskedKey, string>, ValueOf<AskedValue, string>>>
+/** Opens the database in a directory, with an explicit type of values: `open<User>('./data', { valueEncoding: 'json' })`. */
+export function open<Value>(
+  path: string,
+  ...options: OptionsFor<
+    Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<string, Value>
+  >
+): Promise<Database<string, Value>>
 /**
  * Opens the database in a directory, with explicit types of keys and values:
  * `open<string, User>('./data', { valueEncoding: 'json' })`.
  */
 export function open<Key, Value>(
   path: string,
-  ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>>
+  ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
 export async function open(
   path: string | TemporaryOptions,
@@ -79,15 +100,44 @@ export async function open(
 ): Promise<Database<unknown, unknown>> {
   if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
   checkPath('open', path)
-  if (Object.hasOwn(options ?? {}, 'temporary')) throw invalid(temporaryUsage)
-  if (options?.shared === true) return openShared(path, options, false)
+  if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
+  if (path === ':memory:') logWarning({ logger: options?.logger }, memoryAdvice)
+  warnOfKeysAtOpen(path, options)
+  if (options?.shared === true) return withTimeChecked(await openShared(path, options, false))
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)
-  return new Database<unknown, unknown>(components)
+  return withTimeChecked(new Database<unknown, unknown>(components))
+}
+
+// The owner has told an attached thread's program, and a cluster keeps expiring while its time is ahead.
+async function withTimeChecked(database: Database<unknown, unknown>): Promise<Database<unknown, unknown>> {
+  const components = Database.componentsOf(database)
+  const { time, settings, tree, directory } = components
+  if (settings.given.attach === true || tree.version.member !== undefined) return database
+  await closingOnError(components, async () => {
+    const timeMs = time.now()
+    const aheadMs = timeMs - Math.floor(settings.clock())
+    if (!(aheadMs > aheadMsMax)) return
+    const message =
+      `The time of ${directory} is ${Math.round(aheadMs / 1000)} s ahead of the clock, and stands still until ${new Date(timeMs).toJSON()}. ` +
+      'Until then no ttl runs out, and an entry with an earlier expiry is gone at once. If the clock is wrong, correct it. ' +
+      'If it was wrong in an earlier run, close the database, and call resetTime(path) or run "varve reset-time".'
+    warnIfUnheard(components, 'time-ahead', { aheadMs, message })
+    components.emit('time-ahead', { aheadMs, message })
+  })
+  return database
 }
 
 const temporaryUsage =
   'A temporary database has no path. Call open({ temporary: true }), with all options in that object.'
+
+const memoryAdvice =
+  "':memory:' is the name of a directory here, whose data stays on disk. For a database that close removes, call open({ temporary: true })."
+
+function withoutTemporary({ temporary, ...options }: OpenOptions & NotTemporary = {}): OpenOptions {
+  if (flag('temporary', temporary, false)) throw invalid(temporaryUsage)
+  return options
+}
 
 async function openTemporary(
   { temporary: _, ...options }: TemporaryOptions,
@@ -116,12 +166,13 @@ async function openTemporary(
 export async function openShared<Key, Value>(
   path: string,
   options: OpenOptions,
-  isGuest: boolean
+  isGuest: boolean,
+  opens: Opens = threadOpens()
 ): Promise<Database<Key, Value>> {
   checkPath('open', path)
   const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
   return new Database<Key, Value>(
-    await openSharingProcess(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
+    await openSharingProcess(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest, opens })
   )
 }
 
@@ -186,10 +237,11 @@ export async function openComponents(
     }
   }
   if (components.settings.logExpiries && components.recovered.manifest !== undefined && role === 'standalone') {
-    await closingOnError(
-      components,
-      async () => void new ExpiryLogger(components.history, new IndexStore(components)).run()
-    )
+    await closingOnError(components, async () => {
+      const logger = new ExpiryLogger(components.history, new IndexStore(components))
+      components.shortRun.passes.push((stepsMax) => logger.finish(stepsMax))
+      void logger.run()
+    })
   }
   return components
 }

@@ -1,8 +1,7 @@
 // Option and result types of the calls of a space, and the names of the options of its writes.
 
-import { type OperationOptions, rangeNames } from '../base/known-options.ts'
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
-import type { Input } from '../bytes/input.ts'
+import type { RangeKey } from '../bytes/input.ts'
 import type { RangeOptions } from '../engine/read/bounds.ts'
 import type { CollectionsOption } from '../engine/read/iterator.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
@@ -124,7 +123,7 @@ export type QueryIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValu
 
 /** The options of a count that may have the conditions of a query. */
 export type CountIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValue extends ValueEncoding> = CountOptions<
-  Input<KeyOf<AskedKey, Key>>,
+  RangeKey<KeyOf<AskedKey, Key>>,
   AskedKey
 > &
   Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & { readonly valueEncoding?: AskedValue }
@@ -139,11 +138,3 @@ export const batchOptions: readonly string[] = ['sync']
 export const writeOptions: readonly string[] = ['sync', ...encodingOptions]
 /** @internal */
 export const putOptions: readonly string[] = ['sync', ...entryOptions]
-/** @internal */
-export const clearOptions: readonly string[] = [...rangeNames, 'limit', 'reverse', ...writeOptions]
-/** @internal */
-export const operationOptions: OperationOptions = {
-  put: ['space', ...entryOptions],
-  del: ['space', ...encodingOptions],
-  deleteRange: ['space', ...encodingOptions]
-}

@@ -1,9 +1,10 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 
 import { Command, CommanderError } from 'commander'
+import { withoutCredentials } from '../../lib/internal/base.ts'
 import { version } from '../base/config/version.ts'
 import { withAdvice, withOwnCommandName } from './habits.ts'
-import { addKeyFlag, takeKeyFlags } from './local/storage-key.ts'
+import { addKeyFlag, takeKeyFlags, warnOfUnusedKey } from './local/storage-key.ts'
 import { exitCodes, isExit } from './terminal/exit.ts'
 import { withHelpSpeltOut } from './terminal/help-flags.ts'
 import { withFlagsLast } from './terminal/leading-flags.ts'
@@ -56,6 +57,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     inspect: async () => (await import('./inspect.ts')).inspectCommand(),
     compact: async () => (await import('./compact.ts')).compactCommand(),
     repair: async () => (await import('./repair.ts')).repairCommand(),
+    'reset-time': async () => (await import('./reset-time.ts')).resetTimeCommand(),
     encrypt: async () => (await import('./encryption.ts')).encryptCommand(),
     rekey: async () => (await import('./encryption.ts')).rekeyCommand(),
     decrypt: async () => (await import('./encryption.ts')).decryptCommand()
@@ -80,6 +82,7 @@ export async function createProgram(name = ''): Promise<Command> {
     .addHelpText('after', examples('varve serve', 'varve set hello world', 'varve get hello') + exitCodesHelp)
     .hook('preAction', (_, command) => refuseUrls(command))
     .hook('preAction', (_, command) => takeKeyFlags(command))
+    .hook('postAction', () => warnOfUnusedKey())
   for (const [heading, commands] of Object.entries(groups)) {
     for (const [each, create] of Object.entries(commands))
       if (!isAlone || each === name) program.addCommand((await create()).helpGroup(heading))
@@ -109,7 +112,7 @@ export async function runProgram(argv: readonly string[]): Promise<number> {
     // commander has already printed the message.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.done : exitCodes.usage
     if (!isExit(error)) throw error
-    say(error.message)
+    say(withoutCredentials(error.message))
     return error.exitCode
   }
 }

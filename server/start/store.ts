@@ -1,7 +1,8 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
 
-import type { Database } from '../../lib/index.ts'
+import type { Database, EventListeners } from '../../lib/index.ts'
 import { messageOf, VarveError } from '../../lib/internal/base.ts'
+import { keyOption } from '../../lib/internal/tools.ts'
 import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
@@ -11,6 +12,8 @@ import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
 import { groupPlace } from '../cluster/shards/copies/folders.ts'
+import { refusePlainFolder } from '../cluster/shards/copies/plain-folders.ts'
+import type { PlaceCheck } from '../core/backup/backups.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { DatabaseStoreOptions } from '../core/store/stand-alone.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
@@ -25,6 +28,8 @@ export interface ServedStore {
   readonly node?: ClusterNode
   /** Where a member keeps its copies, in a place that shards may share. */
   readonly placeIn?: (place: string) => Promise<string>
+  /** Keeps a group without a key from beginning a folder among encrypted ones. */
+  readonly checkPlace?: PlaceCheck
   /** Rejects after an error that ends the store, so that the server has to stop. */
   readonly failed: Promise<never>
   /** Transfers leadership to another member if this one leads and another can take over. */
@@ -83,7 +88,14 @@ function storageOptionsOf(effective: Effective): DatabaseStoreOptions {
   const { storage, server } = effective.config
   const { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax } = storage
   const readThreads = server.threads
-  return { cacheBytes, diskReserveBytes, encryptionKey, openFilesMax, readThreads, ...storedOptionsOf(effective) }
+  return {
+    cacheBytes,
+    diskReserveBytes,
+    ...keyOption(encryptionKey),
+    openFilesMax,
+    readThreads,
+    ...storedOptionsOf(effective)
+  }
 }
 
 async function openAlone(dataDir: string, context: StoreContext): Promise<ServedStore> {
@@ -92,10 +104,11 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { durability, encryptionKey } = effective.config.storage
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
-    if (archive !== undefined) await refuseShardAt(dataDir, { encryptionKey })
+    if (archive !== undefined) await refuseShardAt(dataDir, keyOption(encryptionKey))
     const { DatabaseStore } = await import('../core/store/stand-alone.ts')
     const options = { ...storageOptionsOf(effective), durability, ...(archive && { archive }) }
-    const store = await DatabaseStore.open(dataDir, options)
+    const events: EventListeners = { 'time-ahead': ({ aheadMs, message }) => context.log.warn({ aheadMs }, message) }
+    const store = await DatabaseStore.open(dataDir, { ...options, events })
     return {
       store,
       database: store.database,
@@ -119,13 +132,21 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const options = await nodeOptions(directory, effective, log, reject)
   const archive = archiveOptionsOf(context)
   const mayBeShard = config.shards.etcd.endpoints.length > 0
-  const key = { encryptionKey: config.storage.encryptionKey }
+  const key = keyOption(config.storage.encryptionKey)
   const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard, key) : undefined
   const checkData = () => refuseUnassigned(directory, key)
   let placeIn = async (place: string): Promise<string> => place
+  const checkPlace: PlaceCheck = async (place, folder, access) => {
+    if (key.encryptionKey === undefined && (mayBeShard || folder !== place))
+      await refusePlainFolder(directory, place, folder, access)
+  }
   const onOpen: NodeOptions['onOpen'] = ({ database, identity, archiver }) => {
     placeIn = groupPlace(database, identity.clusterId, mayBeShard)
-    if (archive !== undefined) archiver?.locate(() => placeIn(archive.url))
+    if (archive === undefined) return
+    archiver?.locate(
+      () => placeIn(archive.url),
+      (url, signal) => checkPlace(archive.url, url, { ...config.archive.bucket, signal })
+    )
   }
   const engine = { ...options.engine, ...(archive && { archive }) }
   try {
@@ -138,6 +159,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
       node,
       events,
       placeIn,
+      checkPlace,
       database: store.database,
       failed,
       handOver: () => uploadRest(store.database).then(() => node.handOver()),

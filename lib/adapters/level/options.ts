@@ -4,6 +4,7 @@
 import { type AbstractDatabaseOptions, AbstractSnapshot } from 'abstract-level'
 import { toWellFormed } from '../../bytes/codec.ts'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
+import { isUnset } from '../../options/key-warnings.ts'
 import { optionNames } from '../../options/options.ts'
 import { expiryAfter } from '../expiry.ts'
 
@@ -51,7 +52,9 @@ export function openOptionsOf(options: VarveLevelOptions<unknown, unknown>): Ope
     ['errorIfExists', options.errorIfExists],
     ...passedOn.map((name) => [name, options[name]])
   ]
-  return Object.fromEntries(named.filter(([, value]) => value !== undefined))
+  // `open` warns of a key that is undefined.
+  const unset = isUnset(options, 'encryptionKey') && { encryptionKey: undefined }
+  return { ...Object.fromEntries(named.filter(([, value]) => value !== undefined)), ...unset }
 }
 
 // LevelDB moves a size into its range, where varve refuses it.
@@ -137,8 +140,9 @@ export function readOptionsOf({ keyEncoding, valueEncoding, snapshot }: CallOpti
 
 /** @internal */
 export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot'> & ReadOptions {
-  const { gt, gte, lte, reverse, limit, keys, values, fillCache, signal, keyEncoding, valueEncoding } = options
-  // If both are given, Level uses `lte` and varve uses `lt`.
+  const { gte, lte, reverse, limit, keys, values, fillCache, signal, keyEncoding, valueEncoding } = options
+  // Level ignores `gt` beside `gte`, and `lt` beside `lte`, where varve applies both.
+  const gt = gte === undefined ? options.gt : undefined
   const lt = lte === undefined ? options.lt : undefined
   const snapshot = options.snapshot?.inner
   const known = {

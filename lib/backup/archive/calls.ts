@@ -1,11 +1,13 @@
 // The calls that take plain backups or an archive. A place with a log is an archive, also if it is named by a path.
 
-import { invalid } from '../../base/errors.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
+import { withoutSecrets } from '../../base/secrets.ts'
 import { isUrl } from '../../base/urls.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
+import { warnOfMisnamedKey, warnOfUnsetKey } from '../../options/key-warnings.ts'
 import { realEnvironment } from '../../options/options.ts'
 import {
   type BackupInfo,
@@ -21,11 +23,12 @@ import {
 } from '../copies/backups.ts'
 import { Cancellation, checkOptions } from '../copies/cancellation.ts'
 import { withDisk } from '../copies/environment.ts'
+import { KeyCheck } from '../copies/key-check.ts'
 import { Keyring, storageKeyOptionNames } from '../copies/keyring.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
-import type { ChainKeys } from './log/chain.ts'
+import { type ChainKeys, isDamagedOrCold } from './log/chain.ts'
 import { pruneArchive } from './prune.ts'
 import { baseOf, momentOf, Restoration } from './restore/restore.ts'
 import { listSpans, routeTo } from './restore/spans.ts'
@@ -67,6 +70,7 @@ export function restoreAny(
   checkPath('restore', dest)
   checkPath('restore', directory)
   checkOptions('restore', options, ['backup', 'time', 'sequence', ...storageKeyOptionNames, ...bucketOptionNames])
+  warnOfUnsetKey(options, 'storageKey', `restore does not encrypt ${directory}`)
   const moment = momentOf(options)
   const keyring = new Keyring(options)
   const { time, sequence, ...ofPlain } = options
@@ -109,6 +113,7 @@ export function restoreAny(
 export function listAny(dest: string, options: ListBackupsOptions): Promise<BackupInfo[]> {
   checkPath('backups', dest)
   if (isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
+  warnOfMisnamedKey('backups', options, 'encryptionKey')
   return withDisk((disk) =>
     dispatch(disk, dest, options, {
       what: 'The listing',
@@ -116,6 +121,49 @@ export function listAny(dest: string, options: ListBackupsOptions): Promise<Back
       archive: ({ chain }) => backupsIn(chain.bucket, realEnvironment, options)
     })
   )
+}
+
+/** What the database has encrypted of its copies in a place. The key of a bucket does not count. */
+export interface CopiesEncryption {
+  /** Whether the newest copy is encrypted. */
+  readonly isEncrypted: boolean
+  /** When the newest copy was made, in milliseconds since 1970. */
+  readonly createdMs: number
+  readonly hasPlain: boolean
+}
+
+type Copy = Omit<CopiesEncryption, 'hasPlain'>
+
+/** Judges the backups, and both ends of an archive's log. */
+export async function encryptionOfAny(
+  dest: string,
+  options: ListBackupsOptions
+): Promise<CopiesEncryption | undefined> {
+  const ofBackups = (listed: readonly BackupInfo[]): Copy[] =>
+    listed.flatMap(({ error, isEncrypted = false, createdMs }) =>
+      error === undefined ? { isEncrypted, createdMs } : []
+    )
+  const ofArchive = async ({ chain }: Archive): Promise<Copy[]> => {
+    const ofObject = (number: number): Promise<Copy[]> =>
+      chain.read(number).then(
+        ({ link }) => [{ isEncrypted: link.key !== undefined, createdMs: link.createdMs }],
+        (error: unknown) => (isDamagedOrCold(error) ? [] : Promise.reject(error))
+      )
+    return [
+      ...(await ofObject((await chain.firstNumber()) ?? 1)),
+      ...ofBackups(await backupsIn(chain.bucket, realEnvironment, options)),
+      ...(await ofObject((await chain.findEnd()).number))
+    ]
+  }
+  const plain = (place: string): Promise<Copy[]> => backupsIn(place, realEnvironment, options).then(ofBackups)
+  const oldestFirst = await withDisk((disk) =>
+    dispatch(disk, dest, options, { what: 'The listing', plain, archive: ofArchive })
+  ).catch((error: unknown): Copy[] => {
+    if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return []
+    throw error
+  })
+  const newest = oldestFirst.at(-1)
+  return newest && { ...newest, hasPlain: oldestFirst.some(({ isEncrypted }) => !isEncrypted) }
 }
 
 export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<ArchiveSpan[]> {
@@ -132,14 +180,17 @@ export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<A
 
 export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<VerifiedBackup> {
   checkPath('verifyBackup', dest)
-  checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
+  checkOptions('verifyBackup', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
+  warnOfUnsetKey(options, 'storageKey', `verifyBackup checks no key at ${withoutSecrets(dest)}`)
+  const check = new KeyCheck(options)
+  const { keyring } = check
   return withDisk((disk) =>
-    dispatch(disk, dest, options, {
+    dispatch(disk, dest, keyring === undefined ? options : { ...options, keys: { keyring, disk } }, {
       what: 'The verification',
       plain: (place) => verifyBackupIn(place, options, realEnvironment),
-      archive: (archive, cancellation) =>
+      archive: async (archive, cancellation) =>
         options.backup === undefined
-          ? verifyArchive(archive, disk.executor, options, cancellation)
+          ? check.conclude(await verifyArchive(archive, disk.executor, check, options, cancellation))
           : verifyBackupIn(archive.chain.bucket, options, realEnvironment)
     })
   )
@@ -147,6 +198,7 @@ export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<V
 
 export function pruneAny(dest: string, options: PruneOptions): Promise<Pruned> {
   checkPruneOptions(dest, options)
+  warnOfMisnamedKey('pruneBackups', options, 'encryptionKey')
   return withDisk((disk) =>
     dispatch(disk, dest, options, {
       what: 'The pruning',

@@ -10,33 +10,20 @@
 // 2. A batch is also blocked if it touches a space that has a blocked write. So the writes of a space keep their order.
 // 3. A read of a key waits for the blocked writes and the held work on that key (`blockedAt`).
 // 4. Writes within `pass` are never blocked. Held work writes in this way. So does a decision, which must write at
-//    once, and therefore waits before it reads (decisions.ts).
+//    once, and therefore waits before it reads (`inOrder`).
+//
+// Before all of this, a call may have to wait for a transaction (transactions/write-gate.ts).
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
+import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { Turn } from '../read/turn.ts'
-
-/** The blocked writes and the held work of one space. Each is represented by a promise of its end. */
-export interface Blocked {
-  /** Resolves when they have been submitted or refused. */
-  last: Promise<void>
-  /** For each key, the last of them that writes it. */
-  readonly keys: Map<string, Promise<void>>
-  /** The last of them that deletes a range. */
-  range: Promise<void> | undefined
-  /** The last blocked write. Undefined if there is only held work, which writes of other keys may overtake. */
-  write: Promise<void> | undefined
-}
-
-/** A space, as far as this file uses it. */
-export interface Blockable {
-  readonly id: number
-  blocked: Blocked | undefined
-}
+import { type Blockable, type Blocked, blockedAt, isWriteBehind, lastWriteOf, type Target } from './claims.ts'
+import type { WriteGate } from './transactions/write-gate.ts'
 
 /** The keys of one blocked write, or of held work. */
 type Claims = Map<Blockable, string[]>
@@ -45,6 +32,10 @@ type Claims = Map<Blockable, string[]>
 const operationWeight = 8
 
 export class BlockedWrites {
+  /** Is set only while a transaction conflicts with plain writes. */
+  gate: WriteGate | undefined = undefined
+  /** Precedes the work of `holdCall`, and throws if that has waited too long since its call. */
+  checkWait: (calledMs: number) => void = noop
   readonly #turn: Turn
   readonly #guards = new Map<Promise<void>, Blockable>()
   /** The end of the chain; undefined if nothing is blocked or held. */
@@ -59,7 +50,11 @@ export class BlockedWrites {
 
   /** Whether a write might be blocked. If not, its caller can skip `write` and use the Writer directly. */
   get isActive(): boolean {
-    return (this.#guards.size > 0 || this.#last !== undefined) && !this.#isPassing
+    return (this.#guards.size > 0 || this.#last !== undefined || this.gate !== undefined) && !this.#isPassing
+  }
+
+  get isPassing(): boolean {
+    return this.#isPassing
   }
 
   /** Blocks the puts into a space until `build` has settled. */
@@ -91,6 +86,15 @@ export class BlockedWrites {
     return this.#last
   }
 
+  /**
+   * Precedes a flush or a copy, which has to contain the earlier writes. Resolves when they have been submitted, but does
+   * not wait for the build of a unique index.
+   */
+  beforeFlush(): Promise<void> | undefined {
+    this.gate?.force()
+    return this.#guards.size === 0 ? this.lastOf() : undefined
+  }
+
   /** Resolves when the held work has ended; undefined if there is none. */
   get held(): Promise<void> | undefined {
     return this.#held && this.lastOf()
@@ -116,8 +120,70 @@ export class BlockedWrites {
   }
 
   /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
-  claim(space: Blockable, keys: readonly string[]): void {
-    this.#claim(this.#held?.claims as Claims, space, keys)
+  claim({ space, keys }: Target): void {
+    const blocked = this.#claim(this.#held?.claims as Claims, space, keys?.map(textOfKey) ?? [])
+    if (keys === undefined) blocked.range = blocked.last
+  }
+
+  /** `hold` and `claim` for one call. Resolves to its result. */
+  holdCall<Result>(target: Target, work: () => Promise<Result>): Promise<Result> {
+    const gated = this.gate?.write(
+      (written) => written.add(target),
+      () => this.holdCall(target, work)
+    )
+    if (gated !== undefined) return gated
+    const calledMs = timers.monotonicMs()
+    const begin = async (): Promise<Result> => {
+      this.checkWait(calledMs)
+      return work()
+    }
+    return new Promise((resolve, reject) => {
+      void this.hold(() => begin().then(resolve, reject))
+      this.claim(target)
+    })
+  }
+
+  /**
+   * `write` for a call that reads before it writes. `begin` is called at once, or after the blocked writes and the guards
+   * that concern the target. It has to take its place in the order of the Writer before it returns. The result
+   * `false` of a target that is not open means that it has written nothing.
+   */
+  inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
+    if (!this.isActive) return begin()
+    const note = this.gate?.noteLater()
+    if (note === undefined) return this.#inOrder(target, begin)
+    return this.#inOrder(target, begin).then((result) => {
+      if (result === false) note((written) => written.remove(target))
+      return result
+    })
+  }
+
+  #inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
+    const gated = this.gate?.write(
+      (written) => written.add(target),
+      () => this.inOrder(target, begin)
+    )
+    if (gated !== undefined) return gated
+    const { space, keys, isOpen } = target
+    const guard = (): Promise<void> | undefined => this.guardOf(isOpen ? undefined : [space])
+    const isBehind = isOpen ? this.#last !== undefined : isWriteBehind(target)
+    if (!isBehind && guard() === undefined) return begin()
+    const claims: Claims = new Map()
+    const answer = this.#block(claims, 1, guard, begin)
+    const blocked = this.#claim(claims, space, keys?.map(textOfKey) ?? [])
+    // A build may take minutes. It must not stop a whole space that has nothing to do with it.
+    if (isOpen && this.guardOf() !== undefined) return answer
+    blocked.write = blocked.last
+    if (isOpen || keys === undefined) blocked.range = blocked.last
+    return answer
+  }
+
+  /**
+   * Returns undefined if a read of the target may begin at once. Otherwise it calls `read` after the earlier writes that
+   * concern it. With `isDue`, that must not ask again, or it would also wait for later writes.
+   */
+  delayRead<Result>(target: Target, read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
+    return this.gate?.read(target, () => read(false)) ?? lastWriteOf(target)?.then(() => read(true))
   }
 
   /** Runs `work`, whose writes are not blocked. */
@@ -140,15 +206,35 @@ export class BlockedWrites {
     const batch = prepared ?? new Batch(512)
     if (prepared === undefined) batch.beginBatch()
     const spaces = fill(batch)
+    const gated = this.gate?.write(
+      (written) => written.addBatch(batch, spaces),
+      () => this.write(() => spaces, submit, batch)
+    )
+    if (gated !== undefined) return gated
     const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
     const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))
     if (guard() === undefined && !isBehind(batch, spaces)) return pass()
+    const claims: Claims = new Map()
+    const written = this.#block(claims, batch.operations, guard, pass)
+    this.#claimBatch(claims, batch, spaces)
+    return written
+  }
+
+  /** Appends a blocked write to the chain. */
+  #block<Result>(
+    claims: Claims,
+    operations: number,
+    guard: () => Promise<void> | undefined,
+    submit: () => Promise<Result>
+  ): Promise<Result> {
     const submitted = Promise.resolve(this.#last).then(async () => {
-      await this.#turn.spend(batch.operations * operationWeight)
+      await this.#turn.spend(operations * operationWeight)
       for (let waiting = guard(); waiting !== undefined; waiting = guard()) await waiting
-      return { written: pass() }
+      // If each caller were answered at once, concurrent loops of writes would never let the chain end.
+      const rest = this.#held === undefined && this.#guards.size === 0 ? this.#last : undefined
+      return { written: submit().finally(() => rest) }
     })
-    this.#note(batch, spaces, submitted)
+    void this.#add(claims, submitted)
     return submitted.then(({ written }) => written)
   }
 
@@ -158,6 +244,7 @@ export class BlockedWrites {
       throw wouldBlock('A synchronous put cannot wait for the build of a unique index.')
     if (isBehind(batch, spaces))
       throw wouldBlock('A synchronous write cannot wait for an earlier write that is blocked, or runs in slices.')
+    this.gate?.note((written) => written.addBatch(batch, spaces))
   }
 
   /** Appends to the chain. The claims are released when `submitted` settles. */
@@ -186,10 +273,9 @@ export class BlockedWrites {
     return space.blocked
   }
 
-  /** Appends a blocked write to the chain, and claims its keys. */
-  #note(batch: Batch, spaces: readonly Blockable[], submitted: Promise<unknown>): void {
-    const claims: Claims = new Map()
-    const last = this.#add(claims, submitted)
+  /** Claims the keys of a batch for the last element of the chain. */
+  #claimBatch(claims: Claims, batch: Batch, spaces: readonly Blockable[]): void {
+    const last = this.#last
     for (const space of spaces) this.#claim(claims, space, []).write = last
     for (const operation of operationsOf(batch.openPayload())) {
       const space = spaces.find(({ id }) => id === operation.space) as Blockable
@@ -217,9 +303,4 @@ function isBehind(batch: Batch, spaces: readonly Blockable[]): boolean {
     if (operation.type === 'deleteRange' || blockedAt(space, operation.key) !== undefined) return true
   }
   return false
-}
-
-/** For a read of a key: resolves when the blocked writes to it have been submitted; undefined if there are none. */
-export function blockedAt({ blocked }: Blockable, key: string | Uint8Array): Promise<void> | undefined {
-  return blocked?.range === undefined ? blocked?.keys.get(textOfKey(key)) : blocked.last
 }

@@ -1,13 +1,16 @@
 // The library's `query`, `page`, `count` and `explain`.
 
 import { unlessAborted } from '../../base/abort.ts'
+import { passes } from '../../base/callbacks.ts'
 import { invalid } from '../../base/errors.ts'
+import { withInherited } from '../../base/selection.ts'
 import type { Steps } from '../../base/source.ts'
 import { encodingsOf } from '../../bytes/encodings.ts'
 import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
 import type { CollectionsOption } from '../../engine/read/iterator.ts'
 import type { LiveIndex } from '../local/live-index.ts'
 import type { Document } from '../model/document.ts'
+import { everything, intersection, keySpanOf } from '../model/spans.ts'
 import type { Explanation, QueryPage } from '../model/types.ts'
 import { type AnyQuery, cursorAfter, plannedOf } from '../query/options.ts'
 import type { Match, PlannedQuery } from '../query/query.ts'
@@ -26,7 +29,7 @@ export function queryPage(scope: Scope, query: AnyQuery): Promise<QueryPage<unkn
   const limit = limitOf(query?.limit ?? defaultPageEntries)
   if (limit === 0) throw invalid('The limit of a page must be at least 1.')
   // One more entry shows whether there is a next page.
-  const longer = { ...query, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
+  const longer = { ...withInherited(query), limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
   return read(scope, longer, (reader, planned) => pageOf(reader, planned, limit))
 }
 
@@ -35,11 +38,13 @@ export function countMatches(
   scope: Scope,
   options: AnyQuery & RangeOptions<unknown> & CollectionsOption
 ): Promise<number> {
-  const { gt, gte, lt, lte, prefix, collections, ...query } = options
+  const { gt, gte, lt, lte, prefix, collections, ...query } = withInherited(options)
   if (collections === true)
     throw invalid('No collection matches a query. Count them without where, range, filter and orderBy.')
-  const range = { gt, gte, lt, lte, prefix, ...query.range }
-  return read(scope, { ...query, range, limit: -1, cursor: undefined }, totalOf)
+  const beside = keySpanOf({ gt, gte, lt, lte, prefix }, encodingsOf(query, scope.encodings).keyEncoding)
+  return read(scope, { ...query, range: query.range ?? {}, limit: -1, cursor: undefined }, (reader, planned) =>
+    totalOf(reader, { ...planned, keys: intersection(planned.keys ?? everything, beside) })
+  )
 }
 
 export const hasConditions = ({ where, range, filter, orderBy, nearest }: AnyQuery): boolean =>
@@ -73,7 +78,7 @@ const onDecoded =
   (reader: LocalReader, filter: (value: unknown, key: unknown) => boolean) =>
   (document: Document): boolean => {
     const entry = reader.decoded(document)
-    return filter(entry[1], entry[0])
+    return passes(filter(entry[1], entry[0]))
   }
 
 function* entriesOf(reader: LocalReader, planned: PlannedQuery): Steps<Decoded[]> {

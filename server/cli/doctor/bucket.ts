@@ -3,7 +3,9 @@
 import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
 import { openBucket } from '../../../lib/internal/tools.ts'
 import { spanText } from '../local/bucket.ts'
+import { keyErrorText } from '../local/database-errors.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
+import { placeFindings } from './copies.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 
 /** Rejects if the URL or an option is invalid. */
@@ -17,7 +19,12 @@ export async function bucketFindings(url: string, options: BucketOptions): Promi
   const empty = warning('archive', 'no moment can be restored yet')
   const archive = archiveSpans(url, options).then(
     (spans) => (spans.length === 0 ? [empty] : spans.map((span) => well('archive', spanText(span)))),
-    (error: unknown) => [codeOf(error) === 'VARVE_NOT_FOUND' ? empty : bad('archive', messageOf(error))]
+    (error: unknown) => {
+      if (codeOf(error) === 'VARVE_NOT_FOUND') return [empty]
+      return [bad('archive', codeOf(error) === 'VARVE_ENCRYPTION_KEY' ? keyErrorText(error) : messageOf(error))]
+    }
   )
-  return [await writes.finally(() => bucket.close()), ...(await archive)]
+  // The check of the archive reports why it cannot be read.
+  const encryption = placeFindings(url, options).catch(() => [])
+  return [await writes.finally(() => bucket.close()), ...(await archive), ...(await encryption)]
 }

@@ -1,5 +1,5 @@
 // Index: the object that `client.index` returns.
-import { noop } from '../../../lib/internal/base.ts'
+import { noop, readFurther, withInherited } from '../../../lib/internal/base.ts'
 import type { IndexKey, IndexOptions, IndexRange, IndexVerification } from '../../../lib/internal/client.ts'
 import type { CallOptions } from '../call.ts'
 import type { CallEncodings, KeyIn, ValueIn } from '../call-options.ts'
@@ -63,15 +63,18 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
    * of their own keys. An entry appears once for each of its index keys in the range.
    */
   iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<K, V> = {}
+    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<K, V> = {},
+    ...further: []
   ): IndexIterator<KeyIn<K, Key>, ValueIn<V, Value>> {
-    const query = { ...this.#queryOf(options, readNames), orderBy: this.name }
+    readFurther('iterator of an index', further)
+    const query = { ...this.#queryOf(withInherited(options), readNames), orderBy: this.name }
     return new IndexIterator(new RemoteQuery(this.#catalog, query, true), options.signal)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
-  async count(options: IndexRange<Wanted> & CallOptions = {}): Promise<number> {
-    return new RemoteQuery(this.#catalog, this.#queryOf(options, callNames)).count()
+  async count(options: IndexRange<Wanted> & CallOptions = {}, ...further: []): Promise<number> {
+    readFurther('count of an index', further)
+    return new RemoteQuery(this.#catalog, this.#queryOf(withInherited(options), callNames)).count()
   }
 
   /** Waits for the build, and compares the index with all entries. Default of `timeoutMs`: one hour. */
@@ -96,7 +99,8 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     const { state, error } = await built.catch((cause: ClientError) => {
       throw cause.reply === 'NOINDEX' && this.#declared !== undefined ? droppedError(this.name) : cause
     })
-    if (state !== 'ready') throw new ClientError(state === 'duplicates' ? 'DUPLICATE_KEY' : 'REFUSED', error ?? state)
+    if (state === 'duplicates') throw new ClientError('DUPLICATE_KEY', error ?? state, { index: this.name })
+    if (state !== 'ready') throw new ClientError('REFUSED', error ?? state)
   }
 
   #checkPresent(): void {

@@ -118,6 +118,9 @@ async function answer(source: BackupSource, path: string, signal: AbortSignal): 
     await source.database.checkpoint(path, { signal })
     // A backup names the database that it was made of.
     await copyFile(join(source.database.path, 'IDENTITY'), join(path, 'IDENTITY'))
+    // It may also be plain beside encrypted ones, if that database was decrypted.
+    const decrypted = join(source.database.path, 'DECRYPTED')
+    if (existsSync(decrypted)) await copyFile(decrypted, join(path, 'DECRYPTED'))
   } catch (error) {
     fault = messageOf(error)
   }

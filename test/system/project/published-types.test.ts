@@ -71,7 +71,8 @@ function compileAll(name: string, compiler: string, nodeTypes: string, options: 
 describe('programs compile', () => {
   const nodenext = '--module nodenext --types node'
   test('with the TypeScript of this project', () => {
-    expect(compileAll('here', join(modules, 'typescript'), join(modules, '@types', 'node'), nodenext)).toBe('')
+    const options = `${nodenext} --declaration`
+    expect(compileAll('here', join(modules, 'typescript'), join(modules, '@types', 'node'), options)).toBe('')
   })
 
   // The declarations of unstorage import the packages of all of its drivers, so libraries cannot be checked here.
@@ -167,7 +168,7 @@ const client = await Client.connect()`
   ]
   expect(members.get('space')).toEqual(database.filter((name) => !ofDatabases.includes(name)))
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])
-  expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek'])
+  expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek', 'toArray'])
   const ofTransactions =
     'count del deleteRange get getMany has hash increment index iterator keys list page persist put query set sortedSet space stream touch type values'.split(
       ' '

@@ -27,7 +27,8 @@ import { Reader } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
-import { type Blocked, BlockedWrites, blockedAt } from '../blocked-writes.ts'
+import { BlockedWrites } from '../blocked-writes.ts'
+import { type Blocked, blockedAt } from '../claims.ts'
 import type { Derived, Deriving } from '../derived.ts'
 import type { Writer } from '../writer.ts'
 import { KnownSpaces } from './known-spaces.ts'
@@ -362,6 +363,7 @@ export class Spaces {
 
   /** `write` that returns when the batch has its durability, or throws. */
   writeSync(each: Parameters<Spaces['write']>[0], sync: boolean): void {
+    this.blocked.gate?.force()
     const unstored: KnownSpace[] = []
     try {
       this.#context.writer.batchSync((batch) => {
@@ -414,10 +416,17 @@ export class Spaces {
     putName(batch, name, id, this.#nextId)
   }
 
+  /** Precedes a call that cannot wait, and depends on which spaces the earlier writes have created. */
+  settle(): void {
+    this.blocked.gate?.force()
+    this.#context.writer.drainDeferred()
+  }
+
   /** Removes a space with its name and all entries. Does nothing if the space does not exist. */
   drop(name: unknown, sync: boolean): Promise<void> {
     checkName(name)
     this.#checkLoaded()
+    this.settle()
     const space = this.#known.get(name)
     if (space === undefined) return Promise.resolve()
     const { state } = space
@@ -494,9 +503,13 @@ export function checkNotDropped(space: KnownSpace): void {
   )
 }
 
+/** Whether a read has to ask `BlockedWrites.delayRead`. */
+export const mayBeDelayed = ({ blocked, owner }: KnownSpace): boolean =>
+  blocked !== undefined || owner.blocked.gate !== undefined
+
 /** Whether a write needs nothing of `Spaces.write`. */
-export const isPlain = ({ state, derived, blocked }: KnownSpace): boolean =>
-  state === 'stored' && derived === undefined && blocked === undefined
+export const isPlain = ({ state, derived, blocked, owner }: KnownSpace): boolean =>
+  state === 'stored' && derived === undefined && blocked === undefined && owner.blocked.gate === undefined
 
 function exists({ state }: KnownSpace): boolean {
   return state === 'stored' || state === 'begun'

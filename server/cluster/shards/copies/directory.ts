@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { type CopyOptions, open } from '../../../../lib/index.ts'
 import { invalid, VarveError } from '../../../../lib/internal/base.ts'
 import { markKey, recordPrefix } from '../../../../lib/internal/indexes.ts'
-import { Database, type KeyOption } from '../../../../lib/internal/tools.ts'
+import { Database, type KeyOption, keyOption } from '../../../../lib/internal/tools.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../../base/topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../../base/topology/shards/slot-set.ts'
@@ -67,9 +67,11 @@ export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promis
     throw invalid(`Only the members of a shard can serve or change its keys. ${copyAdvice(db.path, record)}`)
 }
 
-/** Leaves all other errors to the code that opens the directory for writing. */
+/** Leaves all other errors and warnings to the code that opens the directory for writing. */
 export async function refuseShardAt(directory: string, key: KeyOption): Promise<void> {
-  await using db = await open(directory, { ...key, readOnly: true }).catch(() => undefined)
+  await using db = await open(directory, { ...key, readOnly: true, events: { 'time-ahead': () => {} } }).catch(
+    () => undefined
+  )
   if (db !== undefined) await refuseShard(db)
 }
 
@@ -83,7 +85,12 @@ export async function applyAssignment(
   { encryptionKey, ...options }: CopyOptions & KeyOption = {}
 ): Promise<number> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
-  await using db = await open(directory, { ...bytes, encryptionKey, createIfMissing: false, durability: 'os' })
+  await using db = await open(directory, {
+    ...bytes,
+    ...keyOption(encryptionKey),
+    createIfMissing: false,
+    durability: 'os'
+  })
   db.skipUnbuiltIndexes()
   await rm(join(directory, markName), { force: true })
   const before = await recordIn(db)

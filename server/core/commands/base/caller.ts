@@ -11,7 +11,7 @@ import type { ShardsView } from '../../../base/topology/shards/view.ts'
 import type { ClusterView } from '../../../base/topology/view.ts'
 import { type Access, noAccess } from '../../auth/access.ts'
 import { type Identity, loginFault, type Users } from '../../auth/users.ts'
-import type { Backups } from '../../backup/backups.ts'
+import type { Backups, PlainPlaces } from '../../backup/backups.ts'
 import type { Scripts } from '../../lua/scripts.ts'
 import type { Activity } from '../../services/activity.ts'
 import type { CursorTable } from '../../services/cursors.ts'
@@ -249,8 +249,7 @@ export interface ServerView {
   /** The time for commands in place of that of the store, while an import replays the log of Redis. */
   readonly loadingMs?: number | undefined
   readonly stalls?: { readonly reason: string | undefined } | undefined
-  /** The folders of an encrypted server that have data in plain text. */
-  readonly plainPaths?: (() => readonly string[]) | undefined
+  readonly plainPaths?: (() => PlainPlaces) | undefined
   readonly clients: ReadonlyMap<number, Caller>
   readonly commands: ReadonlyMap<string, CommandDescription>
   readonly broker: Broker

@@ -72,8 +72,15 @@ export const mixedMutants: readonly MixedMutant[] = [
     'logs no expiries for the last puts before a copy',
     [mirror],
     'lib/changes/expiry-logger.ts',
-    'if (isCopy && start > position)',
-    'if (false)'
+    'if (lacksPuts) await',
+    'if (false) await'
+  ),
+  mutant(
+    'lets later calls overtake a conditional write',
+    ['calls keep their order', unique, 'the database equals the model', 'no call fails'],
+    'lib/engine/write/decisions.ts',
+    'return this.#defer(decide, this.#prefetch(target))',
+    'return this.run([], (tier) => decide(tier, false)).then((result) => result)'
   ),
   mutant(
     'accepts duplicates during a build',

@@ -1,10 +1,12 @@
 // The steps in which several processes share the database. They need a socket, so they run on real files.
+import { keyOption } from '../../../../lib/options/values.ts'
 import { isSuspension, openRelease, whenRestored } from '../releases.ts'
 import { changeField, fieldsIn, hashSpace, setFields } from './hashes.ts'
 import { checkIndex, transact } from './indexes.ts'
 import { asText, type Db, spaceOf } from './mirror.ts'
 import { entryOf, fieldIndexes, functionIndexes, type Index, liveIn, type Person, spaceIn, withSpace } from './model.ts'
 import { check, checkSame, codeOf } from './promises.ts'
+import { leaveUnawaited } from './unawaited.ts'
 import type { World } from './world.ts'
 import { burst, changeExpiry, clear, somePerson, write } from './writes.ts'
 
@@ -17,7 +19,7 @@ async function withProcesses(world: World, use: (processes: [Db, Db]) => Promise
     const processes: Db[] = []
     try {
       for (let i = 0; i < 2; i++)
-        processes.push(await openRelease(directory, { logger: world.logger, encryptionKey: world.encryptionKey }))
+        processes.push(await openRelease(directory, { logger: world.logger, ...keyOption(world.encryptionKey) }))
       await use(processes as [Db, Db])
     } finally {
       await Promise.all(processes.map((db) => db.close()))
@@ -69,6 +71,7 @@ export function shareProcesses(world: World): Promise<void> {
         world.oneOf([burst, burst, burst, transact, transact, changeExpiry, clear, setFields, changeField])
       )
     }
+    await world.through(world.oneOf(processes), leaveUnawaited)
     await checkProcess(world, other)
     world.tell('the owner ends')
     await Promise.all([owner.close(), world.through(other, burst)])
