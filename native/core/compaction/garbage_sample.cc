@@ -81,6 +81,7 @@ Status SampleGarbage(const View& view, Sequence sequence, uint64_t now_ms,
   for (const auto& file : files) total += file->properties().data_bytes;
   const GarbageSampler sampler(view, sequence, now_ms);
   *share = 0;
+  if (total == 0) return Status::Ok();
   uint64_t taken = 0, start = 0;
   // The samples up to this offset of the current file. They lie in the middles of equal shares of
   // all bytes, and a long block may have several.

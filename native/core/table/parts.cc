@@ -212,7 +212,9 @@ Status IndexPart::Decode(const Source& source, Slice bytes, std::unique_ptr<Inde
   TableIndexBuilder builder;
   uint64_t offset = source.summary->index().block_offset(source.number);
   std::string key;
-  while (!bytes.empty()) {
+  for (uint32_t blocks = 0; !bytes.empty(); ++blocks) {
+    // Without this limit, shared prefixes could expand to the square of the part's size.
+    if (blocks == kPartBlocksMax) return MalformedPart();
     uint32_t shared, size;
     uint64_t trailer;
     Slice rest;

@@ -1,6 +1,6 @@
 // The parts in which the index and the filter of a table are read, and their formats.
 //
-// Section "parts": for each block of each index part, in order:
+// Section "parts": for each block of each index part (at most 128), in order:
 //   varint32 bytes shared with the previous separator of the part · length-prefixed rest of the key ·
 //   varint64 trailer · varint32 size of the block
 //
