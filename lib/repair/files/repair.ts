@@ -57,6 +57,9 @@ export interface RepairedFiles {
   readonly dataFormat: DataFormat
 }
 
+/** For the indexes of value files, in which each reference is looked up. */
+const cacheBytes = 32 * 2 ** 20
+
 export function repairFiles(
   directory: string,
   options: FileRepairOptions,
@@ -69,7 +72,7 @@ export function repairFiles(
     async (disk, path, environment) => {
       await checkIsDatabase(disk, path)
       const lock = await lockDirectory(disk, path, !isDryRun)
-      const engine = native.createEngine(disk.executor, disk.fs, 0)
+      const engine = native.createEngine(disk.executor, disk.fs, cacheBytes)
       try {
         // The key may have changed before the lock was taken.
         if (disk.key !== undefined) await applyKey(disk, path, keyOf(options))

@@ -1,10 +1,11 @@
 // Databases whose indexes, filters and keys of large values are several times the size of the block cache.
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { type Database, type OpenOptions, open, repair, verify } from '../../../../lib/index.ts'
+import { repairIn } from '../../../../lib/repair/repair.ts'
 import { scratch } from '../../../support/directory.ts'
 import { failureOf, openMemory, withTinyCache } from '../../support/databases.ts'
 
@@ -83,6 +84,19 @@ test('approximateSize does not depend on what is cached, and other estimates cat
   expect(db.estimateCount({ lt: '8' })).not.toBe(entries)
   await expect.poll(() => db.estimateCount({ lt: '8' })).toBe(entries)
   expect(db.approximateSize(range)).toBe(bytes)
+})
+
+test('repair does not read an index part for each large value', async () => {
+  const fs = native.memoryFileSystem()
+  {
+    await using db = await openMemory(fs)
+    for (const i of all.slice(0, 2000)) void db.put(keyOf(i), valueAt(0))
+    await db.compact()
+  }
+  const environment = () => ({ fs, executor: native.threadExecutor(2, 1), random: randomBytes })
+  const before = native.memoryCalls(fs)
+  expect(await repairIn('/data', {}, environment)).toMatchObject({ ok: true })
+  expect(native.memoryCalls(fs) - before).toBeLessThan(1000)
 })
 
 describe('on disk', () => {
