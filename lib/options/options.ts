@@ -116,9 +116,9 @@ export interface OpenOptions<
    */
   readonly memtableBytes?: number
   /**
-   * Maximum size in bytes of the block cache, which grows as data is read. Default: an eighth of the memory of the
-   * machine or container, but at least 64 MiB and at most 4 GiB. If the files take more than half of that memory, a
-   * cache of the default size grows only while few reads need the disk.
+   * Maximum size in bytes of the block cache, which also holds the indexes and filters of tables, and grows as data is
+   * read. Default: an eighth of the memory of the machine or container, but at least 64 MiB and at most 4 GiB. If the
+   * files take more than half of that memory, a cache of the default size grows only while few reads need the disk.
    */
   readonly blockCacheBytes?: number
   /** Size in bytes at which a compaction completes a table file and starts the next one. Default 32 MiB. */

@@ -79,7 +79,7 @@ export async function verifyTableOn(disk: Disk, path: string, table: TableFile, 
   }
 }
 
-/** Verifies the parts of a table file without which it cannot be opened: all but its data blocks. */
+/** Verifies the parts of a table file without which it cannot be opened: not its blocks, index and filter. */
 export async function checkTableOpens(engine: native.Engine, path: string, { number, id }: TableFile): Promise<void> {
   native.release((await outcome(native.openTable(engine, path, number, id))).table)
 }

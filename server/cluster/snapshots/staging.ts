@@ -70,7 +70,7 @@ export class Staging {
     if (!(await bytes.isAtEnd())) throw badBytes('a snapshot is longer than announced')
     await this.#member.syncDirectory(this.#path)
     // The first tables were verified long ago. One that cannot be opened would fail the installation, which stops the
-    // member. A damaged data block is repaired later, like that of any table.
+    // member. A damaged block or index is repaired later, like that of any table.
     for (const { path, table } of tables) await this.#removeUnless(this.#member.checkTableOpens(path, table), path)
     this.#reusesTables = true
     return { flushed: version.flushed, tables, dataFormat: version.dataFormat, lineage: version.lineage }
