@@ -49,7 +49,7 @@ const ofSpace: Methods = {
   },
   uncalled: `${handles} put del batch putSync delSync batchSync load deleteRange clear putIf delIf increment touch persist compact changes
     estimateCount approximateSize withIndexes indexes dropIndex
-    getRespEncoded storedEntry countsInTables scan access putZeroCopy delAtOwner`
+    getRespEncoded storedEntry countsInTables bytesInTables scan access putZeroCopy delAtOwner`
 }
 const ofTransaction: Methods = {
   uses: { get: [used], getMany: [[used]], ...queries },
