@@ -1,15 +1,17 @@
 // `varve config check <file>` and `varve config print`: check and print the configuration of a server without starting
 // it.
+import { accessSync, constants } from 'node:fs'
 import { Command } from 'commander'
 import type { Effective } from '../base/config/load.ts'
-import { validate } from '../start/validation.ts'
+import { codeOf } from '../start/errors.ts'
+import { faultsOf, type Rule, validate } from '../start/validation.ts'
 import { tryStart } from './config-trial.ts'
 import { effectiveConfig, loadServerConfig } from './local/server-config.ts'
 import { exitCodes } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface CheckFlags {
-  readonly files: boolean
+  readonly strict?: boolean
   readonly json?: boolean
 }
 
@@ -19,18 +21,18 @@ export const checkSubcommand = (): Command =>
       'check a configuration file with the environment, as serve does; print every error and end with exit code 2 if it is not valid'
     )
     .argument('<file>', 'YAML file')
-    .option('--no-files', 'do not look for its files, directories and addresses, as for another machine or user')
+    .option('--strict', 'also fail if this machine or user lacks one of its files, directories or addresses')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
       examples(
         'varve config check server/server1.yaml',
-        'varve config check server/server1.yaml --no-files',
+        'varve config check server/server1.yaml --strict',
         'varve config check server/server1.yaml --json'
       )
     )
-    .action(async (file: string, { files, json }: CheckFlags) => {
-      const { faults, notes } = await check(file, files)
+    .action(async (file: string, { strict, json }: CheckFlags) => {
+      const { faults, notes } = await check(file, strict === true)
       const ok = faults.length === 0
       if (json) printJson({ ok, file, faults, notes })
       else {
@@ -40,23 +42,41 @@ export const checkSubcommand = (): Command =>
       if (!ok) process.exitCode = exitCodes.usage
     })
 
-async function check(file: string, readsFiles: boolean): Promise<Record<'faults' | 'notes', readonly string[]>> {
-  const loaded = await loadServerConfig(file, { opensSecrets: readsFiles })
+/** A file is often checked on another machine, or by another user. So what is lacking here is an error only if `isStrict`. */
+async function check(file: string, isStrict: boolean): Promise<Record<'faults' | 'notes', readonly string[]>> {
+  const alone = await loadServerConfig(file, { opensSecrets: false })
+  const unreadable = alone.ok && !isStrict ? faultsOf(fileRules(alone), alone) : []
+  const readsFiles = unreadable.length === 0
+  const loaded = readsFiles ? await loadServerConfig(file, { opensSecrets: true }) : alone
   if (!loaded.ok) return { faults: loaded.faults, notes: [] }
-  const findings = [validate(loaded, { readsFiles }), await tryStart(loaded, readsFiles)]
-  const faults = findings.flatMap((found) => found.faults)
+  const [rules, trial] = [validate(loaded, { readsFiles }), await tryStart(loaded, readsFiles)]
+  const faults = [...rules.faults, ...trial.faults, ...(isStrict ? trial.lacks : [])]
   if (faults.length > 0) return { faults, notes: [] }
-  const warnings = findings.flatMap((found) => found.warnings)
   return {
     faults,
     notes: [
+      ...[...unreadable, ...trial.lacks].map((lack) => `On this machine, varve serve refuses this: ${lack}`),
       ...loaded.notes,
       ...loaded.keyWarnings,
-      ...warnings,
+      ...rules.warnings,
+      ...trial.warnings,
       ...fileNotes(loaded, readsFiles),
       ...etcdNotes(loaded, file)
     ]
   }
+}
+
+/** The sentences leave out the path, because a secret may stand in its place. */
+function fileRules({ settings }: Effective): Rule[] {
+  return [...settings].flatMap(([name, { value }]): Rule[] => {
+    if (!/^tls\.(cert|key|ca)$|_file$/.test(name) || typeof value !== 'string') return []
+    try {
+      accessSync(value, constants.R_OK)
+      return []
+    } catch (error) {
+      return [[name, `${name} cannot be read: ${codeOf(error)}.`]]
+    }
+  })
 }
 
 /** A server starts without the certificates for etcd, and reads them when it connects. */

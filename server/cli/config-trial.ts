@@ -19,9 +19,11 @@ import { codeOf, keyAdviceIn } from '../start/errors.ts'
 import { listenFault } from '../start/listen.ts'
 import { type Findings, faultsOf, isMember, portsOf, type Rule } from '../start/validation.ts'
 
-/** What the data directory has shown. `hasUsers` undefined: that is not known. */
+/** What a directory has shown. `hasUsers` undefined: that is not known. */
 interface Data {
   readonly fault?: string
+  /** The fault may not exist on another machine, or for another user. */
+  readonly isLack?: boolean
   readonly warning?: string
   readonly hasUsers?: boolean
   readonly isMissing?: boolean
@@ -29,26 +31,32 @@ interface Data {
 
 const missing: Data = { hasUsers: false, isMissing: true }
 
+export interface Trial extends Findings {
+  /** Refusals because this machine or user lacks an address or a directory. */
+  readonly lacks: readonly string[]
+}
+
 /** Without `isHere`, the server runs on another machine, so nothing is looked up on this one. */
-export async function tryStart(effective: Effective, isHere: boolean): Promise<Findings> {
+export async function tryStart(effective: Effective, isHere: boolean): Promise<Trial> {
   const data = isHere ? await readData(effective) : {}
   const restore = data.isMissing === true ? await readArchive(effective) : {}
   const { socket } = effective.config.server
-  const places: Rule[] = isHere
-    ? [
-        ...(await hostRules(effective)),
-        ['server.socket', socket && socketFault(resolve(socket.path), resolve(effective.config.storage.dataDir))],
-        ['storage.data_dir', data.fault],
-        ['archive.url', restore.fault]
-      ]
-    : []
+  const ofSocket = isHere && socket ? readSocket(resolve(socket.path), resolve(effective.config.storage.dataDir)) : {}
+  const places: readonly (readonly [Rule[0], Data])[] = [
+    ['server.socket', ofSocket],
+    ['storage.data_dir', data],
+    ['archive.url', restore]
+  ]
+  const rulesOf = (isLack: boolean): Rule[] =>
+    places.map(([name, found]) => [name, (found.isLack === true) === isLack && found.fault])
   const withoutUsers = faultsOf(data.hasUsers === true ? [] : loginRules(effective), effective)
   // Users can also come from the archive or from other members.
   const { archive, peers } = effective.config
   const isCertain = data.hasUsers === false && !archive.restoreIfMissing && peers.length === 0
   const doubts = withoutUsers.map((fault) => `Unless its data has users, varve serve refuses this: ${fault}`)
   return {
-    faults: [...faultsOf(places, effective), ...(isCertain ? withoutUsers : [])],
+    lacks: faultsOf([...(isHere ? await hostRules(effective) : []), ...rulesOf(true)], effective),
+    faults: [...faultsOf(rulesOf(false), effective), ...(isCertain ? withoutUsers : [])],
     warnings: [data.warning ?? [], restore.warning ?? [], isCertain ? [] : doubts].flat()
   }
 }
@@ -83,25 +91,27 @@ function hostRules(effective: Effective): Promise<Rule[]> {
   )
 }
 
-function socketFault(path: string, dataDir: string): string | undefined {
+function readSocket(path: string, dataDir: string): Data {
   // Named pipes have no directory, and the server creates that of its data.
-  if (process.platform === 'win32') return undefined
+  if (process.platform === 'win32') return {}
   const directory = dirname(path)
-  if (!existsSync(directory) && `${dataDir}${sep}`.startsWith(`${directory}${sep}`)) return undefined
-  const fault = directoryFault(directory)
-  if (fault !== undefined) return `The socket ${path} cannot be created: ${fault}`
+  if (!existsSync(directory) && `${dataDir}${sep}`.startsWith(`${directory}${sep}`)) return {}
+  const found = readDirectory(directory, `The socket ${path} cannot be created`)
+  if (found !== undefined) return found
   if (existsSync(path) && !lstatSync(path).isSocket())
-    return `${path} exists and is not a socket. Remove it, or choose another path.`
-  return undefined
+    return { fault: `${path} exists and is not a socket. Remove it, or choose another path.` }
+  return {}
 }
 
-function directoryFault(path: string): string | undefined {
+/** Undefined if files can be created in the directory. `effect` begins the sentence of the fault. */
+function readDirectory(path: string, effect: string): Data | undefined {
   try {
-    if (!statSync(path).isDirectory()) return `${path} is no directory.`
+    if (!statSync(path).isDirectory()) return { fault: `${effect}: ${path} is no directory.` }
     accessSync(path, constants.W_OK | constants.X_OK)
     return undefined
   } catch (error) {
-    return codeOf(error) === 'ENOENT' ? `there is no directory ${path}.` : `${messageOf(error)}.`
+    const cause = codeOf(error) === 'ENOENT' ? `there is no directory ${path}` : messageOf(error)
+    return { fault: `${effect}: ${cause}.`, isLack: true }
   }
 }
 
@@ -110,8 +120,8 @@ async function readData(effective: Effective): Promise<Data> {
   const path = resolve(dataDir)
   let existing = path
   while (!existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing)
-  const fault = directoryFault(existing)
-  if (fault !== undefined) return { fault: `The data directory cannot be used: ${fault}` }
+  const found = readDirectory(existing, 'The data directory cannot be used')
+  if (found !== undefined) return found
   if (existing !== path) return missing
   try {
     await checkNoOtherStore(path)

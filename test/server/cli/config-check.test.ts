@@ -127,9 +127,11 @@ test.each([
   ...rowsOf('shard', ofAll, ofMembers, [['needs shards.etcd_key', { shards: { etcd_cert: tls.cert } }]])
 ])('%s: both refuse with %s', async (mode, sentence, keys) => {
   const config = configOf(modes[mode], keys)
-  const { code, stdout, stderr } = await check(config)
+  const { code, stdout, stderr } = await check(config, '--strict')
   expect([code, stdout]).toEqual([2, ''])
   expect(stderr).toMatch(sentence)
+  const isLacking = JSON.stringify(keys).includes('missing') || sentence === 'no address of this machine'
+  expect(await check(config)).toMatchObject({ code: isLacking ? 0 : 2, stderr: expect.stringMatching(sentence) })
   expect(await refusalOf(config)).toMatch(sentence)
 })
 
@@ -173,7 +175,7 @@ test('the directory of a member needs peers', async () => {
 test('all faults are reported, each with its line', async () => {
   const file = join(scratch(), 'varve.yaml')
   writeFileSync(file, 'node:\n  role: follower\ntls:\n  key: key.pem\n')
-  const { stderr } = await run(['config', 'check', file, '--no-files'])
+  const { stderr } = await run(['config', 'check', file])
   expect(stderr.split('\n').map((line) => line.split(' ')[0])).toEqual([`${file}:2:`, `${file}:4:`, ''])
 })
 
@@ -194,15 +196,20 @@ test('only a server in a program makes up a token for Redis over HTTP', async ()
   expect(await refusalOf(config)).toBe('')
 })
 
-test('--no-files leaves the machine alone, and says so', async () => {
+test('a file for another machine passes, with a note of what is lacking here and was not checked', async () => {
   const config = configOf({
-    server: { host: '192.0.2.1' },
     auth: { password_file: at('missing') },
-    tls: { cert: at('missing'), key: at('missing') },
+    tls: { cert: at('missing'), key: tls.key },
     storage: { data_dir: at('text') }
   })
-  const note = 'The files of these settings were not checked: auth.password_file, tls.cert, tls.key.\n'
-  expect(await check(config, '--no-files')).toMatchObject({ code: 0, stderr: note })
+  const { code, stderr } = await check(config)
+  expect([code, ...stderr.split('\n')]).toEqual([
+    0,
+    expect.stringMatching(/^On this machine, varve serve refuses this: .*auth.password_file cannot be read: ENOENT/),
+    expect.stringMatching(/^On this machine, varve serve refuses this: .*tls.cert cannot be read: ENOENT/),
+    'The files of these settings were not checked: auth.password_file, tls.cert, tls.key.',
+    ''
+  ])
 })
 
 test.each<Row>([

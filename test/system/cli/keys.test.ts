@@ -120,6 +120,7 @@ describe('commands', () => {
     'inspect levels': [{}],
     compact: [{}],
     repair: [{}],
+    'reset-time': [{}],
     encrypt: [{ args: withNewKey, ofPlain: /Earlier backups.* stay plain/ }],
     rekey: [{ args: withNewKey }],
     decrypt: [{ ofPlain: /was plain already.*No key was checked/s }]
@@ -294,6 +295,7 @@ describe('calls', () => {
     open: [opening({}), opening({ readOnly: true }), opening({ shared: true })],
     verify: [{ call: lib.verify }],
     repair: [{ call: lib.repair }],
+    resetTime: [{ call: lib.resetTime }],
     changeKey: [{ call: (dir, options) => lib.changeKey(dir, { ...options, newEncryptionKey: next } as never) }],
     rewrite: [{ call: (dir, options) => lib.rewrite(dir, { ...options, newEncryptionKey: next }), isQuiet: true }],
     restore: [
