@@ -130,7 +130,7 @@ test.each([
   const { code, stdout, stderr } = await check(config, '--strict')
   expect([code, stdout]).toEqual([2, ''])
   expect(stderr).toMatch(sentence)
-  const isLacking = JSON.stringify(keys).includes('missing') || sentence === 'no address of this machine'
+  const isLacking = /\bmissing\b/.test(JSON.stringify(keys)) || sentence === 'no address of this machine'
   expect(await check(config)).toMatchObject({ code: isLacking ? 0 : 2, stderr: expect.stringMatching(sentence) })
   expect(await refusalOf(config)).toMatch(sentence)
 })
