@@ -71,20 +71,36 @@ export class PointReads {
       const sequence = snapshot === undefined ? -1 : snapshot.check()
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
       if (mayBeDelayed(this.#space) && snapshot === undefined && !isDue) {
-        const delayed = this.#delay([keyed], (isDue) => this.get<Found>(key, options, isDue))
+        const delayed = this.#delayGet<Found>(keyed, key, options)
         if (delayed !== undefined) return delayed
       }
       this.#space.usage?.touch(encodedKeyHash(keyed))
-      const { writer } = this.#components
-      if (writer.drain() !== undefined) {
-        return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot, [
-          keyed
-        ])
-      }
+      if (this.#components.writer.drain() !== undefined)
+        return this.#getInOrder(snapshot, keyed, valueEncoding, sequence, nowMs)
       return this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs)
     } catch (error) {
       return Promise.reject(error)
     }
+  }
+
+  // The next two methods keep closures out of `get`, which would otherwise allocate their variables in every call.
+  #delayGet<Found>(
+    keyed: string | Uint8Array,
+    key: unknown,
+    options: AnyReadOptions | undefined
+  ): Promise<Found | undefined> | undefined {
+    return this.#delay([keyed], (isDue) => this.get<Found>(key, options, isDue))
+  }
+
+  #getInOrder<Found>(
+    snapshot: Snapshot | undefined,
+    key: string | Uint8Array,
+    encoding: Encoding,
+    sequence: number,
+    nowMs: number
+  ): Promise<Found | undefined> {
+    const read = (): Promise<Found | undefined> => this.#getSettled(snapshot, key, encoding, sequence, nowMs)
+    return this.#components.writer.inOrder(read, snapshot, [key])
   }
 
   /** @see BlockedWrites.delayRead */
