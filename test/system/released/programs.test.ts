@@ -27,7 +27,8 @@ const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
 const programMs = 600_000
 /** format-5.mjs restores its plain stage with `storageKey: undefined`. */
-const ofUndefinedKey = /^(.*EncryptionWarning: varve: storageKey is undefined, so restore |\(Use `node --trace-warnings).*\n/gm
+const ofUndefinedKey =
+  /^(.*EncryptionWarning: varve: storageKey is undefined, so restore |\(Use `node --trace-warnings).*\n/gm
 
 describe.runIf(skipUnless('released API', hasReleased, absent))('programs of earlier releases', () => {
   test.each(commands)('%s', { timeout: programMs + 10_000 }, async (command) => {
