@@ -178,6 +178,10 @@ bool TableCursor::ExceedsNoWaitLimit(uint32_t block) {
 }
 
 Status TableCursor::Load(uint32_t block) {
+  if (next_pins_.part && next_pins_.part->Has(block)) {
+    std::swap(pins_, next_pins_);
+    next_pins_.part.Release();
+  }
   VARVE_TRY(table_->parts_.Enter(block, options_.tier, Fill(), &pins_));
   // Before the first block the subtraction wraps around.
   const uint32_t next = options_.reverse ? block - 1 : block + 1;
@@ -200,13 +204,25 @@ Status TableCursor::LoadAhead(uint32_t block) {
   if (!IsAhead(block)) VARVE_TRY(ReadAhead(block));
   VARVE_ASSERT(IsAhead(block));
   const uint64_t offset = part().block_offset(block);
-  const Slice bytes(ahead_.get() + (offset - part().block_offset(ahead_first_)),
-                    part().block_bytes(block));
+  const Slice bytes(ahead_.get() + (offset - ahead_offset_), part().block_bytes(block));
   Block parsed;
   VARVE_TRY(table_->AdoptBlock(offset, bytes, nullptr, options_.tier, Fill(), &parsed));
   pin_ = part().slots().Insert(block, std::move(parsed), Fill());
   table_->CountMiss(block, Fill());
   return Status::Ok();
+}
+
+Status TableCursor::PinNextPart() {
+  if (options_.reverse ? part().first() == 0 : part().end() == blocks()) return Status::Ok();
+  const uint32_t block = options_.reverse ? part().first() - 1 : part().end();
+  const Status status = table_->parts_.Enter(block, options_.tier, Fill(), &next_pins_);
+  // The scan may end before that part, so damage counts only when the cursor enters it.
+  return status.IsWouldBlock() || status.IsCorruption() ? Status::Ok() : status;
+}
+
+uint64_t TableCursor::OffsetOf(uint32_t block) const {
+  const bool is_here = block >= part().first() && block <= part().end();
+  return (is_here ? part() : *next_pins_.part).block_offset(block);
 }
 
 Status TableCursor::ReadAhead(uint32_t block) {
@@ -219,14 +235,22 @@ Status TableCursor::ReadAhead(uint32_t block) {
                  options_.readahead_bytes);
   uint32_t first = block, end = block + 1;
   const auto bytes = [this](uint32_t from, uint32_t to) {
-    return static_cast<size_t>(part().block_offset(to) - part().block_offset(from));
+    return static_cast<size_t>(OffsetOf(to) - OffsetOf(from));
   };
-  while (options_.reverse && first > part().first() && bytes(first - 1, end) <= window_) --first;
-  while (!options_.reverse && end < part().end() && bytes(first, end + 1) <= window_) ++end;
-  if (const uint32_t most = BlocksWanted(); end - first > most) {
-    if (options_.reverse) first = end - most;
-    end = first + most;
+  const uint32_t most = BlocksWanted();
+  const auto grow = [&](const IndexPart& in) {
+    const auto fits = [&](uint32_t from, uint32_t to) {
+      return to - from <= most && bytes(from, to) <= window_;
+    };
+    while (options_.reverse && in.Has(first - 1) && fits(first - 1, end)) --first;
+    while (!options_.reverse && in.Has(end) && fits(first, end + 1)) ++end;
+  };
+  grow(part());
+  if (end - first < most && (options_.reverse ? first == part().first() : end == part().end())) {
+    VARVE_TRY(PinNextPart());
+    if (next_pins_.part) grow(*next_pins_.part);
   }
+  const uint64_t offset = OffsetOf(first);
   const size_t size = bytes(first, end);
   if (size > ahead_capacity_) {
     ahead_first_ = ahead_end_ = 0;
@@ -234,7 +258,7 @@ Status TableCursor::ReadAhead(uint32_t block) {
     ahead_capacity_ = size;
   }
   const bool waits = options_.tier == ReadTier::kMayBlock;
-  Status status = table_->ReadRange(part().block_offset(first), size, options_.tier, ahead_.get());
+  Status status = table_->ReadRange(offset, size, options_.tier, ahead_.get());
   if (!status.ok()) {
     // The end of the last range is kept, so that the next attempt continues from there.
     ahead_first_ = ahead_end_ = options_.reverse ? block + 1 : block;
@@ -246,16 +270,16 @@ Status TableCursor::ReadAhead(uint32_t block) {
   counter.fetch_add(end - first, std::memory_order_relaxed);
   ahead_first_ = first;
   ahead_end_ = end;
+  ahead_offset_ = offset;
   has_waited_ = has_waited_ || waits;
   readahead_blocked_ = false;
-  if (has_waited_) AdviseNext();
+  if (has_waited_) AdviseNext(offset, offset + size);
   return Status::Ok();
 }
 
 // Asks the system to start reading the next range.
-void TableCursor::AdviseNext() const {
+void TableCursor::AdviseNext(uint64_t start, uint64_t end) const {
   const uint64_t size = std::min(window_ * 2, options_.readahead_bytes);
-  const uint64_t start = part().block_offset(ahead_first_), end = part().block_offset(ahead_end_);
   if (!options_.reverse && ahead_end_ < blocks()) {
     table_->file_->AdviseSequential(end, std::min(size, table_->layout_.data_end() - end));
   } else if (options_.reverse && ahead_first_ > 0) {

@@ -36,7 +36,11 @@ class TableCursor final : public Cursor {
   bool ExceedsNoWaitLimit(uint32_t block);
   Status LoadAhead(uint32_t block);
   Status ReadAhead(uint32_t block);
-  void AdviseNext() const;
+  // Pins the part that follows the current one in the direction of the scan, if there is one.
+  Status PinNextPart();
+  // REQUIRES: the block, or the one before it, is in the current or the next part.
+  uint64_t OffsetOf(uint32_t block) const;
+  void AdviseNext(uint64_t start, uint64_t end) const;
   bool ReadsAhead(uint32_t block) const;
   uint32_t BlocksWanted() const;
   CacheFill Fill() const;
@@ -51,6 +55,7 @@ class TableCursor final : public Cursor {
   TableReader::CursorOptions options_;
   uint32_t block_ = kNoBlock;
   IndexPins pins_;
+  IndexPins next_pins_;  // lets a range that is read ahead reach into the next part
   BlockPin pin_;
   BlockWalker walker_;
   // The last loaded block, and the number of consecutive blocks before it. They are kept after a
@@ -62,8 +67,9 @@ class TableCursor final : public Cursor {
   bool readahead_blocked_ = false;  // the last attempt to read ahead has failed
   // How many bytes may still be read with kNoWait, until the tier is set again.
   size_t no_wait_bytes_left_ = TableReader::kNoWaitBytesMax;
-  // Blocks [ahead_first_, ahead_end_) as they are in the file. One part of the index has them all.
+  // Blocks [ahead_first_, ahead_end_) as they are in the file, from ahead_offset_ on.
   uint32_t ahead_first_ = 0, ahead_end_ = 0;
+  uint64_t ahead_offset_ = 0;
   std::unique_ptr<char[]> ahead_;
   size_t ahead_capacity_ = 0;
 };
