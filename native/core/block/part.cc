@@ -31,9 +31,10 @@ void PartQueue::Add(PartSlot* slot, PartSlot* parent, std::unique_ptr<CachedPart
   part->parent_ = parent;
   bytes_ += part->charge();
   ++parts_;
-  Link(part.get());
+  CachedPart* const owned = part.release();
+  Link(owned);
   slot->chances.store(0, std::memory_order_relaxed);
-  slot->part.store(part.release(), std::memory_order_relaxed);
+  slot->part.store(owned, std::memory_order_relaxed);
   // An addition, because a reader that is just finding the slot empty has counted itself.
   slot->state.fetch_add(PartSlot::kFilled + 1, std::memory_order_release);
 }

@@ -223,6 +223,7 @@ void TableWriter::AddSection(const char* name, uint8_t flags, Slice bytes) {
   const uint64_t offset = written_ + buffer_.size();
   layout_.sections.push_back({name, flags, offset, bytes.size()});
   char checksum[kTableChecksumBytes];
+  // cppcheck-suppress invalidLifetime ; the strings of the callers outlive this call
   EncodeFixed32(checksum, seed_.Of(kind, offset, bytes.data(), bytes.size()));
   Write(bytes);
   Write(Slice(checksum, sizeof(checksum)));
