@@ -3,7 +3,7 @@
 import { accessSync, constants } from 'node:fs'
 import { Command } from 'commander'
 import type { Effective } from '../base/config/load.ts'
-import { codeOf } from '../start/errors.ts'
+import { isEncryptionKey, secretFileFault } from '../base/config/secret-files.ts'
 import { faultsOf, type Rule, validate } from '../start/validation.ts'
 import { tryStart } from './config-trial.ts'
 import { effectiveConfig, loadServerConfig } from './local/server-config.ts'
@@ -66,7 +66,6 @@ async function check(file: string, isStrict: boolean): Promise<Record<'faults' |
   }
 }
 
-/** The sentences leave out the path, because a secret may stand in its place. */
 function fileRules({ settings }: Effective): Rule[] {
   return [...settings].flatMap(([name, { value }]): Rule[] => {
     if (!/^tls\.(cert|key|ca)$|_file$/.test(name) || typeof value !== 'string') return []
@@ -74,7 +73,8 @@ function fileRules({ settings }: Effective): Rule[] {
       accessSync(value, constants.R_OK)
       return []
     } catch (error) {
-      return [[name, `${name} cannot be read: ${codeOf(error)}.`]]
+      const what = isEncryptionKey(name.replace(/_file$/, '')) ? 'key' : 'secret'
+      return [[name, `${name} cannot be read: ${secretFileFault(value, error, what)}.`]]
     }
   })
 }

@@ -89,9 +89,13 @@ test.each(secrets)('%s in place of the name of its file', async (name) => {
   const file = join(scratch(), 'varve.yaml')
   writeFileSync(file, '')
   for (const secret of [password, key, `/${password}K7MDENG/bPxRfiCYEXAMPLEKEY`, password.repeat(40)]) {
-    const { code, stderr } = await run(['config', 'check', file], { env: { [`${variableOf(name)}_FILE`]: secret } })
-    expect([code, stderr]).toEqual([2, expect.stringMatching(/name of a file, not the (key|secret) itself/)])
-    expect(stderr).not.toMatch(leak)
+    const env = { [`${variableOf(name)}_FILE`]: secret }
+    const strict = await run(['config', 'check', file, '--strict'], { env })
+    expect(strict.code).toBe(2)
+    for (const { stderr } of [strict, await run(['config', 'check', file], { env })]) {
+      expect(stderr).toMatch(/name of a file, not the (key|secret) itself/)
+      expect(stderr).not.toMatch(leak)
+    }
   }
 })
 
