@@ -146,9 +146,6 @@ function extractSources({ version, commit }, directory) {
  */
 const editJson = (path, change) => writeFileSync(path, JSON.stringify(change(JSON.parse(readFileSync(path, 'utf8')))))
 
-/** npm passes a user's `allow-scripts` to scripts in a variable, and refuses that variable inside a project. */
-const npmEnvironment = { npm_config_allow_scripts: undefined }
-
 /**
  * npm takes the versions from the release's lock file, and leaves out what package.json does not name.
  *
@@ -169,7 +166,7 @@ function installTools({ version, tools }, directory) {
     '--loglevel=error'
   ]
   const shell = process.platform === 'win32'
-  if (run('npm', ['ci', ...options], { cwd: directory, env: npmEnvironment, shell }) !== 0)
+  if (run('npm', ['ci', ...options], { cwd: directory, shell }) !== 0)
     throw new ReleaseError(
       `npm could not install the packages of varve ${version}. Check the connection to the registry.`
     )
@@ -189,7 +186,6 @@ function compile({ version, steps }, directory) {
   const libuv = `-idirafter "${resolve(dirname(process.execPath), '..', 'include')}"`
   // The tests check no speed, and optimizing takes most of the compiler's time.
   const env = {
-    ...npmEnvironment,
     NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? process.env.VARVE_NPM_CA_CERTS,
     CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -O0 -w ${libuv}`
   }
