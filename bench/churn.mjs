@@ -2,34 +2,17 @@
 // bytes of all write calls of the process (Linux only), the largest size of the directory, and the most resident memory.
 // The values cannot be compressed, so the figures show only how often the store copies them.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytes, keyOf, makeRandom, makeRandomBytes, scattered } from './support/data.mjs'
 import { hundredths, limit, printRows } from './support/report.mjs'
 import { fillStore, openStore } from './support/stores.mjs'
 import { sized } from './support/trial.mjs'
+import { bytesIn, bytesWritten, settle } from './support/usage.mjs'
 
 /** By the size of the values. Those for 1 KB are below the figures of RocksDB. */
 const goals = {
   1000: { filling: 4.5, overwriting: 4.5, space: 2 },
   16000: { filling: 2.2, overwriting: 2.8, space: 1.5 }
-}
-
-const bytesWritten = () => Number(/^wchar: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))[1])
-
-const bytesIn = (directory) =>
-  readdirSync(directory, { recursive: true }).reduce(
-    (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0) * 512,
-    0
-  )
-
-/** Waits until the store has made up for the compactions that it has put off: a `flush` of RocksDB does not wait for them. */
-async function settle() {
-  for (let before = Number.NEGATIVE_INFINITY; bytesWritten() - before > 100_000; ) {
-    before = bytesWritten()
-    await sleep(sized(2000, 20))
-  }
 }
 
 export async function run(options) {
@@ -48,7 +31,7 @@ export async function run(options) {
     }
     await fillStore(store, entries, entryOf, Math.ceil(250_000 / valueBytes))
     await store.flush()
-    await settle()
+    await settle(sized(2000, 20))
     const [written, space, peakSpace] = [bytesWritten() - before, bytesIn(directory), most].map((bytes) =>
       hundredths(bytes / liveBytes)
     )
