@@ -31,7 +31,7 @@ function measure(store, args, directory, timeout) {
 }
 
 export function run({ names: [, suite], flags, directory, UsageError }) {
-  const { engine = suites[suite], out, profile, trial, busy, rounds = '3', ...passed } = flags
+  const { engine = suites[suite], out, json, directory: parent, profile, trial, busy, rounds = '3', ...passed } = flags
   const [, file, list] = /^(.+):(.+)$/.exec(engine ?? '') ?? []
   if (!Object.hasOwn(suites, suite) || file === undefined || !/^[1-9]\d*$/.test(rounds)) {
     throw new UsageError(`Use: compare ${Object.keys(suites).join('|')} [--engine=FILE:NAME,NAME…] [--rounds=N]`)

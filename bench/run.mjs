@@ -3,9 +3,9 @@
 // bench/README.md lists the names and options. The exit code is 1 if a limit was missed. Nothing else should run on the
 // machine.
 
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { helpIfAsked } from '../scripts/support/help.mjs'
 import { whileBusy } from './support/busy.mjs'
 import { limitLines, machine, writeJson } from './support/report.mjs'
@@ -24,15 +24,22 @@ async function main() {
   const { run } = await import(suites[suite].file)
   if (suite === 'picture') return run({ files: names.slice(1), out: flags.out, UsageError })
 
-  const directory = mkdtempSync(join(tmpdir(), 'varve-bench-'))
+  const parent = resolve(flags.directory ?? tmpdir())
+  if (!statSync(parent, { throwIfNoEntry: false })?.isDirectory())
+    throw new UsageError(`${parent} is no directory. Create it, or choose another one with --directory.`)
+  const directory = mkdtempSync(join(parent, 'varve-bench-'))
+  const resultOf = (outcome) => ({ bench: suite, machine: machine(), entries, ...outcome })
+  // A long benchmark saves what it has after each of its parts.
+  const save = (outcome) => flags.out !== undefined && writeJson(flags.out, resultOf({ isPartial: true, ...outcome }))
   try {
-    const measure = () => run({ ...request, entries, directory, UsageError })
+    const measure = () => run({ ...request, entries, directory, save, UsageError })
     const { limits = [], ...outcome } = await (flags.busy ? whileBusy(measure) : measure())
     for (const line of limitLines(limits)) console.log(line)
-    if (flags.out !== undefined) writeJson(flags.out, { bench: suite, machine: machine(), entries, limits, ...outcome })
+    if (flags.out !== undefined) writeJson(flags.out, resultOf({ limits, ...outcome }))
     if (isTrial()) console.log('This was a trial: its figures mean nothing, and its limits do not count.')
     else if (flags.busy) console.log('The limits are those for a quiet machine, and do not count.')
     else if (!limits.every(({ met }) => met)) process.exitCode = 1
+    if (flags.json) console.log(JSON.stringify(resultOf({ limits, ...outcome })))
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }

@@ -15,5 +15,5 @@ export function runInChild(args, directory, timeout) {
   const { signal } = spawnSync(process.execPath, [program, ...args, `--out=${out}`], options)
   const output = signal === null && existsSync(out) ? JSON.parse(readFileSync(out, 'utf8')) : undefined
   rmSync(TMPDIR, { recursive: true })
-  return output
+  return output?.isPartial ? undefined : output
 }

@@ -14,8 +14,9 @@ function bytesOf(entries) {
   return bytes
 }
 
-async function lmdb(path) {
-  const db = load('lmdb').open({ path, encoding: 'binary', mapSize: 8 * 2 ** 30 })
+/** lmdb recommends `noReadAhead` for more data than memory. */
+async function lmdb(path, { exceedsMemory = false } = {}) {
+  const db = load('lmdb').open({ path, encoding: 'binary', mapSize: 8 * 2 ** 30, noReadAhead: exceedsMemory })
   return {
     put: (key, value) => db.put(key, value),
     putDurable: (key, value) => db.put(key, value).then(() => db.flushed),
@@ -54,14 +55,14 @@ async function classicLevel(path) {
 }
 
 /** In WAL mode, `synchronous = NORMAL` syncs only at checkpoints, and FULL at each commit. */
-async function sqlite(path, { valueBytes }) {
+async function sqlite(path, { valueBytes, exceedsMemory }) {
   const db = new (load('better-sqlite3'))(`${path}.sqlite`)
   db.pragma('journal_mode = WAL')
   // Without this, a sync on macOS does not reach the disk.
   db.pragma('fullfsync = ON')
   db.pragma(`cache_size = -${cacheBytes / 1024}`)
-  // SQLite lowers this to its maximum.
-  db.pragma(`mmap_size = ${8192 * MiB}`)
+  // SQLite lowers this to its maximum. A miss in a mapped file also reads the pages around it, which wastes a scarce cache.
+  db.pragma(`mmap_size = ${exceedsMemory ? 0 : 8192 * MiB}`)
   // SQLite recommends WITHOUT ROWID for rows of less than a twentieth of a page.
   const isSmall = valueBytes < db.pragma('page_size', { simple: true }) / 20
   db.exec(`CREATE TABLE IF NOT EXISTS entries (key TEXT PRIMARY KEY, value BLOB)${isSmall ? ' WITHOUT ROWID' : ''}`)

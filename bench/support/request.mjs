@@ -77,6 +77,8 @@ export const suites = {
   churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },
   bulk: { file: './bulk.mjs', names: ['bulk'], entries: 40_000_000 },
   memory: { file: './memory.mjs', names: ['memory'], entries: 2_000_000 },
+  capacity: { file: './capacity.mjs', names: ['capacity'] },
+  beyond_memory: { file: './beyond-memory.mjs', names: ['beyond_memory'], entries: 4_000_000 },
   compare: { file: './compare.mjs', names: ['compare'] },
   manual: { file: './manual.mjs', names: ['manual'] },
   machine: { file: './machine.mjs', names: ['machine'], entries: 500_000 },
@@ -126,6 +128,10 @@ export function requestOf(args) {
       seconds: { type: 'string' },
       'value-bytes': { type: 'string' },
       'large-value-bytes': { type: 'string' },
+      'memory-mib': { type: 'string' },
+      percent: { type: 'string' },
+      directory: { type: 'string' },
+      json: { type: 'boolean', default: false },
       out: { type: 'string' },
       only: { type: 'string' },
       profile: { type: 'boolean', default: false },
@@ -148,6 +154,7 @@ export function requestOf(args) {
     seconds: flags.seconds === undefined ? undefined : Number(flags.seconds),
     valueBytes: numberOf(flags, 'value-bytes'),
     largeValueBytes: numberOf(flags, 'large-value-bytes'),
+    memoryMiB: numberOf(flags, 'memory-mib'),
     profile: flags.profile,
     engine: flags.engine
   }

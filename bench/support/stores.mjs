@@ -1,8 +1,9 @@
 // Opens varve, or another store behind the same functions.
 //
 // --engine=FILE:NAME selects another store. FILE is a module that exports `engines`, and engines[NAME] takes a path and
-// {valueBytes}, if the values have one size. It resolves to an object with the functions of `openVarve`, as those of
-// engines.mjs do. `putDurable`, `getSync` and `getInto` may be null.
+// {valueBytes, exceedsMemory}: the size of the values if they have one, and whether the data is larger than the memory.
+// It resolves to an object with the functions of `openVarve`, as those of engines.mjs do.
+// `putDurable`, `getSync` and `getInto` may be null.
 // `getInto` returns the size of the value. It may leave the bytes in a buffer of the store, as lmdb's getBinaryFast does.
 
 import { resolve } from 'node:path'
@@ -56,7 +57,10 @@ export async function engineOf({ engine, UsageError }) {
 export async function openStore(options, path) {
   if (options.engine === undefined) return openVarve(path, options.largeValueBytes)
   const { url, name } = await engineOf(options)
-  return (await import(url)).engines[name](path, { valueBytes: options.valueBytes })
+  return (await import(url)).engines[name](path, {
+    valueBytes: options.valueBytes,
+    exceedsMemory: options.exceedsMemory
+  })
 }
 
 /** Writes the entries 0 … count - 1 in batches. */

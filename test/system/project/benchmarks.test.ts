@@ -34,6 +34,8 @@ const withOwnTest = [
   'gaps',
   'soak',
   'turns',
+  'capacity',
+  'beyond_memory',
   'compare',
   'manual',
   'picture',
@@ -77,6 +79,28 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('noise
   for (const row of results) expect(row['processorMs']).toBeGreaterThan(0)
   for (const { meanMs, cpuMs, waitingMs, blockedMs } of causes)
     expect(cpuMs + waitingMs + blockedMs).toBeCloseTo(meanMs, 0)
+})
+
+describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('with a limit of memory', () => {
+  test('capacity', async () => {
+    const refused = await runNode(['bench/run.mjs', 'capacity', '--percent=0'])
+    expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('--percent takes') })
+    const output = await trial('capacity', '--json', ...(isWhole ? [] : ['--only=5kb']))
+    const { stdout, ...saved } = output
+    expect(JSON.parse(stdout.trimEnd().split('\n').at(-1) ?? '')).toEqual(saved)
+    const { results = [] } = output as { results?: Record<string, unknown>[] }
+    expect(results).toHaveLength(isWhole ? 3 : 1)
+    for (const row of results) {
+      for (const figure of ['files', 'peakMiB']) expect(row[figure], figure).toBeGreaterThan(0)
+    }
+  })
+
+  test('beyond_memory', async () => {
+    const output = await trial('beyond_memory', ...(isWhole ? [] : ['--only=varve,lmdb']))
+    const { results = [] } = output as { results?: Record<string, unknown>[] }
+    expect(results).toHaveLength(output.stdout.includes('runs without limits') ? 10 : 17)
+    for (const row of results) expect(row['ratio'], String(row['name'])).toBeTypeOf('number')
+  })
 })
 
 test.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and iptables'))('partitions', async () => {
