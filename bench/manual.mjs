@@ -5,7 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { machine as architecture, totalmem, type } from 'node:os'
 import { inRoot } from '../scripts/support/project.mjs'
 import { machinesOf, pageFiles, resultFile, withFigures } from './manual/pages.mjs'
-import { sections } from './manual/sections.mjs'
+import { sections, usualSections } from './manual/sections.mjs'
 import { runInChild } from './support/child.mjs'
 import { machine, writeJson } from './support/report.mjs'
 import { isTrial } from './support/trial.mjs'
@@ -51,7 +51,7 @@ function store(measured) {
 }
 
 /** Returns the chosen sections with their needs, and a line for each thing that is missing. */
-function plan({ only = Object.keys(sections), engine, UsageError }) {
+function plan({ only = usualSections, engine, directory, UsageError }) {
   const unknown = only.find((name) => name !== 'pages' && !Object.hasOwn(sections, name))
   if (unknown !== undefined)
     throw new UsageError(`--only takes ${Object.keys(sections).join(', ')} or pages, not ${unknown}.`)
@@ -59,7 +59,7 @@ function plan({ only = Object.keys(sections), engine, UsageError }) {
     throw new UsageError(`--engine takes a file, and there is no ${engine}.`)
   const [ready, skips] = [[], []]
   for (const name of only.filter((name) => name !== 'pages')) {
-    const needs = sections[name].needs()
+    const needs = sections[name].needs({ directory })
     const missing = needs.filter(({ remedy }) => remedy)
     if (missing.length === 0) ready.push({ name, needs })
     skips.push(

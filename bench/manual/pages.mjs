@@ -17,6 +17,16 @@ const titles = {
   'hset.p16': 'HSET, 16 in flight',
   'zadd.p16': 'ZADD, 16 in flight',
   'eval.p16': 'a Lua script with three calls, 16 in flight',
+  load: 'a load in the order of the keys',
+  overwrites: 'random overwrites, 64 in flight',
+  'gets.c1': 'gets, one at a time',
+  'gets.c64': 'gets, 64 in flight',
+  getMany: '`getMany` of 100 keys',
+  absent: 'gets of absent keys, 64 in flight',
+  ranges: 'ranges of 20 entries, 16 in flight',
+  scans: 'scans of 100 000 entries',
+  popular: 'gets of popular keys, 64 in flight',
+  mixed: 'popular keys, half of them puts, 64 in flight',
   jobs: 'jobs of BullMQ, with varve in its process',
   killed: 'its process is killed',
   silent: 'it stops answering, as when its machine fails'
@@ -28,6 +38,10 @@ const headlines = [
   'fillsync.c1',
   'get.c1',
   'process',
+  'overwrites',
+  'gets.c1',
+  'gets.c64',
+  'ranges',
   'set.p1',
   'get.p1',
   'set.p16',
@@ -60,10 +74,20 @@ function libraryRows({ writes, reads, start }) {
   return [...bySize, ...start.rows]
 }
 
+const rowsOnDisk = (sections, disk) => sections.beyond_memory?.rows.filter((row) => row.disk === disk) ?? []
+
 function summary(sections) {
   const { server, queue, cluster } = sections
-  const parts = { library: libraryRows(sections), server: server.rows, queue: queue.rows, cluster: cluster.rows }
-  const isShown = (row) => isLost(row) || (headlines.includes(row.name) && !(row.valueBytes > 100))
+  const parts = {
+    library: libraryRows(sections),
+    'more data than memory': rowsOnDisk(sections, 'local'),
+    'more data than memory, 3 000 IOPS': rowsOnDisk(sections, 'gp3'),
+    server: server.rows,
+    queue: queue.rows,
+    cluster: cluster.rows
+  }
+  const isHeadline = ({ name, valueBytes, disk }) => headlines.includes(name) && !(valueBytes > 100) && disk !== 'gp3'
+  const isShown = (row) => isLost(row) || isHeadline(row)
   const rows = Object.entries(parts).flatMap(([part, all]) =>
     all.filter(isShown).map((row) => [`${part}: ${titleOf(row)}`, row.rival, ratioOf(row)])
   )
@@ -109,6 +133,65 @@ function space({ space: { entries, valueBytes, liveBytes, phases } }) {
   )
 }
 
+const unmeasured = (names) =>
+  `These figures are not measured yet. \`npm run bench -- manual --only=${names}\` adds them.`
+const kilobytes = (bytes) => `${rounded(Math.round(bytes / 10) / 100)} KB`
+
+function beyondMemory(sections) {
+  if (sections.beyond_memory === undefined) return unmeasured('beyond_memory')
+  const { entries, valueBytes, memoryMiB } = sections.beyond_memory
+  const cost = (cpuUs, readBytes) => `${rounded(cpuUs)} µs, ${kilobytes(readBytes)}`
+  const tableOf = (disk, title) =>
+    table(
+      [title, 'varve', 'its cost', 'compared with', 'its rate', 'its cost', 'ratio'],
+      rowsOnDisk(sections, disk).map((row) => [
+        titleOf(row),
+        rounded(row.varve),
+        cost(row.cpuUs, row.readBytes),
+        row.rival,
+        rounded(row.other),
+        cost(row.otherCpuUs, row.otherReadBytes),
+        ratioOf(row)
+      ])
+    )
+  return `Each store has ${grouped(entries)} values of ${sizeOf(valueBytes)}, and ${grouped(memoryMiB)} MiB of memory.
+
+${tableOf('local', 'operations a second')}
+
+${tableOf('gp3', 'with 3 000 IOPS and 125 MiB/s')}`
+}
+
+function capacity(sections) {
+  const names = ['capacity_1kb', 'capacity_16b', 'capacity_5kb']
+  const measured = names.flatMap((name) => sections[name] ?? [])
+  const missing = names.filter((name) => sections[name] === undefined)
+  if (measured.length === 0) return unmeasured(missing)
+  const databases = measured.flatMap(({ databases }) => databases)
+  const gigabytes = (megabytes) => `${rounded(megabytes / 1000)} GB`
+  const cells = {
+    'size of the keys': ({ keyBytes }) => sizeOf(keyBytes),
+    'size of the files at rest': ({ diskMB }) => gigabytes(diskMB),
+    'largest size of the files': ({ diskMB, peakDiskMB }) => gigabytes(Math.max(diskMB, peakDiskMB)),
+    'number of files': ({ files }) => grouped(files),
+    'most memory, without the page cache': ({ peakMiB }) => `${grouped(peakMiB)} MiB`,
+    '`open`': ({ openMs }) => `${grouped(openMs)} ms`,
+    '`open` after a kill': ({ openAfterKillMs }) => `${grouped(openAfterKillMs)} ms`,
+    'disk reads for a get': ({ getReads }) => getReads.toFixed(2),
+    'read for a get': ({ getBytes }) => kilobytes(getBytes),
+    'random overwrites a second': ({ overwritesPerSecond }) => rounded(overwritesPerSecond),
+    'bytes written for each byte put': ({ writeFactor }) => writeFactor.toFixed(1),
+    '`verify`': ({ verifySeconds }) => `${rounded(verifySeconds)} s`,
+    'a full backup to the same disk': ({ backupSeconds }) =>
+      backupSeconds === undefined ? 'not measured' : `${rounded(backupSeconds)} s`
+  }
+  const head = databases.map(({ entries, valueBytes }) => `${rounded(entries / 1e6)} million of ${sizeOf(valueBytes)}`)
+  const figures = table(
+    [`values, in ${unique(measured.map(({ memoryMiB }) => memoryMiB)).join(' or ')} MiB of memory`, ...head],
+    Object.entries(cells).map(([title, cellOf]) => [title, ...databases.map(cellOf)])
+  )
+  return missing.length === 0 ? figures : `${figures}\n\n${unmeasured(missing).replace('These', 'Further')}`
+}
+
 /** The machines on which the sections were measured. The manual should have only one. */
 export const machinesOf = (sections) =>
   unique(
@@ -130,7 +213,17 @@ function setup(sections) {
   ].join('\n')
 }
 
-const blocks = { summary, library, server, cluster: ({ cluster }) => rates(cluster.rows), failover, space, setup }
+const blocks = {
+  summary,
+  library,
+  server,
+  cluster: ({ cluster }) => rates(cluster.rows),
+  failover,
+  space,
+  beyond_memory: beyondMemory,
+  capacity,
+  setup
+}
 
 /** Returns the text of a page with the figures of the sections. */
 export function withFigures(page, sections) {

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { CondaEnvironment } from '../../scripts/support/conda.mjs'
+import { Container, NoContainer } from '../support/container.mjs'
 import { directoryOf, provide } from '../support/installed.mjs'
 import { isTrial } from '../support/trial.mjs'
 
@@ -28,6 +29,18 @@ export function npmPackage(name) {
     return { name, remedy: `try again when its install works (${error.message})` }
   }
   return { name, version: JSON.parse(readFileSync(join(directoryOf(name), 'package.json'), 'utf8')).version }
+}
+
+/** @param {string} directory of the data */
+export function container(directory) {
+  const name = 'a limit of memory'
+  try {
+    Container.create({ memoryBytes: 2 ** 28, directory }).close()
+    return { name }
+  } catch (error) {
+    if (!(error instanceof NoContainer)) throw error
+    return { name, remedy: error.message.replace(/\.$/, '') }
+  }
 }
 
 /** @param {string} name */

@@ -4,13 +4,15 @@
 // benchmark and returns its output, and returns the figures. Their `rows` are {name, varve, rival, other}: the operations
 // per second of varve, the name of the other store, and its rate.
 //
-// The sizes are as large as ten minutes on two cores allow for all sections together.
+// The sizes are as large as ten minutes on two cores allow for all sections together, except for those with `isLong`.
+// These need more data than memory, and run only if they are named.
 
 import { fileURLToPath } from 'node:url'
+import { peers as largePeers } from '../beyond-memory.mjs'
 import { engines } from '../support/engines.mjs'
 import { median } from '../support/report.mjs'
 import { sized } from '../support/trial.mjs'
-import { npmPackage, program } from './rivals.mjs'
+import { container, npmPackage, program } from './rivals.mjs'
 
 const peerNames = Object.keys(engines)
 const enginesFile = fileURLToPath(new URL('../support/engines.mjs', import.meta.url))
@@ -110,4 +112,39 @@ const space = {
   }
 }
 
-export const sections = { writes, reads, start, server, queue, cluster, failover, space }
+const beyondMemory = {
+  isLong: true,
+  needs: ({ directory }) => [container(directory), ...largePeers.map(npmPackage)],
+  measure(bench, { engine = enginesFile }) {
+    const { entries, valueBytes, memoryMiB, results } = bench(['beyond_memory'], { engine: `${engine}:${largePeers}` })
+    return { entries, valueBytes, memoryMiB, rows: results.map(({ ratio, ...row }) => row) }
+  }
+}
+
+/** Each shape is a section, so that it is stored as soon as it ends. */
+const capacity = (shape) => ({
+  isLong: true,
+  needs: ({ directory }) => [container(directory)],
+  measure(bench) {
+    const { memoryMiB, results } = bench(['capacity'], { only: shape })
+    return { memoryMiB, databases: results }
+  }
+})
+
+export const sections = {
+  writes,
+  reads,
+  start,
+  server,
+  queue,
+  cluster,
+  failover,
+  space,
+  beyond_memory: beyondMemory,
+  capacity_1kb: capacity('1kb'),
+  capacity_16b: capacity('16b'),
+  capacity_5kb: capacity('5kb')
+}
+
+/** The sections that run if `--only` names none. */
+export const usualSections = Object.keys(sections).filter((name) => !sections[name].isLong)

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
 import { machinesOf, pageFiles, resultFile, withFigures } from '../../bench/manual/pages.mjs'
-import { sections } from '../../bench/manual/sections.mjs'
+import { sections, usualSections } from '../../bench/manual/sections.mjs'
 import { sharing } from '../../bench/support/engines.mjs'
 
 const textOf = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
@@ -27,8 +27,11 @@ test('the page on performance has no table that is written by hand', () => {
   expect(page.replace(/<!-- figures: .*?<!-- end of figures -->/gs, '')).not.toMatch(/^\|/m)
 })
 
-test('every section is stored with its commit, and all are from one machine', () => {
-  expect(Object.keys(stored).sort()).toEqual(Object.keys(sections).sort())
+test('every section is stored with its commit or marked as unmeasured, and all are from one machine', () => {
+  const unmeasured = textOf('docs/internals/performance.md').match(/(?<=not measured yet\. .*--only=)[\w,]+/g) ?? []
+  const names = [...Object.keys(stored), ...unmeasured.flatMap((list) => list.split(','))]
+  expect(names.sort()).toEqual(Object.keys(sections).sort())
+  expect(Object.keys(stored)).toEqual(expect.arrayContaining(usualSections))
   for (const name of Object.keys(stored)) expect(stored[name].commit).toMatch(/^[0-9a-f]{40}/)
   expect(machinesOf(stored)).toHaveLength(1)
 })
@@ -41,6 +44,25 @@ test('the README shows a single SET and GET, and every row in which varve loses'
     '| server: GET, one at a time | Redis | 2.00 |',
     '| server: ZADD, 16 in flight | Redis | **0.25** |'
   ])
+})
+
+test('with more data than memory, the README shows the headlines of the local disk, and the losses of both disks', () => {
+  const costs = { cpuUs: 30, readBytes: 4096, rival: 'lmdb', other: 100, otherCpuUs: 20, otherReadBytes: 8192 }
+  const rows = ['local', 'gp3'].flatMap((disk) =>
+    Object.entries({ 'gets.c64': 200, getMany: 300, scans: 50 }).map(([name, varve]) => ({
+      name,
+      disk,
+      varve,
+      ...costs
+    }))
+  )
+  const changed = { beyond_memory: { entries: 4000, valueBytes: 1000, memoryMiB: 512, rows } }
+  expect(blockOf('summary', changed).match(/^\| more data.*/gm)).toEqual([
+    '| more data than memory: gets, 64 in flight | lmdb | 2.00 |',
+    '| more data than memory: scans of 100 000 entries | lmdb | **0.50** |',
+    '| more data than memory, 3 000 IOPS: scans of 100 000 entries | lmdb | **0.50** |'
+  ])
+  expect(blockOf('beyond_memory', changed)).toContain('| 200 | 30 µs, 4.1 KB | lmdb | 100 | 20 µs, 8.19 KB | 2.00 |')
 })
 
 test('figures of a trial are marked as placeholders', () => {
