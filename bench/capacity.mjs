@@ -49,7 +49,8 @@ async function advance({ shape, path, say }, child, step, { start, end, seconds 
   const used = await child.call('drain')
   const factor = hundredths(used.writtenBytes / ((position - start) * entryBytesOf(shape)))
   const perSecond = Math.round((1000 * (position - start)) / used.ms)
-  say(`${step} of ${position - start} entries: ${perSecond} a second, and ${factor} bytes written for each byte put`)
+  const cost = `${hundredths(used.cpuUs / (position - start))} µs of processor time each`
+  say(`${step} of ${position - start} entries: ${perSecond} a second, ${cost}, and a write factor of ${factor}`)
   return { ...used, position, factor, perSecond, peakDiskBytes: Math.max(peakDiskBytes, bytesIn(path)) }
 }
 

@@ -92,7 +92,8 @@ export function run(options) {
   if (isStored) {
     const machines = machinesOf(store(measured))
     console.log(`Wrote ${[resultFile, ...pageFiles].join(', ')}.`)
-    if (machines.length > 1) console.log('The stored sections are from different machines. Measure all of them on one.')
+    if (Object.values(machines).some(({ length }) => length > 1))
+      console.log('The stored sections are from different machines. Measure all of them on one.')
   }
   return { sections: measured }
 }

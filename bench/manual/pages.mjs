@@ -4,7 +4,7 @@
 import { titles as libraryTitles } from '../support/comparison.mjs'
 
 export const resultFile = 'bench/results/manual.json'
-export const pageFiles = ['README.md', 'docs/internals/performance.md']
+export const pageFiles = ['README.md', 'docs/internals/performance.md', 'docs/deploy/sizing.md']
 
 const titles = {
   ...libraryTitles,
@@ -192,20 +192,31 @@ function capacity(sections) {
   return missing.length === 0 ? figures : `${figures}\n\n${unmeasured(missing).replace('These', 'Further')}`
 }
 
-/** The machines on which the sections were measured. The manual should have only one. */
-export const machinesOf = (sections) =>
+const machinesOfAll = (sections) =>
   unique(
-    Object.values(sections).map(
+    sections.map(
       ({ machine: { cpu, cores, memoryGiB, system, node } }) =>
         `${cpu}, ${cores} cores, ${memoryGiB} GiB of memory, ${system}, Node.js ${node.slice(1)}`
     )
   )
 
+/** The machines of the sections without a limit of memory, and of those with one. Each list should have at most one. */
+export function machinesOf(sections) {
+  const all = Object.values(sections)
+  return {
+    usual: machinesOfAll(all.filter(({ memoryMiB }) => memoryMiB === undefined)),
+    limited: machinesOfAll(all.filter(({ memoryMiB }) => memoryMiB !== undefined))
+  }
+}
+
 function setup(sections) {
+  const { usual, limited } = machinesOf(sections)
+  const differs = limited.some((machine) => !usual.includes(machine))
   const all = Object.values(sections)
   const versions = all.flatMap(({ versions }) => Object.entries(versions).map((pair) => pair.join(' ')))
   return [
-    `- Machine: ${machinesOf(sections).join('; ')}`,
+    `- Machine: ${usual.join('; ')}`,
+    ...(differs ? [`- Machine of the tables with a limit of memory: ${limited.join('; ')}`] : []),
     `- Date: ${unique(all.map(({ date }) => date))
       .sort()
       .join(', ')}`,

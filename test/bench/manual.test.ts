@@ -27,13 +27,23 @@ test('the page on performance has no table that is written by hand', () => {
   expect(page.replace(/<!-- figures: .*?<!-- end of figures -->/gs, '')).not.toMatch(/^\|/m)
 })
 
-test('every section is stored with its commit or marked as unmeasured, and all are from one machine', () => {
-  const unmeasured = textOf('docs/internals/performance.md').match(/(?<=not measured yet\. .*--only=)[\w,]+/g) ?? []
+test('every section is stored with its commit or marked as unmeasured, and those of one kind are from one machine', () => {
+  const unmeasured =
+    pageFiles
+      .map(textOf)
+      .join('')
+      .match(/(?<=not measured yet\. .*--only=)[\w,]+/g) ?? []
   const names = [...Object.keys(stored), ...unmeasured.flatMap((list) => list.split(','))]
   expect(names.sort()).toEqual(Object.keys(sections).sort())
   expect(Object.keys(stored)).toEqual(expect.arrayContaining(usualSections))
   for (const name of Object.keys(stored)) expect(stored[name].commit).toMatch(/^[0-9a-f]{40}/)
-  expect(machinesOf(stored)).toHaveLength(1)
+  expect(machinesOf(stored).usual).toHaveLength(1)
+  expect(machinesOf(stored).limited.length).toBeLessThanOrEqual(1)
+})
+
+test('the page names the machine of the tables with a limit of memory, if it is another one', () => {
+  const capacity_1kb = { ...stored.space, memoryMiB: 256, machine: { ...stored.space.machine, cpu: 'Z80' } }
+  expect(blockOf('setup', { capacity_1kb })).toMatch(/^- Machine of the tables with a limit of memory: .*Z80/m)
 })
 
 test('the README shows a single SET and GET, and every row in which varve loses', () => {
