@@ -4,7 +4,7 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { withContainer, withProcess } from './support/contained.mjs'
+import { Ended, withContainer, withProcess } from './support/contained.mjs'
 import { gp3 } from './support/container.mjs'
 import { keyBytes } from './support/data.mjs'
 import { provide } from './support/installed.mjs'
@@ -16,10 +16,13 @@ export const peers = ['lmdb', 'better-sqlite3', 'rocksdb-native']
 const enginesFile = fileURLToPath(new URL('support/engines.mjs', import.meta.url))
 const steps = new URL('beyond-memory/process.mjs', import.meta.url)
 
-/** In the order in which they run. `length` multiplies the duration. */
+/** The signals with which a process ends if the benchmark is interrupted. */
+const interrupts = ['SIGINT', 'SIGTERM', 'SIGKILL']
+
+/** In the order in which they run. `length` multiplies the duration. The first reads also fill the caches. */
 const workloads = {
   overwrites: { length: 8, writes: true },
-  'gets.c1': { length: 1 },
+  'gets.c1': { length: 2 },
   'gets.c64': { length: 1 },
   getMany: { length: 1 },
   absent: { length: 0.5 },
@@ -39,8 +42,9 @@ async function measure({ names, seconds, container, report }, child) {
     hasWritten = writes
     report({ name, disk: 'local', ...(await child.call('run', { name, seconds: length * seconds })) })
     if (writes || container === undefined) continue
+    // The caches are warm, and the throttle keeps the rate even, so a short run is enough.
     container.throttle(gp3)
-    report({ name, disk: 'gp3', ...(await child.call('run', { name, seconds: Math.min(1, length) * seconds })) })
+    report({ name, disk: 'gp3', ...(await child.call('run', { name, seconds: seconds / 2 })) })
     container.throttle(undefined)
   }
 }
@@ -80,12 +84,12 @@ function plan({ only = [], engine = `${enginesFile}:${peers}`, UsageError }) {
 }
 
 export async function run(options) {
-  const { entries, valueBytes = 1000, memoryMiB = 512, seconds = sized(4, 0.005), directory, UsageError } = options
+  const { entries, valueBytes = 1000, memoryMiB = 512, seconds = sized(3, 0.005), directory, UsageError } = options
   if (!(seconds > 0)) throw new UsageError('--seconds takes a positive number.')
   const { file, names, stores } = plan(options)
   const shape = { entries, keyBytes, valueBytes, isCompressible: true }
-  const [runs, sizes, folder] = [[], [], join(directory, 'store')]
-  const outcome = () => ({ valueBytes, memoryMiB, results: compared(runs), sizes, runs })
+  const [runs, sizes, failures, folder] = [[], [], [], join(directory, 'store')]
+  const outcome = () => ({ valueBytes, memoryMiB, results: compared(runs), sizes, failures, runs })
   for (const store of stores) {
     console.log(`\n${store}: loading ${entries} entries …`)
     const report = (run) => {
@@ -103,7 +107,13 @@ export async function run(options) {
         await measure({ names, seconds, container, report }, child)
         sizes.push({ name: store, peakMiB: child.peakBytes() >> 20, diskMB: Math.round(bytesIn(folder) / 1e6) })
       })
-    )
+    ).catch((error) => {
+      // Another store that fails keeps the rows that it has reached, and the next one still runs.
+      if (store === 'varve' || !(error instanceof Ended) || interrupts.includes(error.cause)) throw error
+      console.log(`${store} has failed. ${error.message}`)
+      failures.push({ store, message: error.message })
+      process.exitCode = 1
+    })
     rmSync(folder, { recursive: true })
   }
   printRows(sizes)

@@ -11,14 +11,14 @@ import { bytesIn } from './support/usage.mjs'
 /**
  * `readsMax` limits the disk reads of a get: a filter, an index and a block, and one more for a large value.
  *
- * `roundShare` is the share of the entries that each of two rounds overwrites. The first round has to bring the database
- * into its steady state: it replaces the contents of the upper levels, which hold about a ninth of the data, or makes
- * enough garbage that value files are rewritten.
+ * `shares` has the share of the entries that each round overwrites. The first round brings the database into its steady
+ * state: it replaces the contents of the upper levels, which hold about a ninth of the data, or makes enough garbage
+ * that value files are rewritten. A second round measures the write factor, which would take too long for small entries.
  */
 const shapes = {
-  '1kb': { entries: 20_000_000, keyBytes: 16, valueBytes: 1000, readsMax: 3, roundShare: 1 / 8 },
-  '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3, roundShare: 1 / 8 },
-  '5kb': { entries: 2_000_000, keyBytes: 90, valueBytes: 5000, readsMax: 4, roundShare: 3 / 8 }
+  '1kb': { entries: 20_000_000, keyBytes: 16, valueBytes: 1000, readsMax: 3, shares: [1 / 8, 1 / 16] },
+  '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3, shares: [1 / 8] },
+  '5kb': { entries: 2_000_000, keyBytes: 90, valueBytes: 5000, hasLargeValues: true, readsMax: 4, shares: [3 / 8, 3 / 8] }
 }
 const steps = new URL('capacity/process.mjs', import.meta.url)
 const gets = { first: sized(1000, 20), later: sized(20_000, 100), latest: sized(20_000, 100) }
@@ -51,32 +51,36 @@ async function advance({ shape, path, say }, child, step, { start, end, seconds 
   const perSecond = Math.round((1000 * (position - start)) / used.ms)
   const cost = `${hundredths(used.cpuUs / (position - start))} µs of processor time each`
   say(`${step} of ${position - start} entries: ${perSecond} a second, ${cost}, and a write factor of ${factor}`)
-  return { ...used, position, factor, perSecond, peakDiskBytes: Math.max(peakDiskBytes, bytesIn(path)) }
+  peakDiskBytes = Math.max(peakDiskBytes, bytesIn(path))
+  return { ...used, position, isWhole: position === end, factor, perSecond, peakDiskBytes }
 }
 
 /** Each round of overwrites begins and ends with no compaction due, so its bytes include all that it has caused. */
 async function writeAndKill(part, child) {
-  const { shape, path, roundShare, seconds } = part
+  const { shape, path, shares, seconds } = part
   await child.call('open', { path, shape })
   const load = await advance(part, child, 'load', { start: 0, end: shape.entries })
-  const round = (start) =>
-    advance(part, child, 'overwrite', { start, end: start + Math.ceil(roundShare * shape.entries), seconds })
-  const first = await round(0)
-  const second = await round(first.position)
-  const acknowledged = second.position + Math.min(Math.ceil(shape.entries / 10), entriesIn(shape, 100e6))
+  const rounds = []
+  for (const share of shares) {
+    const start = rounds.at(-1)?.position ?? 0
+    const end = start + Math.ceil(share * shape.entries)
+    rounds.push(await advance(part, child, 'overwrite', { start, end, seconds }))
+  }
+  const [first, second] = rounds
+  const last = rounds.at(-1)
+  const isSteady = first.isWhole && second?.hasRewrittenData
+  const acknowledged = last.position + Math.min(Math.ceil(shape.entries / 10), entriesIn(shape, 100e6))
   const issued = acknowledged + Math.min(1000, Math.ceil(shape.entries / 10))
-  await child.call('overwriteAndDie', { start: second.position, end: acknowledged, issued }).catch((error) => {
+  await child.call('overwriteAndDie', { start: last.position, end: acknowledged, issued }).catch((error) => {
     if (!(error instanceof Ended && error.cause === 'SIGKILL')) throw error
   })
   const figures = {
     loadsPerSecond: load.perSecond,
-    overwritesPerSecond: second.perSecond,
-    overwrittenPercent: hundredths((100 * second.position) / shape.entries),
+    overwritesPerSecond: last.perSecond,
+    overwrittenPercent: hundredths((100 * last.position) / shape.entries),
     firstWriteFactor: first.factor,
-    writeFactor: second.factor,
-    hasMergedLastLevel: second.hasMergedLastLevel,
-    collections: second.collections,
-    peakDiskMB: Math.round(Math.max(load.peakDiskBytes, first.peakDiskBytes, second.peakDiskBytes) / 1e6)
+    writeFactor: isSteady ? second.factor : undefined,
+    peakDiskMB: Math.round(Math.max(...[load, ...rounds].map(({ peakDiskBytes }) => peakDiskBytes)) / 1e6)
   }
   return { written: { acknowledged, issued }, figures }
 }
@@ -125,6 +129,8 @@ async function measure(part) {
     return withProcess(part.container, steps, async (child) => {
       const result = await work(child)
       peaks[`${name}MiB`] = Math.ceil(child.peakBytes() / 2 ** 20)
+      // A later stage may fail, and these figures have taken long.
+      part.say(`${name} has ended with at most ${peaks[`${name}MiB`]} MiB of memory: ${JSON.stringify(result)}`)
       return result
     })
   }
@@ -146,9 +152,9 @@ function partsOf({ only = Object.keys(shapes), flags, directory, UsageError }) {
     throw new UsageError(`--percent takes numbers from 0.1 to 700, such as 10,100, not ${flags.percent}.`)
   const parts = percents.flatMap((percent) =>
     only.map((name) => {
-      const { readsMax, roundShare, ...shape } = shapes[name]
+      const { readsMax, shares, ...shape } = shapes[name]
       shape.entries = sized(Math.round((shape.entries * percent) / 100), 1000)
-      return { name: `${name}, ${percent} %`, shape, readsMax, roundShare }
+      return { name: `${name}, ${percent} %`, shape, readsMax, shares }
     })
   )
   const neededBytes = 1.5 * Math.max(...parts.map(({ shape }) => shape.entries * entryBytesOf(shape)))
@@ -169,11 +175,11 @@ export async function run(options) {
   const { memoryMiB = 256, seconds = 300, directory, save, UsageError } = options
   if (!(seconds > 0)) throw new UsageError('--seconds takes a positive number.')
   const [results, limits, start] = [[], [], performance.now()]
-  for (const { name, shape, readsMax, roundShare } of partsOf(options)) {
+  for (const { name, shape, readsMax, shares } of partsOf(options)) {
     const say = (text) => console.log(`${Math.round((performance.now() - start) / 1000)} s  ${name}: ${text}`)
     const path = join(directory, 'db')
     const figures = await withContainer({ memoryBytes: memoryMiB * 2 ** 20, directory, UsageError }, (container) =>
-      measure({ shape, path, roundShare, seconds, container, say })
+      measure({ shape, path, shares, seconds, container, say })
     )
     for (const made of [path, `${path}-backup`]) rmSync(made, { recursive: true, force: true })
     results.push({ name, ...shape, ...figures })

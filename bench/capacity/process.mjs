@@ -17,6 +17,7 @@ let db
 let data
 let entries = 0
 let batchEntries = 0
+let hasLargeValues = false
 /** @type {ReturnType<typeof meter>} */
 let sinceMark
 /** The levels to which compactions have written since the mark. */
@@ -25,10 +26,11 @@ const mergedLevels = new Set()
 let collections = 0
 const random = makeRandom()
 
-/** @param {{ path: string, shape: import('../support/dataset.mjs').Shape }} options */
+/** @param {{ path: string, shape: import('../support/dataset.mjs').Shape & { hasLargeValues?: boolean } }} options */
 export async function open({ path, shape }) {
   data = new Dataset(shape)
   entries = shape.entries
+  hasLargeValues = shape.hasLargeValues === true
   batchEntries = Math.min(1000, Math.ceil(200_000 / shape.valueBytes), Math.ceil(entries / 100))
   const used = meter()
   db = await varve.open(path, { valueEncoding: 'buffer' })
@@ -80,12 +82,15 @@ export function mark() {
   collections = 0
 }
 
-/** Waits for all flushes and compactions that are due, and returns what was used since the mark. */
+/**
+ * Waits for all flushes and compactions that are due, and returns what was used since the mark. `hasRewrittenData` says
+ * whether compactions have reached the bulk of the data: the last level, or the value files.
+ */
 export async function drain() {
   await db.flush()
   await db.drain()
   const lastLevel = db.stats().levels.findLastIndex(({ tables }) => tables > 0)
-  return { ...sinceMark(), hasMergedLastLevel: mergedLevels.has(lastLevel), collections }
+  return { ...sinceMark(), hasRewrittenData: hasLargeValues ? collections > 0 : mergedLevels.has(lastLevel) }
 }
 
 /**

@@ -139,7 +139,8 @@ const kilobytes = (bytes) => `${rounded(Math.round(bytes / 10) / 100)} KB`
 
 function beyondMemory(sections) {
   if (sections.beyond_memory === undefined) return unmeasured('beyond_memory')
-  const { entries, valueBytes, memoryMiB } = sections.beyond_memory
+  const { entries, valueBytes, memoryMiB, failures = [] } = sections.beyond_memory
+  const notes = failures.map(({ store, message }) => ` ${store} is missing from the later rows. ${message}`)
   const cost = (cpuUs, readBytes) => `${rounded(cpuUs)} µs, ${kilobytes(readBytes)}`
   const tableOf = (disk, title) =>
     table(
@@ -154,7 +155,7 @@ function beyondMemory(sections) {
         ratioOf(row)
       ])
     )
-  return `Each store has ${grouped(entries)} values of ${sizeOf(valueBytes)}, and ${grouped(memoryMiB)} MiB of memory.
+  return `Each store has ${grouped(entries)} values of ${sizeOf(valueBytes)}, and ${grouped(memoryMiB)} MiB of memory.${notes.join('')}
 
 ${tableOf('local', 'operations a second')}
 
@@ -179,7 +180,7 @@ function capacity(sections) {
     'disk reads for a get': ({ getReads }) => getReads.toFixed(2),
     'read for a get': ({ getBytes }) => kilobytes(getBytes),
     'random overwrites a second': ({ overwritesPerSecond }) => rounded(overwritesPerSecond),
-    'bytes written for each byte put': ({ writeFactor }) => writeFactor.toFixed(1),
+    'bytes written for each byte put': ({ writeFactor }) => writeFactor?.toFixed(1) ?? 'not measured',
     '`verify`': ({ verifySeconds }) => `${rounded(verifySeconds)} s`,
     'a full backup to the same disk': ({ backupSeconds }) =>
       backupSeconds === undefined ? 'not measured' : `${rounded(backupSeconds)} s`

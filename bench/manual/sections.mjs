@@ -116,8 +116,9 @@ const beyondMemory = {
   isLong: true,
   needs: ({ directory }) => [container(directory), ...largePeers.map(npmPackage)],
   measure(bench, { engine = enginesFile }) {
-    const { entries, valueBytes, memoryMiB, results } = bench(['beyond_memory'], { engine: `${engine}:${largePeers}` })
-    return { entries, valueBytes, memoryMiB, rows: results.map(({ ratio, ...row }) => row) }
+    const output = bench(['beyond_memory'], { engine: `${engine}:${largePeers}` })
+    const { entries, valueBytes, memoryMiB, failures, results } = output
+    return { entries, valueBytes, memoryMiB, failures, rows: results.map(({ ratio, ...row }) => row) }
   }
 }
 

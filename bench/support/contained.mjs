@@ -34,7 +34,7 @@ export async function withContainer({ UsageError, ...limits }, use) {
   }
 }
 
-/** The process has ended during a call. */
+/** The process has ended during a call. `cause` is 'memory', its signal, or its exit code in words. */
 export class Ended extends Error {}
 
 /**
@@ -70,7 +70,8 @@ export async function withProcess(container, module, use) {
     child.send({ name, argument }, () => {})
     const answer = await Promise.race([answered, ended])
     if (typeof answer !== 'string') return answer.result
-    if (container?.memoryKills() > 0) throw new Error(`The process has run out of memory during "${name}".`)
+    if (container?.memoryKills() > 0)
+      throw new Ended(`The process has run out of memory during "${name}".`, { cause: 'memory' })
     throw new Ended(`The process has ended with ${answer} during "${name}".`, { cause: answer })
   }
   try {

@@ -73,6 +73,8 @@ test('with more data than memory, the README shows the headlines of the local di
     '| more data than memory, 3 000 IOPS: scans of 100 000 entries | lmdb | **0.50** |'
   ])
   expect(blockOf('beyond_memory', changed)).toContain('| 200 | 30 µs, 4.1 KB | lmdb | 100 | 20 µs, 8.19 KB | 2.00 |')
+  const failed = { beyond_memory: { ...changed.beyond_memory, failures: [{ store: 'lmdb', message: 'It ended.' }] } }
+  expect(blockOf('beyond_memory', failed)).toContain('lmdb is missing from the later rows. It ended.')
 })
 
 test('figures of a trial are marked as placeholders', () => {

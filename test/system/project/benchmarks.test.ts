@@ -101,6 +101,27 @@ describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('w
     expect(results).toHaveLength(output.stdout.includes('runs without limits') ? 10 : 17)
     for (const row of results) expect(row['ratio'], String(row['name'])).toBeTypeOf('number')
   })
+
+  test('beyond_memory goes on after another store has failed', async () => {
+    const [file, out] = [at('broken.mjs'), at('broken.json')]
+    const usual = pathToFileURL(join(root, 'bench/support/engines.mjs'))
+    writeFileSync(
+      file,
+      `import { engines as usual } from '${usual}'
+      const broken = async (...args) => ({ ...(await usual.lmdb(...args)), get: async () => undefined })
+      export const engines = { broken, lmdb: usual.lmdb }`
+    )
+    const flags = [`--engine=${file}:broken,lmdb`, '--only=broken,lmdb,gets.c1', '--trial', `--out=${out}`]
+    expect(await runNode(['bench/run.mjs', 'beyond_memory', ...flags])).toMatchObject({ code: 1 })
+    const { isPartial, failures, runs } = JSON.parse(readFileSync(out, 'utf8'))
+    expect(isPartial).toBeUndefined()
+    expect(failures).toMatchObject([{ store: 'broken' }])
+    expect(runs.slice(0, 3)).toMatchObject([
+      { store: 'broken', name: 'load' },
+      { store: 'lmdb', name: 'load' },
+      { store: 'lmdb', name: 'gets.c1' }
+    ])
+  })
 })
 
 test.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and iptables'))('partitions', async () => {
