@@ -42,9 +42,9 @@ async function measure({ names, seconds, container, report }, child) {
     hasWritten = writes
     report({ name, disk: 'local', ...(await child.call('run', { name, seconds: length * seconds })) })
     if (writes || container === undefined) continue
-    // The caches are warm, and the throttle keeps the rate even, so a short run is enough.
+    // The throttle grants the reads of 100 ms at once, so a much shorter run would overstate the rate.
     container.throttle(gp3)
-    report({ name, disk: 'gp3', ...(await child.call('run', { name, seconds: seconds / 2 })) })
+    report({ name, disk: 'gp3', ...(await child.call('run', { name, seconds })) })
     container.throttle(undefined)
   }
 }

@@ -18,7 +18,14 @@ import { bytesIn } from './support/usage.mjs'
 const shapes = {
   '1kb': { entries: 20_000_000, keyBytes: 16, valueBytes: 1000, readsMax: 3, shares: [1 / 8, 1 / 16] },
   '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3, shares: [1 / 8] },
-  '5kb': { entries: 2_000_000, keyBytes: 90, valueBytes: 5000, hasLargeValues: true, readsMax: 4, shares: [3 / 8, 3 / 8] }
+  '5kb': {
+    entries: 2_000_000,
+    keyBytes: 90,
+    valueBytes: 5000,
+    hasLargeValues: true,
+    readsMax: 4,
+    shares: [3 / 8, 3 / 8]
+  }
 }
 const steps = new URL('capacity/process.mjs', import.meta.url)
 const gets = { first: sized(1000, 20), later: sized(20_000, 100), latest: sized(20_000, 100) }
