@@ -2,6 +2,7 @@
 #include "core/table/index.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "core/entry/prefix_search.h"
 #include "core/table/format.h"
@@ -138,7 +139,40 @@ Status TableIndex::Parse(Slice section, uint64_t data_start, uint64_t data_end, 
 
 uint64_t TableIndex::separator_trailer(uint32_t block) const {
   VARVE_ASSERT(block < blocks_);
-  return DecodeFixed64(separators_ + ends_[block + 1] - kWord);
+  return trailer_bytes_ == 0 ? kTrailerLast : DecodeFixed64(separators_ + ends_[block + 1] - kWord);
+}
+
+bool TableIndex::NeedsTrailers() const {
+  for (uint32_t i = 0; i < blocks_; ++i) {
+    if (separator_trailer(i) != kTrailerLast) return true;
+  }
+  return false;
+}
+
+size_t TableIndex::CompactBytes() const {
+  const size_t separators = ends_[blocks_] - (NeedsTrailers() ? 0 : blocks_ * kWord);
+  return blocks_ * kWord + (size_t{blocks_} + 1) * sizeof(uint32_t) + separators;
+}
+
+void TableIndex::CompactInto(char* to) {
+  VARVE_ASSERT(offsets_ != nullptr && blocks_ > 0 && separator_key(0).starts_with(common_));
+  const uint32_t trailer_bytes = NeedsTrailers() ? kWord : 0;
+  auto* const prefixes = reinterpret_cast<uint64_t*>(to);
+  auto* const ends = reinterpret_cast<uint32_t*>(prefixes + blocks_);
+  char* const separators = reinterpret_cast<char*>(ends + blocks_ + 1);
+  std::copy_n(prefixes_, blocks_, prefixes);
+  ends[0] = 0;
+  for (uint32_t i = 0; i < blocks_; ++i) {
+    const Slice key = separator_key(i);
+    std::memcpy(separators + ends[i], key.data(), key.size() + trailer_bytes);
+    ends[i + 1] = ends[i] + static_cast<uint32_t>(key.size()) + trailer_bytes;
+  }
+  trailer_bytes_ = trailer_bytes;
+  common_ = Slice(separators, common_.size());
+  prefixes_ = prefixes;
+  offsets_ = nullptr;
+  ends_ = ends;
+  separators_ = separators;
 }
 
 void TableIndex::IndexRuns() {

@@ -46,10 +46,15 @@ class TableIndex {
   // [data_start, data_end) without gaps.
   static Status Parse(Slice section, uint64_t data_start, uint64_t data_end, TableIndex* index);
 
+  // A compact index has no block offsets, and no trailers if all are kTrailerLast.
+  size_t CompactBytes() const;
+  // Moves the index out of its section. `to` has CompactBytes, and is aligned to 8 bytes.
+  void CompactInto(char* to);
+
   uint32_t blocks() const { return blocks_; }
-  // For blocks() it is the end of the last block.
+  // For blocks() it is the end of the last block. These two REQUIRE that the index is not compact.
   uint64_t block_offset(uint32_t block) const {
-    VARVE_ASSERT(block <= blocks_);
+    VARVE_ASSERT(block <= blocks_ && offsets_ != nullptr);
     return offsets_[block];
   }
   size_t block_bytes(uint32_t block) const {
@@ -59,7 +64,7 @@ class TableIndex {
   Slice separator_key(uint32_t block) const {
     VARVE_ASSERT(block < blocks_);
     const uint32_t start = ends_[block];
-    return Slice(separators_ + start, ends_[block + 1] - start - sizeof(uint64_t));
+    return Slice(separators_ + start, ends_[block + 1] - start - trailer_bytes_);
   }
   uint64_t separator_trailer(uint32_t block) const;
   // The offset of the separator among all separators. For blocks() it is their size.
@@ -99,6 +104,7 @@ class TableIndex {
   }
   uint32_t FindAmongEqual(uint32_t low, uint64_t prefix, Slice key, uint64_t trailer) const;
   void IndexRuns();
+  bool NeedsTrailers() const;
   // The long run that begins at this block and has this prefix, or null.
   const Run* RunAt(uint32_t low, uint64_t prefix) const;
   int Compare(uint32_t block, Slice key, uint64_t trailer) const {
@@ -106,6 +112,7 @@ class TableIndex {
   }
 
   uint32_t blocks_ = 0;
+  uint32_t trailer_bytes_ = sizeof(uint64_t);
   Slice common_;
   const uint64_t* prefixes_ = nullptr;
   const uint64_t* offsets_ = nullptr;

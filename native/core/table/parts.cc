@@ -90,16 +90,6 @@ void PutFilterChecksums(const WholeSections& whole, const crc32c::Seed& seed, st
   }
 }
 
-// Makes a part that is followed by a copy of `bytes`, and points *bytes to the copy.
-template <class Part>
-std::unique_ptr<Part> NewPartWith(Slice* bytes, BlockLife life) {
-  std::unique_ptr<Part> part(new (CachedPart::Room{bytes->size(), life}) Part());
-  char* const copy = reinterpret_cast<char*>(part.get()) + sizeof(Part);
-  std::memcpy(copy, bytes->data(), bytes->size());
-  *bytes = Slice(copy, bytes->size());
-  return part;
-}
-
 }  // namespace
 
 FilterShape::FilterShape(const TableSection& filter)
@@ -169,7 +159,10 @@ Status TableSummary::Parse(Slice bytes, uint32_t blocks, uint64_t data_end, uint
                            BlockLife life, std::unique_ptr<TableSummary>* summary) {
   const auto malformed = [] { return Status::Corruption("the table's summary is malformed"); };
   if (bytes.size() < kSummaryHeaderBytes) return malformed();
-  auto made = NewPartWith<TableSummary>(&bytes, life);
+  std::unique_ptr<TableSummary> made(new (Room{bytes.size(), life}) TableSummary());
+  char* const copy = reinterpret_cast<char*>(made.get()) + sizeof(TableSummary);
+  std::memcpy(copy, bytes.data(), bytes.size());
+  bytes = Slice(copy, bytes.size());
   const uint32_t parts = DecodeFixed32(bytes.data());
   made->probes_ = DecodeFixed32(bytes.data() + 4);
   const uint64_t checksums_at = kSummaryHeaderBytes + (uint64_t{parts} + 1) * sizeof(Place);
@@ -259,21 +252,33 @@ Status IndexPart::Build(const Source& source, TableIndexBuilder* builder, uint64
   const uint32_t number = source.number;
   std::string section;
   VARVE_TRY(builder->Finish(data_end, &section));
-  Slice bytes = section;
-  auto made = NewPartWith<IndexPart>(&bytes, source.life);
-  made->number_ = number;
-  made->first_ = source.summary->first_block(number);
-  VARVE_TRY(TableIndex::Parse(bytes, top.block_offset(number), top.block_offset(number + 1),
-                              &made->index_));
-  const uint32_t end = made->end();
-  if (end != source.summary->first_block(number + 1) ||
-      made->separator_key(end - 1) != top.separator_key(number) ||
-      made->separator_trailer(end - 1) != top.separator_trailer(number)) {
+  TableIndex index;
+  VARVE_TRY(
+      TableIndex::Parse(section, top.block_offset(number), top.block_offset(number + 1), &index));
+  const uint32_t first = source.summary->first_block(number), blocks = index.blocks();
+  if (blocks != source.summary->first_block(number + 1) - first ||
+      index.separator_key(blocks - 1) != top.separator_key(number) ||
+      index.separator_trailer(blocks - 1) != top.separator_trailer(number)) {
     return MalformedPart();
   }
+  const size_t index_bytes = ToWords(index.CompactBytes());
+  const Room room{index_bytes + (size_t{blocks} + 1) * sizeof(uint32_t), source.life};
+  std::unique_ptr<IndexPart> made(new (room) IndexPart());
+  char* const memory = reinterpret_cast<char*>(made.get()) + sizeof(IndexPart);
+  auto* const offsets = reinterpret_cast<uint32_t*>(memory + index_bytes);
+  made->number_ = number;
+  made->first_ = first;
+  made->start_ = index.block_offset(0);
+  // The summary's index has shown that the size of all these blocks has 32 bits.
+  for (uint32_t i = 0; i <= blocks; ++i) {
+    offsets[i] = static_cast<uint32_t>(index.block_offset(i) - made->start_);
+  }
+  made->offsets_ = offsets;
+  index.CompactInto(memory);
+  made->index_ = std::move(index);
   made->RemoveSlots();
-  made->charge_ = sizeof(IndexPart) + bytes.size() + made->index_.own_bytes() +
-                  made->index_.blocks() * sizeof(CacheSlot);
+  made->charge_ =
+      sizeof(IndexPart) + room.bytes + made->index_.own_bytes() + blocks * sizeof(CacheSlot);
   *part = std::move(made);
   return Status::Ok();
 }

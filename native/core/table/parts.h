@@ -133,8 +133,14 @@ class IndexPart final : public CachedPart {
   uint32_t end() const { return first_ + index_.blocks(); }
   bool Has(uint32_t block) const { return block - first_ < index_.blocks(); }
   // Also accepts end().
-  uint64_t block_offset(uint32_t block) const { return index_.block_offset(block - first_); }
-  size_t block_bytes(uint32_t block) const { return index_.block_bytes(block - first_); }
+  uint64_t block_offset(uint32_t block) const {
+    VARVE_ASSERT(block - first_ <= index_.blocks());
+    return start_ + offsets_[block - first_];
+  }
+  size_t block_bytes(uint32_t block) const {
+    VARVE_ASSERT(Has(block));
+    return offsets_[block - first_ + 1] - offsets_[block - first_];
+  }
   Slice separator_key(uint32_t block) const { return index_.separator_key(block - first_); }
   uint64_t separator_trailer(uint32_t block) const {
     return index_.separator_trailer(block - first_);
@@ -151,8 +157,10 @@ class IndexPart final : public CachedPart {
                       std::unique_ptr<IndexPart>* part);
 
   uint32_t number_ = 0, first_ = 0;
-  TableIndex index_;
+  TableIndex index_;  // compact
   mutable std::optional<BlockSlots> slots_;
+  uint64_t start_ = 0;                 // the offset of the first block
+  const uint32_t* offsets_ = nullptr;  // from start_
 };
 
 class FilterPart final : public CachedPart {
