@@ -222,6 +222,23 @@ declare namespace native {
     id: Uint8Array,
     pooling?: Pooling
   ): Job<{ table: Table; pinnedBytes: number; properties: TableProperties }>
+  /** A table without range tombstones, as the manifest describes it. */
+  interface ListedTable
+    extends Pick<TableProperties, 'entries' | 'values' | 'blocks' | 'sequenceFirst' | 'sequenceLast'>,
+      Pick<TableProperties, 'dataBytes' | 'filterBytes' | 'fileBytes' | 'referredBytes' | 'keyFirst' | 'keyLast'> {
+    readonly path: string
+    readonly number: number
+    readonly id: Uint8Array
+    readonly pooling: Pooling
+  }
+  /**
+   * Lane `read`. Makes tables that are loaded by their first read. It only looks at the size of each file, and opens
+   * those that are not pooled. The result is undefined where that fails, or the size differs: `openTable` tells why.
+   */
+  function listTables(
+    engine: Engine,
+    request: { readonly tables: readonly ListedTable[] }
+  ): Job<({ table: Table; pinnedBytes: number } | undefined)[]>
   /** How many views, scans and jobs use the table. */
   function tableUses(table: Table): number
   /**

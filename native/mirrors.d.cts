@@ -15,6 +15,10 @@ declare module './index.cjs' {
     number: number,
     id: Uint8Array
   ): { table: Table; pinnedBytes: number }
+  function listTablesNow(
+    engine: Engine,
+    request: { readonly tables: readonly ListedTable[] }
+  ): ({ table: Table; pinnedBytes: number } | undefined)[]
   /** A file of three numbers and their checksum. With `writes` it is created if it is missing. */
   function openPositionFile(fs: FileSystem, path: string, writes: boolean): PositionFile
   function writePositionFile(file: PositionFile, facts: Float64Array): void

@@ -34,7 +34,8 @@ import { Retention } from '../engine/log/retention.ts'
 import { withNewLineage, withSession } from '../engine/tree/lineage.ts'
 import { type OpenedTable, poolingOf } from '../engine/tree/lsm-tree.ts'
 import { currentManifest, Manifest, readManifest } from '../engine/tree/manifest.ts'
-import { emptyVersion, type TableFile, type Version } from '../engine/tree/version.ts'
+import { openTables } from '../engine/tree/open-tables.ts'
+import { emptyVersion, type Version } from '../engine/tree/version.ts'
 import type { Environment, Settings } from '../options/options.ts'
 import { optionsAtOpen, settingsWith } from '../options/stored-options.ts'
 import { createEngine } from './memory-budget.ts'
@@ -165,8 +166,9 @@ async function recoverLocked(
   directory: string,
   asked: Settings,
   environment: Environment,
-  { role, lock, engine, held }: Locked
+  locked: Locked
 ): Promise<Recovered> {
+  const { role, lock, engine, held } = locked
   const names = await disk.list(directory)
   if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked, environment)
   if (names.includes(identityName)) await checkIdentity(disk, directory)
@@ -175,9 +177,9 @@ async function recoverLocked(
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const pooling = (file: TableFile): native.Pooling => poolingOf(file, settings.tableBytes)
-  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, pooling)
-  let nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+  const { tables, damaged, version: completed } = await openOwnTables(locked, directory, state.version, settings)
+  state = { ...state, version: completed }
+  let nextNumber = numberAfter(names, state)
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
   const segmentBytes = await segmentBytesFor(disk, directory, settings)
@@ -271,7 +273,7 @@ async function stateForWriting(
   // All members that found a cluster without data must begin at the same position.
   const staysEmpty = role === 'joining' && version.flushed.index === 0
   if (version.lineage?.ended === undefined || staysEmpty) return { ...state, version }
-  const number = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+  const number = numberAfter(names, state)
   const next = { version: withNewLineage(version, random), nextNumber: number + 1 }
   await (await Manifest.create(disk, directory, number, next.version, next.nextNumber)).close()
   names.push(manifestName(number))
@@ -366,32 +368,24 @@ export async function loadState(
   return { version, nextNumber }
 }
 
-export async function openTables(
-  engine: native.Engine,
+async function openOwnTables(
+  { role, engine, held }: Locked,
   directory: string,
   version: Version,
-  held: Held,
-  role: Role,
-  pooling: (file: TableFile) => native.Pooling
-): Promise<Pick<Recovered, 'tables' | 'damaged'>> {
+  { tableBytes }: Settings
+): Promise<Pick<Recovered, 'version' | 'tables' | 'damaged'>> {
+  const opened = await openTables({ engine, directory, pooling: (file) => poolingOf(file, tableBytes) }, version)
+  for (const { handle } of opened.tables.values()) held.add(handle)
   const damaged = new Map<number, VarveError>()
-  const isMember = version.member !== undefined && role !== 'standalone'
-  const opening = version.levels.flat().map(async (file) => {
-    const path = join(directory, tableName(file.number))
-    try {
-      const { table, pinnedBytes } = await outcome(native.openTable(engine, path, file.number, file.id, pooling(file)))
-      held.add(table)
-      return [[file.number, { handle: table, pinnedBytes }] as const]
-    } catch (error) {
-      if (!isMember || !isDamage(error)) throw error
-      damaged.set(file.number, error)
-      return []
-    }
-  })
-  // Waits for all tables even if one cannot be opened, so that every handle can be released.
-  await Promise.allSettled(opening)
-  return { tables: new Map((await Promise.all(opening)).flat()), damaged }
+  for (const [number, error] of opened.failures) {
+    if (version.member === undefined || role === 'standalone' || !isDamage(error)) throw error
+    damaged.set(number, error)
+  }
+  return { version: opened.version, tables: opened.tables, damaged }
 }
+
+const numberAfter = (names: readonly string[], { nextNumber }: State): number =>
+  names.reduce((most, name) => Math.max(most, parseName(name).number + 1), nextNumber)
 
 const isDamage = (error: unknown): error is VarveError =>
   error instanceof VarveError && (error.code === 'VARVE_CORRUPTION' || isNotFound(error))

@@ -4,6 +4,7 @@
 #include "binding/exports.h"
 #include "binding/give.h"
 #include "binding/jobs.h"
+#include "binding/object_reader.h"
 #include "core/compaction/garbage_sample.h"
 #include "core/file/reopenable.h"
 
@@ -13,6 +14,20 @@ namespace {
 
 // The values of `Pooling` in index.d.cts.
 enum Pooling : uint64_t { kStaysOpen, kPooled, kPooledAsMinor };
+
+FileRank RankOf(uint64_t pooling) {
+  return pooling == kPooled ? FileRank::kMajor : FileRank::kMinor;
+}
+
+// Adds `table` and `pinnedBytes` to the object.
+void AddTable(Environment* environment, std::shared_ptr<Engine> engine,
+              std::shared_ptr<TableReader> reader, ObjectBuilder* object) {
+  object->Number("pinnedBytes", uint64_t{reader->pinned_bytes()});
+  auto handle = std::make_shared<TableHandle>();
+  handle->reader = std::move(reader);
+  handle->engine = std::move(engine);
+  object->Set("table", GiveHandle(environment, std::move(handle)));
+}
 
 struct OpenTableWork {
   std::shared_ptr<Engine> engine;
@@ -26,9 +41,8 @@ struct OpenTableWork {
     std::unique_ptr<File> file;
     VARVE_TRY(engine->fs()->Open(path, OpenMode::kRead, &file));
     if (pooling != kStaysOpen) {
-      const FileRank rank = pooling == kPooled ? FileRank::kMajor : FileRank::kMinor;
       file = std::make_unique<ReopenableFile>(engine->shared_fs(), std::move(file), OpenMode::kRead,
-                                              rank);
+                                              RankOf(pooling));
     }
     VARVE_TRY(TableReader::Open(std::move(file), number, id, engine->cache(), engine->counters(),
                                 &reader));
@@ -37,13 +51,8 @@ struct OpenTableWork {
   }
   napi_value Result(Environment* environment) {
     ObjectBuilder opened(environment->env());
-    auto handle = std::make_shared<TableHandle>();
-    handle->reader = reader;
-    handle->engine = engine;
-    opened.Set("table", GiveHandle(environment, std::move(handle)));
-    opened.Number("pinnedBytes", uint64_t{reader->pinned_bytes()});
     opened.Set("properties", MakeProperties(environment->env(), reader->properties()));
-    reader.reset();
+    AddTable(environment, engine, std::move(reader), &opened);
     return opened.value();
   }
 };
@@ -64,6 +73,98 @@ napi_value OpenTable(napi_env env, napi_callback_info info) {
   }
   const std::shared_ptr<Executor> executor = work.engine->executor();
   return StartJob(&arguments.environment(), executor, Lane::kDisk, std::move(work));
+}
+
+struct ListedTable {
+  std::string path;
+  uint64_t number = 0;
+  FileId id{};
+  uint64_t pooling = kStaysOpen;
+  TableProperties properties;
+};
+
+struct ListTablesWork {
+  std::shared_ptr<Engine> engine;
+  std::vector<ListedTable> tables;
+  std::vector<std::shared_ptr<TableReader>> readers;
+
+  // Returns null unless the file has the listed size.
+  std::unique_ptr<File> FileOf(const ListedTable& table) const {
+    std::unique_ptr<File> file;
+    FileStat stat;
+    if (table.pooling == kStaysOpen) {
+      if (!engine->fs()->Open(table.path, OpenMode::kRead, &file).ok()) return nullptr;
+      if (!file->Size(&stat.size).ok()) return nullptr;
+    } else {
+      if (!engine->fs()->Stat(table.path, &stat).ok() || stat.is_directory) return nullptr;
+      file =
+          std::make_unique<ReopenableFile>(engine->shared_fs(), table.path, RankOf(table.pooling));
+    }
+    return stat.size == table.properties.file_bytes ? std::move(file) : nullptr;
+  }
+  Status Run(JobProgress*) {
+    for (ListedTable& table : tables) {
+      std::shared_ptr<TableReader>& reader = readers.emplace_back();
+      std::unique_ptr<File> file = FileOf(table);
+      if (file == nullptr) continue;
+      reader =
+          TableReader::Listed(std::move(file), table.number, table.id, std::move(table.properties),
+                              engine->cache(), engine->counters());
+      reader->set_preloader(engine->preloader());
+    }
+    return Status::Ok();
+  }
+  napi_value Result(Environment* environment) {
+    const auto taken = std::move(readers);
+    return MakeArray(environment->env(), taken, [&](const std::shared_ptr<TableReader>& reader) {
+      if (reader == nullptr) return Undefined(environment);
+      ObjectBuilder listed(environment->env());
+      AddTable(environment, engine, reader, &listed);
+      return listed.value();
+    });
+  }
+};
+
+ListedTable ReadListedTable(ObjectReader* from) {
+  ListedTable table;
+  table.path = from->Text("path");
+  table.number = from->Integer("number");
+  table.id = from->Id("id");
+  table.pooling = from->Integer("pooling", kPooledAsMinor);
+  TableProperties& listed = table.properties;
+  listed.entries = from->Integer("entries");
+  listed.sequence_first = from->Integer("sequenceFirst");
+  listed.sequence_last = from->Integer("sequenceLast");
+  listed.data_bytes = from->Integer("dataBytes");
+  listed.filter_bytes = from->Integer("filterBytes", UINT32_MAX);
+  listed.file_bytes = from->Integer("fileBytes");
+  listed.blocks = from->Integer("blocks", UINT32_MAX - 1);
+  listed.values = from->Integer("values");
+  listed.referred_bytes = from->Integer("referredBytes");
+  listed.key_first = from->Bytes("keyFirst");
+  listed.key_last = from->Bytes("keyLast");
+  return table;
+}
+
+template <bool kBlocks>
+napi_value ListTables(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  ListTablesWork work;
+  work.engine = arguments.Share<Engine>(0, "engine");
+  if (arguments.failed()) return nullptr;
+  ObjectReader request(&arguments.environment(), arguments[1], "request");
+  for (const napi_value element : request.Elements("tables")) {
+    ObjectReader table(&arguments.environment(), element, "a table");
+    work.tables.push_back(ReadListedTable(&table));
+    if (table.failed()) return nullptr;
+  }
+  if (request.failed()) return nullptr;
+  if (kBlocks) {
+    const Status status = work.Run(nullptr);
+    return status.ok() ? work.Result(&arguments.environment()) : Throw(env, status);
+  }
+  const std::shared_ptr<Executor> executor = work.engine->executor();
+  return StartJob(&arguments.environment(), executor, Lane::kRead, std::move(work));
 }
 
 napi_value LimitOpenFiles(napi_env env, napi_callback_info info) {
@@ -153,7 +254,8 @@ constexpr Export kTableExports[] = {
     {"sampleGarbage", SampleGarbageJob}, {"openTable", OpenTable<false>},
     {"openTableNow", OpenTable<true>},   {"tableUses", TableUses},
     {"tableOffset", TableOffset},        {"verifyTable", VerifyTable},
-    {"limitOpenFiles", LimitOpenFiles},
+    {"limitOpenFiles", LimitOpenFiles},  {"listTables", ListTables<false>},
+    {"listTablesNow", ListTables<true>},
 };
 
 }  // namespace

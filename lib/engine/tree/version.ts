@@ -35,6 +35,10 @@ export interface TableFile {
   readonly sequenceFirst: number
   readonly sequenceLast: number
   readonly snapshotSequenceLast: number
+  /** With these three, `open` need not read the table. Versions up to 0.5.0 keep them, but do not write them. */
+  readonly blocks?: number
+  readonly dataBytes?: number
+  readonly filterBytes?: number
   /** Missing if the table has none. Versions that know only format 1 cannot read them. */
   readonly compressedBlocks?: number
   /** Only with compressed blocks: about the size of the entries without compression. */
@@ -167,6 +171,9 @@ export function tableFileOf(number: number, id: Uint8Array, properties: native.T
     sequenceFirst,
     sequenceLast,
     snapshotSequenceLast,
+    blocks: properties.blocks,
+    dataBytes: properties.dataBytes,
+    filterBytes: properties.filterBytes,
     ...(compressedBlocks > 0 ? { compressedBlocks, plainBytes } : {}),
     ...(properties.referredBytes > 0 ? { referredBytes: properties.referredBytes } : {}),
     ...(properties.heads > 0 ? { heads: properties.heads } : {}),

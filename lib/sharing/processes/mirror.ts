@@ -13,7 +13,7 @@
 import native from '#native'
 import { noBytes, noop } from '../../base/empty.ts'
 import { asRewritten, VarveError } from '../../base/errors.ts'
-import { currentName, join, parseName, tableName, walName } from '../../disk/files.ts'
+import { currentName, join, parseName, walName } from '../../disk/files.ts'
 import { attempt, type Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { Time } from '../../engine/log/time.ts'
@@ -23,6 +23,7 @@ import { carriedOver, lineageOf } from '../../engine/tree/lineage.ts'
 import type { LsmTree, OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { manifestNameIn } from '../../engine/tree/manifest.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
+import { openTableNow } from '../../engine/tree/open-tables.ts'
 import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { PositionFile } from './position-file.ts'
 
@@ -176,7 +177,7 @@ export class Mirror {
     const tables = new Map<number, OpenedTable>()
     for (const file of version.levels.flat()) {
       const isOpen = present.has(identityOf(file))
-      tables.set(file.number, isOpen ? tree.table(file.number) : this.#openTable(file))
+      tables.set(file.number, isOpen ? tree.table(file.number) : this.#openTable(version, file))
       if (!isOpen) yield
     }
     this.#install(version, tables)
@@ -184,13 +185,11 @@ export class Mirror {
     this.#closeOpened()
   }
 
-  #openTable(file: TableFile): OpenedTable {
+  #openTable(version: Version, file: TableFile): OpenedTable {
     const { engine, directory } = this.#context
     const earlier = this.#opened.get(identityOf(file))
     if (earlier !== undefined) return earlier
-    const path = join(directory, tableName(file.number))
-    const { table, pinnedBytes } = attempt(() => native.openTableNow(engine, path, file.number, file.id))
-    const opened = { handle: table, pinnedBytes }
+    const opened = openTableNow(engine, directory, version, file)
     this.#opened.set(identityOf(file), opened)
     return opened
   }

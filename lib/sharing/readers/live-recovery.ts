@@ -11,7 +11,7 @@
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
-import { loadState, numbersOf, openTables, type Recovered } from '../../components/recovery.ts'
+import { loadState, numbersOf, type Recovered } from '../../components/recovery.ts'
 import { noDatabase } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
@@ -19,6 +19,7 @@ import { replay } from '../../engine/log/replay.ts'
 import type { OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { currentManifest } from '../../engine/tree/manifest.ts'
 import type { ManifestTail } from '../../engine/tree/manifest-tail.ts'
+import { openTables } from '../../engine/tree/open-tables.ts'
 import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import type { Settings } from '../../options/options.ts'
 
@@ -131,24 +132,15 @@ export class LiveRecovery {
 
   async #openTables(version: Version): Promise<Map<number, OpenedTable>> {
     const { engine, directory } = this.#context
-    const opening = version.levels.flat().map(async (file) => {
-      const identity = identityOf(file)
-      let table = this.#given.get(identity) ?? this.#opened.get(identity)
-      if (table === undefined) {
-        const { tables } = await openTables(
-          engine,
-          directory,
-          { ...version, levels: [[file]] },
-          new Set(),
-          'standalone',
-          () => 0
-        )
-        table = tables.get(file.number) as OpenedTable
-        this.#opened.set(identity, table)
-      }
-      return [file.number, table] as const
-    })
-    await Promise.allSettled(opening)
-    return new Map(await Promise.all(opening))
+    const known = (file: TableFile) => this.#given.get(identityOf(file)) ?? this.#opened.get(identityOf(file))
+    const files = version.levels.flat()
+    const wanted = files.filter((file) => known(file) === undefined)
+    const { tables, failures } = await openTables({ engine, directory, pooling: () => 0 }, version, wanted)
+    for (const file of wanted) {
+      const table = tables.get(file.number)
+      if (table !== undefined) this.#opened.set(identityOf(file), table)
+    }
+    for (const error of failures.values()) throw error
+    return new Map(files.map((file) => [file.number, known(file) as OpenedTable]))
   }
 }

@@ -119,6 +119,14 @@ ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<F
   if (mode == OpenMode::kRead) pool_->Add(this);
 }
 
+ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::string path, FileRank rank)
+    : File(std::move(path)),
+      fs_(std::move(fs)),
+      pool_(DescriptorPool::Of(*fs_)),
+      rank_(rank),
+      state_(0),
+      mode_(OpenMode::kRead) {}
+
 ReopenableFile::~ReopenableFile() {
   VARVE_ASSERT((state_.load(std::memory_order_relaxed) & ~kOpen) == 0);
   pool_->Remove(this);

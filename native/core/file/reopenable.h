@@ -87,6 +87,8 @@ class ReopenableFile final : public File {
   // `file` is open in `fs`. `mode` is kRead or kReadWrite.
   ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file, OpenMode mode,
                  FileRank rank = FileRank::kMinor);
+  // A file that is only read, and has not been opened yet.
+  ReopenableFile(std::shared_ptr<FileSystem> fs, std::string path, FileRank rank);
   ~ReopenableFile() override;
 
   // Closes a file that is written. Returns false if it is in a call. `start`: its first bytes, by

@@ -106,4 +106,19 @@ Status DecodeProperties(Slice input, TableProperties* properties) {
   return Status::Ok();
 }
 
+bool CompleteProperties(const TableProperties& stored, TableProperties* listed) {
+  if (stored.key_first != listed->key_first || stored.key_last != listed->key_last) return false;
+  for (const auto member : kListedNumbers) {
+    if (stored.*member != listed->*member) return false;
+  }
+  const auto copy = [&](const Number& number) {
+    if (listed->*number.second != stored.*number.second) {
+      listed->*number.second = stored.*number.second;
+    }
+  };
+  for (const Number& number : kNumbers) copy(number);
+  for (const Number& number : kOptionalNumbers) copy(number);
+  return true;
+}
+
 }  // namespace varve

@@ -94,4 +94,22 @@ struct TableProperties {
 std::string EncodeProperties(const TableProperties& properties);
 Status DecodeProperties(Slice input, TableProperties* properties);
 
+// The *listed* properties are those that the manifest has, and that are used before a table is
+// loaded: these numbers, and the bounds.
+inline constexpr uint64_t TableProperties::*kListedNumbers[] = {
+    &TableProperties::entries,
+    &TableProperties::range_tombstones,
+    &TableProperties::sequence_first,
+    &TableProperties::sequence_last,
+    &TableProperties::data_bytes,
+    &TableProperties::filter_bytes,
+    &TableProperties::file_bytes,
+    &TableProperties::blocks,
+    &TableProperties::values,
+    &TableProperties::referred_bytes,
+    &TableProperties::bound_is_range_end};
+// Copies the other properties from `stored`, and writes no listed one. Returns false, and copies
+// nothing, if a listed one differs.
+bool CompleteProperties(const TableProperties& stored, TableProperties* listed);
+
 }  // namespace varve

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "core/table/reader.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -28,28 +29,32 @@ void OfferPart(BlockCache* cache, PartSlot* slot, PartSlot* parent, CacheFill fi
 
 }  // namespace
 
-Status PartReader::Open(const Table& table, uint64_t blocks) {
+void PartReader::Attach(const Table& table, uint32_t blocks) {
   table_ = table;
-  const TableLayout& layout = *table.layout;
+  blocks_ = blocks;
+}
+
+Status PartReader::FindSections() {
+  const TableLayout& layout = *table_.layout;
   index_at_ = layout.Find("index");
   filter_at_ = layout.Find("filter");
   parts_at_ = layout.Find("parts");
   summary_at_ = parts_at_ < 0 ? -1 : layout.Find("summary");
   const bool has_data = layout.data_end() > kTableHeaderBytes;
-  if (blocks >= UINT32_MAX || (blocks > 0) != has_data) {
+  if ((blocks_ > 0) != has_data) {
     return Status::Corruption("the table's number of blocks is impossible")
-        .At(table.file->path(), layout.directory_offset);
+        .At(table_.file->path(), layout.directory_offset);
   }
-  blocks_ = static_cast<uint32_t>(blocks);
-  if (filter_at_ < 0 || section(filter_at_).size == 0 || blocks == 0) return Status::Ok();
+  if (filter_at_ < 0 || section(filter_at_).size == 0 || blocks_ == 0) return Status::Ok();
   const FilterShape shape(section(filter_at_));
   const uint64_t bytes = Filter::kHeaderBytes + uint64_t{shape.lines} * Filter::kLineBytes;
   if (shape.lines == 0 || bytes != section(filter_at_).size) {
     return Status::Corruption("the filter's size is impossible")
-        .At(table.file->path(), section(filter_at_).offset);
+        .At(table_.file->path(), section(filter_at_).offset);
   }
   filter_ = shape;
   filter_slots_ = std::make_unique<PartSlot[]>(filter_.parts());
+  has_filter_.store(true, std::memory_order_release);
   return Status::Ok();
 }
 
@@ -94,6 +99,7 @@ inline Status PartReader::PinPart(uint32_t number, ReadTier tier, CacheFill fill
 }
 
 Status PartReader::LoadSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const {
+  VARVE_TRY(table_.reader->Load(tier));
   // Concurrent readers share one load, unless it would not be cached.
   std::unique_lock lock(summary_mutex_, std::defer_lock);
   if (tier == ReadTier::kMayBlock && fill == CacheFill::kAlways) {

@@ -1,7 +1,7 @@
 // PartReader: provides the parts of one table's index and filter (table/parts.h). They come from the
 // cache, the page cache or the disk, as the tier allows.
 //
-// Thread safety: any thread, after Open. It must outlive the pins that it has filled.
+// Thread safety: any thread, after Attach. It must outlive the pins that it has filled.
 #pragma once
 
 #include <atomic>
@@ -33,6 +33,8 @@ struct LoadedSections : WholeSections {
   AlignedBytes index_memory, filter_memory;
 };
 
+class TableReader;
+
 class PartReader {
  public:
   // The limit for one read with kNoWait. It is lower than that for a block, because a lookup may
@@ -41,6 +43,7 @@ class PartReader {
 
   // Everything must outlive the reader. `cache` may be null.
   struct Table {
+    const TableReader* reader;  // is loaded before the first part is read
     const File* file;
     const crc32c::Seed* seed;
     const TableLayout* layout;
@@ -53,11 +56,12 @@ class PartReader {
   PartReader(const PartReader&) = delete;
   PartReader& operator=(const PartReader&) = delete;
   ~PartReader();  // removes the parts from the cache
-  // Reads nothing. REQUIRES: the layout has the section "index".
-  Status Open(const Table& table, uint64_t blocks);
+  // The layout may still be empty.
+  void Attach(const Table& table, uint32_t blocks);
+  // The last step of loading the table. Reads nothing. REQUIRES: the layout has the section "index".
+  Status FindSections();
 
   uint32_t blocks() const { return blocks_; }
-  size_t pinned_bytes() const { return filter_.parts() * sizeof(PartSlot); }
 
   // Sets *block to the first block whose separator is >= (key, trailer) and pins its part, or sets
   // it to blocks(). Starts loading the block if it is cached.
@@ -79,7 +83,8 @@ class PartReader {
     return LoadSummary(tier, fill, pins);
   }
 
-  bool has_filter() const { return filter_.lines != 0; }
+  // False until the table is loaded.
+  bool has_filter() const { return has_filter_.load(std::memory_order_acquire); }
   enum class Match : uint8_t { kNo, kMaybe, kNotCached };
   // The next three REQUIRE has_filter().
   Match MatchCached(uint64_t hash) const {
@@ -98,7 +103,7 @@ class PartReader {
                     filter_.OffsetOf(line));
   }
 
-  // Reads, verifies and parses the sections "index" and "filter".
+  // Reads, verifies and parses the sections "index" and "filter". REQUIRES: the table is loaded.
   Status ReadWhole(ReadTier tier, LoadedSections* whole) const;
   // Checks that the stored parts, as they are on disk, say the same as `whole`.
   Status Verify(const WholeSections& whole) const;
@@ -129,6 +134,7 @@ class PartReader {
   std::unique_ptr<PartSlot[]> filter_slots_;
   mutable std::atomic<uint32_t> probes_{0};  // set before the first filter part is cached
   uint32_t blocks_ = 0;
+  std::atomic<bool> has_filter_{false};
   mutable PartSlot summary_;
   mutable std::mutex summary_mutex_;  // lets one waiting reader at a time load the summary
   Table table_{};

@@ -12,6 +12,8 @@ namespace varve {
 namespace {
 
 constexpr size_t kStackBlockBytesMax = 16 << 10;
+// The usual memory of a file object, and the usual room for sections in a layout.
+constexpr size_t kFileBytes = 256, kSections = 8;
 // With these steps the score stays high only if over four in five keys are found. Then a filter
 // part costs more reads than it saves.
 constexpr int kScoreOfFound = 1, kScoreOfAbsent = -4, kScoreToSkipFilter = 8, kScoreMax = 32;
@@ -37,8 +39,14 @@ double ShareBefore(const TableProperties& table, Slice key) {
 
 }  // namespace
 
-TableReader::TableReader(Key, std::string path, uint64_t number, const FileId& id)
-    : path_(std::move(path)), number_(number), id_(id), seed_(id) {}
+TableReader::TableReader(Key, std::unique_ptr<File> file, uint64_t number, const FileId& id,
+                         std::shared_ptr<BlockCache> cache, std::shared_ptr<ReadCounters> counters)
+    : number_(number),
+      id_(id),
+      seed_(id),
+      file_(std::move(file)),
+      cache_(std::move(cache)),
+      counters_(counters ? std::move(counters) : std::make_shared<ReadCounters>()) {}
 
 TableReader::~TableReader() {
   if (preloader_) preloader_->Remove(this);
@@ -55,42 +63,88 @@ Status TableReader::Open(FileSystem* fs, const std::string& path, uint64_t numbe
 Status TableReader::Open(std::unique_ptr<File> file, uint64_t number, const FileId& id,
                          std::shared_ptr<BlockCache> cache, std::shared_ptr<ReadCounters> counters,
                          std::shared_ptr<TableReader>* table) {
-  auto opened = std::make_shared<TableReader>(Key{}, file->path(), number, id);
-  opened->file_ = std::move(file);
-  opened->counters_ = counters ? std::move(counters) : std::make_shared<ReadCounters>();
-  Status loaded = opened->Load(std::move(cache));
-  VARVE_TRY(loaded.InFile(opened->path_));
+  auto opened = std::make_shared<TableReader>(Key{}, std::move(file), number, id, std::move(cache),
+                                              std::move(counters));
+  Status loaded = opened->LoadUnlisted();
+  VARVE_TRY(loaded.InFile(opened->path()));
   *table = std::move(opened);
   return Status::Ok();
 }
 
-Status TableReader::Load(std::shared_ptr<BlockCache> cache) {
+std::shared_ptr<TableReader> TableReader::Listed(std::unique_ptr<File> file, uint64_t number,
+                                                 const FileId& id, TableProperties listed,
+                                                 std::shared_ptr<BlockCache> cache,
+                                                 std::shared_ptr<ReadCounters> counters) {
+  VARVE_ASSERT(listed.range_tombstones == 0 && listed.blocks < UINT32_MAX);
+  auto table = std::make_shared<TableReader>(Key{}, std::move(file), number, id, std::move(cache),
+                                             std::move(counters));
+  table->properties_ = std::move(listed);
+  table->AttachParts();
+  return table;
+}
+
+void TableReader::AttachParts() {
+  // Databases that share the cache have tables with the same numbers.
+  const uint64_t identity = number_ ^ DecodeFixed64(reinterpret_cast<const char*>(id_.data()));
+  parts_.Attach(
+      {this, file_.get(), &seed_, &layout_, cache_.get(), identity, &counters_->would_block},
+      static_cast<uint32_t>(properties_.blocks));
+}
+
+Status TableReader::Load(ReadTier tier) const {
+  if (is_loaded_.load(std::memory_order_acquire)) return Status::Ok();
+  if (tier != ReadTier::kMayBlock) {
+    Increment(&counters_->would_block);
+    return Status::WouldBlock();
+  }
+  const std::lock_guard lock(load_mutex_);
+  if (is_loaded_.load(std::memory_order_relaxed)) return Status::Ok();
+  // No reader is created as a constant, and no other thread uses what this writes.
+  Status loaded = const_cast<TableReader*>(this)->LoadListed();
+  return loaded.InFile(path());
+}
+
+Status TableReader::LoadUnlisted() {
+  VARVE_TRY(ReadProperties(&properties_));
+  if (const int ranges = layout_.Find("ranges"); ranges >= 0) VARVE_TRY(LoadRanges(ranges));
+  if (properties_.blocks >= UINT32_MAX) {
+    return Status::Corruption("the table's number of blocks is impossible")
+        .At(path(), layout_.directory_offset);
+  }
+  AttachParts();
+  VARVE_TRY(parts_.FindSections());
+  is_loaded_.store(true, std::memory_order_release);
+  return Status::Ok();
+}
+
+Status TableReader::LoadListed() {
+  TableProperties stored;
+  VARVE_TRY(ReadProperties(&stored));
+  if (layout_.Find("ranges") >= 0 || !CompleteProperties(stored, &properties_)) {
+    return Status::Corruption("the table's properties do not match the manifest")
+        .At(path(), layout_.directory_offset);
+  }
+  VARVE_TRY(parts_.FindSections());
+  is_loaded_.store(true, std::memory_order_release);
+  return Status::Ok();
+}
+
+Status TableReader::ReadProperties(TableProperties* stored) {
   VARVE_TRY(ReadTableLayout(*file_, id_, &layout_));
   for (const TableSection& section : layout_.sections) {
     if ((section.flags & kSectionRequired) == 0 || IsKnownSection(section.name)) continue;
     return Status::Unsupported("a table needs section \"" + section.name + "\"")
-        .At(path_, layout_.directory_offset);
+        .At(path(), layout_.directory_offset);
   }
-  const int properties = layout_.Find("props");
-  if (layout_.Find("index") < 0 || properties < 0) {
+  const int number = layout_.Find("props");
+  if (layout_.Find("index") < 0 || number < 0) {
     return Status::Corruption("a table without index or properties")
-        .At(path_, layout_.directory_offset);
+        .At(path(), layout_.directory_offset);
   }
-  VARVE_TRY(LoadProperties(properties));
-  if (const int ranges = layout_.Find("ranges"); ranges >= 0) VARVE_TRY(LoadRanges(ranges));
-  cache_ = std::move(cache);
-  // Databases that share the cache have tables with the same numbers.
-  const uint64_t identity = number_ ^ DecodeFixed64(reinterpret_cast<const char*>(id_.data()));
-  return parts_.Open(
-      {file_.get(), &seed_, &layout_, cache_.get(), identity, &counters_->would_block},
-      properties_.blocks);
-}
-
-Status TableReader::LoadProperties(int number) {
   const TableSection& section = layout_.sections[static_cast<size_t>(number)];
   AlignedBytes bytes;
   VARVE_TRY(ReadTableSection(*file_, seed_, layout_, number, &bytes));
-  return DecodeProperties(bytes.bytes(section.size), &properties_).At(path_, section.offset);
+  return DecodeProperties(bytes.bytes(section.size), stored).At(path(), section.offset);
 }
 
 Status TableReader::LoadRanges(int number) {
@@ -98,7 +152,7 @@ Status TableReader::LoadRanges(int number) {
   AlignedBytes bytes;
   VARVE_TRY(ReadTableSection(*file_, seed_, layout_, number, &bytes));
   return RangeTombstones::Decode(bytes.bytes(section.size), &range_tombstones_)
-      .At(path_, section.offset);
+      .At(path(), section.offset);
 }
 
 inline void TableReader::CountFilterCheck(bool may_contain) const {
@@ -112,7 +166,7 @@ PartReader::Match TableReader::MayHold(const LookupKey& key, LookupResult* resul
     result->covering =
         std::max(result->covering, range_tombstones_.Covering(key.key, key.sequence));
   }
-  if (!parts_.has_filter()) return kMaybe;
+  if (!parts_.has_filter()) return is_loaded_.load(std::memory_order_acquire) ? kMaybe : kNotCached;
   const PartReader::Match match = parts_.MatchCached(key.hash);
   if (match != kNotCached) CountFilterCheck(match == kMaybe);
   return match;
@@ -127,6 +181,8 @@ Status TableReader::Get(const LookupKey& key, ReadTier tier, LookupResult* resul
 
 Status TableReader::GetWithoutCachedFilter(const LookupKey& key, ReadTier tier,
                                            LookupResult* result) const {
+  VARVE_TRY(Load(tier));
+  if (!parts_.has_filter()) return Search(key, false, tier, result);
   const bool skips_filter = found_score_.load(std::memory_order_relaxed) >= kScoreToSkipFilter &&
                             cache_ != nullptr && cache_->IsShortOfParts();
   bool may_contain = true;
@@ -177,7 +233,9 @@ Status TableReader::GetFrom(IndexPins* pins, uint32_t block, BlockPin pin, const
 Status TableReader::MayReferTo(const LookupKey& key, bool* may_refer) const {
   *may_refer = properties_.referred_bytes > 0 && key.sequence >= properties_.sequence_first &&
                key.sequence <= properties_.sequence_last;
-  if (!*may_refer || !parts_.has_filter()) return Status::Ok();
+  if (!*may_refer) return Status::Ok();
+  VARVE_TRY(Load(ReadTier::kMayBlock));
+  if (!parts_.has_filter()) return Status::Ok();
   const PartReader::Match match = parts_.MatchCached(key.hash);
   *may_refer = match != PartReader::Match::kNo;
   // Keys come in order, so that neighbours share a block, but hardly ever a part of the filter.
@@ -281,27 +339,29 @@ Status TableReader::AdoptBlock(uint64_t offset, Slice bytes, BlockMemory owner, 
   const uint32_t checksum =
       seed_.Of(KindOf(TablePart::kBlock), offset, stored.data(), stored.size());
   if (checksum != DecodeFixed32(bytes.data() + stored.size())) {
-    return Status::Corruption("bad checksum of a block").At(path_, offset);
+    return Status::Corruption("bad checksum of a block").At(path(), offset);
   }
   if (tier == ReadTier::kNoWait && ContentsBytes(stored) > kNoWaitBytesMax) {
     Increment(&counters_->would_block);
     return Status::WouldBlock();
   }
-  return ParseTableBlock(stored, std::move(owner), LifeOf(fill), parsed).At(path_, offset);
+  return ParseTableBlock(stored, std::move(owner), LifeOf(fill), parsed).At(path(), offset);
 }
 
 Status TableReader::DamagedBlock(uint64_t offset) const {
-  return Status::Corruption("a block is malformed").At(path_, offset);
+  return Status::Corruption("a block is malformed").At(path(), offset);
 }
 
 size_t TableReader::pinned_bytes() const {
-  return sizeof(TableReader) + layout_.sections.size() * sizeof(TableSection) +
+  TableSection filter;
+  filter.size = properties_.filter_bytes;
+  return sizeof(TableReader) + kFileBytes + path().size() + kSections * sizeof(TableSection) +
          properties_.key_first.size() + properties_.key_last.size() + range_tombstones_.bytes() +
-         parts_.pinned_bytes();
+         FilterShape(filter).parts() * sizeof(PartSlot);
 }
 
 Status TableReader::ApproximateOffset(Slice key, ReadTier tier, uint64_t* offset) const {
-  const uint64_t data_bytes = layout_.data_end() - kTableHeaderBytes;
+  const uint64_t data_bytes = properties_.data_bytes;
   *offset = key > properties_.key_last ? data_bytes : 0;
   if (data_bytes == 0 || key <= properties_.key_first || key > properties_.key_last) {
     return Status::Ok();

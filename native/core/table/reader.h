@@ -1,11 +1,15 @@
 // TableReader: one open table. Blocks, and the parts of the index and the filter, come from the cache,
 // the page cache or the disk, as the tier allows.
 //
+// A table is *loaded* once its header, footer, directory and properties were read. A listed table
+// (TableReader::Listed) is loaded by the first call that needs its file.
+//
 // Thread safety: any thread. The file is closed when the last shared_ptr to the reader is gone.
 #pragma once
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "core/block/cache.h"
@@ -30,10 +34,11 @@ struct ReadCounters {  // relaxed atomics; one set per database
 
 // No byte of a block is used before its checksum was verified. Errors name the file and the offset.
 class TableReader : public std::enable_shared_from_this<TableReader> {
-  struct Key {};  // only Open constructs readers
+  struct Key {};  // only Open and Listed construct readers
 
  public:
-  TableReader(Key, std::string path, uint64_t number, const FileId& id);
+  TableReader(Key, std::unique_ptr<File> file, uint64_t number, const FileId& id,
+              std::shared_ptr<BlockCache> cache, std::shared_ptr<ReadCounters> counters);
   // `id` is the table's identity in the manifest; a file with another one is kCorruption. `number`
   // is the table's local number, for cache shards and messages. `cache` may be null.
   static Status Open(FileSystem* fs, const std::string& path, uint64_t number, const FileId& id,
@@ -42,7 +47,17 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   static Status Open(std::unique_ptr<File> file, uint64_t number, const FileId& id,
                      std::shared_ptr<BlockCache> cache, std::shared_ptr<ReadCounters> counters,
                      std::shared_ptr<TableReader>* table);
+  // Reads nothing. `listed` has the listed properties (table/format.h). REQUIRES: by these, the
+  // table has no range tombstones, and fewer than UINT32_MAX blocks.
+  static std::shared_ptr<TableReader> Listed(std::unique_ptr<File> file, uint64_t number,
+                                             const FileId& id, TableProperties listed,
+                                             std::shared_ptr<BlockCache> cache,
+                                             std::shared_ptr<ReadCounters> counters);
   ~TableReader();
+
+  // Loads the table unless it is loaded. kWouldBlock unless the tier is kMayBlock. After an error,
+  // the next call tries again.
+  Status Load(ReadTier tier) const;
 
   // Lets reads have the table preloaded. REQUIRES: it has a cache, and nothing has been read yet.
   void set_preloader(std::shared_ptr<Preloader> preloader) {
@@ -83,12 +98,14 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   };
   std::unique_ptr<Cursor> NewCursor(const CursorOptions& options);
 
+  // Until the table is loaded, only the listed properties may be read.
   const TableProperties& properties() const { return properties_; }
   const PartReader& parts() const { return parts_; }
   const RangeTombstones& range_tombstones() const { return range_tombstones_; }
   uint64_t number() const { return number_; }
-  const std::string& path() const { return path_; }
-  size_t pinned_bytes() const;  // the memory outside of the cache
+  const std::string& path() const { return file_->path(); }
+  // The memory outside of the cache, with all that loading will add.
+  size_t pinned_bytes() const;
   // Sets *offset to the number of bytes in data blocks before the first entry >= key. After an
   // error, also kWouldBlock, it is a rougher estimate.
   Status ApproximateOffset(Slice key, ReadTier tier, uint64_t* offset) const;
@@ -103,10 +120,14 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   friend class TableProbes;
   friend class TableVerifier;
 
-  Status Load(std::shared_ptr<BlockCache> cache);
-  Status LoadProperties(int number);
+  void AttachParts();
+  Status LoadUnlisted();
+  Status LoadListed();
+  // Reads the layout into layout_.
+  Status ReadProperties(TableProperties* stored);
   Status LoadRanges(int number);
-  // Checks the range tombstones, and the filter if the key's part of it is cached.
+  // Checks the range tombstones, and the filter if the key's part of it is cached. kNotCached is
+  // also the answer of a table that is not loaded.
   PartReader::Match MayHold(const LookupKey& key, LookupResult* result) const;
   void CountFilterCheck(bool may_contain) const;
   // The rest of Get after Match::kNotCached.
@@ -134,7 +155,6 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
                     Block* parsed) const;
   Status DamagedBlock(uint64_t offset) const;
 
-  std::string path_;
   uint64_t number_ = 0;
   FileId id_;
   crc32c::Seed seed_;
@@ -147,6 +167,8 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   RangeTombstones range_tombstones_;
   std::shared_ptr<Preloader> preloader_;  // may be null
   mutable MissCount misses_;
+  mutable std::mutex load_mutex_;
+  std::atomic<bool> is_loaded_{false};
   // Rises while lookups whose filter part is not cached find their keys, and falls when they do not.
   mutable std::atomic<int> found_score_{0};
 };

@@ -22,11 +22,11 @@ class TableVerifier {
       uint32_t end = first;
       VARVE_TRY(ReadBatch(first, &end));
       for (; first < end; ++first) {
-        VARVE_TRY(CheckBlock(first).At(table_.path_, index_.block_offset(first)));
+        VARVE_TRY(CheckBlock(first).At(table_.path(), index_.block_offset(first)));
       }
     }
     CountRanges();
-    return CheckProperties().InFile(table_.path_);
+    return CheckProperties().InFile(table_.path());
   }
 
  private:
@@ -45,7 +45,7 @@ class TableVerifier {
     if (layout.file_bytes != table_.layout_.file_bytes ||
         layout.directory_offset != table_.layout_.directory_offset ||
         layout.data_end() != table_.layout_.data_end()) {
-      return Status::Corruption("the table changed since it was opened").InFile(table_.path_);
+      return Status::Corruption("the table changed since it was opened").InFile(table_.path());
     }
     Done(kTableHeaderBytes + kTableFooterBytes + layout.directory_size + kTableChecksumBytes);
     return Status::Ok();
@@ -186,7 +186,7 @@ class TableVerifier {
     if (EncodeProperties(seen_) == EncodeProperties(kept)) return Status::Ok();
     const int section = table_.layout_.Find("props");
     return Status::Corruption("the table's properties do not match its entries")
-        .At(table_.path_, table_.layout_.sections[static_cast<size_t>(section)].offset);
+        .At(table_.path(), table_.layout_.sections[static_cast<size_t>(section)].offset);
   }
 
   const TableReader& table_;
@@ -204,6 +204,7 @@ class TableVerifier {
 
 Status TableReader::Verify(const std::atomic<bool>* cancelled,
                            std::atomic<uint64_t>* bytes_done) const {
+  VARVE_TRY(Load(ReadTier::kMayBlock));
   return TableVerifier(*this, cancelled, bytes_done).Run();
 }
 
