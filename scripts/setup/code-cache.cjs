@@ -1,10 +1,11 @@
 // Keeps V8's bytecode of a bundle in a file beside it, because compiling takes most of the time of a short process.
 // Bytecode fits only one version of V8 and its flags, so the package cannot contain it. A short process that finds
-// none writes it when it exits, with all functions that it has called. The file needs the same trust as the bundle, so
-// it is never kept in a shared place such as the temporary directory.
+// none writes it when it exits, with all functions that it has called. The next one adds its own, because the first
+// usually creates a database and later ones open it. The file needs the same trust as the bundle, so it is never kept in a
+// shared place such as the temporary directory.
 //
-// File: CRC-32C (in 8 bytes) of the bundle, the runtime's version and the bytecode · bytecode. V8 checks neither the bytecode
-// nor the text of its source, and would crash on a damaged file.
+// File: fixed32 CRC-32C of the bundle, the runtime's version and the rest of the file · fixed32 number of processes that
+// have written it · bytecode. V8 checks neither the bytecode nor the text of its source, and would crash on a damaged file.
 'use strict'
 const fs = require('node:fs')
 const { join } = require('node:path')
@@ -12,7 +13,9 @@ const { Script } = require('node:vm')
 const native = require('../../native/index.cjs')
 
 /** V8 would copy bytecode that is not aligned to this. */
-const checksumBytes = 8
+const headerBytes = 8
+const checksumBytes = 4
+const writersMax = 2
 /** In a longer process, V8 may have discarded the bytecode of the functions that only the start needs. */
 const shortSecondsMax = 3
 /** It is added to the bytes, because joining long strings causes a garbage collection. Bundles are ASCII. */
@@ -50,19 +53,20 @@ function read(path, memory, { start, end } = { start: '', end: '' }) {
 function readBytecode(path, seed, memory) {
   try {
     const bytes = read(path, memory)
-    const bytecode = bytes.subarray(checksumBytes)
-    return bytes.readUInt32LE(0) === native.crc32c(bytecode, seed) ? bytecode : undefined
+    if (bytes.readUInt32LE(0) !== native.crc32c(bytes.subarray(checksumBytes), seed)) return undefined
+    return { bytecode: bytes.subarray(headerBytes), writers: bytes.readUInt32LE(checksumBytes) }
   } catch {
     return undefined
   }
 }
 
 // The file is replaced and never changed, because a package manager may have linked it into other projects.
-function writeBytecode(path, seed, script) {
+function writeBytecode(path, seed, script, writers) {
   try {
     fs.accessSync(module.path, fs.constants.W_OK)
     if (fs.existsSync(path)) fs.unlinkSync(path)
-    const bytes = Buffer.concat([Buffer.alloc(checksumBytes), script.createCachedData()])
+    const bytes = Buffer.concat([Buffer.alloc(headerBytes), script.createCachedData()])
+    bytes.writeUInt32LE(writers, checksumBytes)
     bytes.writeUInt32LE(native.crc32c(bytes.subarray(checksumBytes), seed))
     fs.writeFileSync(path, bytes, { flag: 'wx', mode: 0o644 })
   } catch {
@@ -71,11 +75,11 @@ function writeBytecode(path, seed, script) {
 }
 
 // Copies of this module share one listener for each bundle.
-function writeAtExit(path, seed, script) {
+function writeAtExit(path, seed, script, writers) {
   if (process.listeners('exit').some((listener) => listener.bytecodePath === path)) return
   const loadedSeconds = process.uptime()
   const write = () => {
-    if (process.uptime() - loadedSeconds <= shortSecondsMax) writeBytecode(path, seed, script)
+    if (process.uptime() - loadedSeconds <= shortSecondsMax) writeBytecode(path, seed, script, writers)
   }
   process.on('exit', Object.assign(write, { bytecodePath: path }))
 }
@@ -92,9 +96,10 @@ module.exports = function requireCached(name) {
       native.crc32c(source)
     )
     const text = source.latin1Slice()
-    const cachedData = readBytecode(path, seed, memory)
-    const script = new Script(text, { filename, cachedData })
-    if (cachedData === undefined || script.cachedDataRejected) writeAtExit(path, seed, script)
+    const cached = readBytecode(path, seed, memory)
+    const script = new Script(text, { filename, cachedData: cached?.bytecode })
+    const writers = cached === undefined || script.cachedDataRejected ? 0 : cached.writers
+    if (writers < writersMax) writeAtExit(path, seed, script, writers + 1)
     const exported = {}
     script.runInThisContext()(exported, (id) => module.require(id), filename)
     return exported

@@ -34,16 +34,20 @@ function installed() {
   return { bundle: join(directory, 'dist/bundles/database.cjs'), bytecode, writes }
 }
 
-test('bytecode is written once, and again for other flags', async () => {
-  const { writes } = installed()
+test('bytecode is written by two processes, and again for other flags', async () => {
+  const { bytecode, writes } = installed()
+  expect(await writes()).toBe(true)
+  const firstBytes = statSync(bytecode).size
   expect([await writes(), await writes()]).toEqual([true, false])
+  expect(statSync(bytecode).size).toBeGreaterThan(firstBytes)
   // With these, V8 discards all bytecode before the process ends.
   const flags = ['--expose-gc', '--stress-flush-code']
-  expect([await writes({ flags }), await writes({ flags })]).toEqual([true, false])
+  expect([await writes({ flags }), await writes({ flags }), await writes({ flags })]).toEqual([true, true, false])
 })
 
 test('damaged bytecode is replaced', async () => {
   const { bytecode, writes } = installed()
+  await writes()
   await writes()
   const bytes = readFileSync(bytecode)
   for (const damaged of [Buffer.alloc(0), bytes.subarray(0, 4096), Buffer.from(bytes).fill(0xff, 4096, 8192)]) {
@@ -54,6 +58,7 @@ test('damaged bytecode is replaced', async () => {
 
 test('a patch of the bundle takes effect, even if its length stays the same', async () => {
   const { bundle, writes } = installed()
+  await writes()
   await writes()
   const message = closed.toUpperCase()
   writeFileSync(bundle, readFileSync(bundle, 'utf8').replaceAll(closed, message))
