@@ -177,8 +177,8 @@ async function recoverLocked(
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const { tables, damaged, version: completed } = await openOwnTables(locked, directory, state.version, settings)
-  state = { ...state, version: completed }
+  const opened = await openOwnTables(locked, directory, state.version, settings)
+  state = { ...state, version: opened.version }
   let nextNumber = numberAfter(names, state)
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
@@ -220,9 +220,8 @@ async function recoverLocked(
     role,
     engine,
     lock,
+    ...opened,
     version: state.version,
-    tables,
-    damaged,
     memtable,
     manifest,
     nextNumber,

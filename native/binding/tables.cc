@@ -19,10 +19,15 @@ FileRank RankOf(uint64_t pooling) {
   return pooling == kPooled ? FileRank::kMajor : FileRank::kMinor;
 }
 
+// About what JavaScript keeps of a table besides its bounds: its entry of the manifest, and its handle.
+constexpr uint64_t kHeapBytes = 704;
+
 // Adds `table` and `pinnedBytes` to the object.
 void AddTable(Environment* environment, std::shared_ptr<Engine> engine,
               std::shared_ptr<TableReader> reader, ObjectBuilder* object) {
-  object->Number("pinnedBytes", uint64_t{reader->pinned_bytes()});
+  const TableProperties& listed = reader->properties();
+  const uint64_t heap_bytes = kHeapBytes + listed.key_first.size() + listed.key_last.size();
+  object->Number("pinnedBytes", heap_bytes + reader->pinned_bytes());
   auto handle = std::make_shared<TableHandle>();
   handle->reader = std::move(reader);
   handle->engine = std::move(engine);

@@ -83,12 +83,12 @@ export function lineOfTable({ level, table }: PlacedTable): TableLine {
 export function tableOfLine({ level, id, keyFirst, keyLast, ...rest }: TableLine): PlacedTable {
   return {
     level,
-    table: {
-      ...rest,
+    // With a spread, V8 would give each table a hidden class of its own, which doubles its memory.
+    table: Object.assign(rest, {
       id: Uint8Array.from(Buffer.from(id, 'base64url')),
       keyFirst: Buffer.from(keyFirst, 'base64url'),
       keyLast: Buffer.from(keyLast, 'base64url')
-    }
+    })
   }
 }
 

@@ -177,7 +177,7 @@ test('the tables of a manifest without the optional fields are read once', async
   expect(manifestIn(path).version.levels).toEqual(before)
 })
 
-test.skipIf(process.platform === 'win32').each([
+test.each([
   ['a reader', (path: string) => open<string, string>(path, { readOnly: true, lock: false })],
   ['a sharing process', (path: string) => share(path, small)]
 ])('%s reads tables that it has not loaded before their files were removed', async (_, follow) => {
