@@ -1,13 +1,15 @@
 // A database with so many files that `open` reads none of its tables.
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { encodeState, readManifest } from '../../../../lib/engine/tree/manifest.ts'
 import { isValueFile, type TableFile } from '../../../../lib/engine/tree/version.ts'
-import { type Database, type OpenOptions, open, verify } from '../../../../lib/index.ts'
+import { type Database, type OpenOptions, open, repair, restore, verify } from '../../../../lib/index.ts'
+import { becomeMember, openMember } from '../../../../lib/member/member.ts'
 import { scratch } from '../../../support/directory.ts'
 import { failureOf, openMemory } from '../../support/databases.ts'
+import { newMember } from '../../support/members.ts'
 import { join as share } from '../../support/sharers.ts'
 
 const small = { tableBytes: 32 << 10, compression: 'none' } as const
@@ -190,5 +192,54 @@ test.each([
   expect(await db.get(keyOf(1))).toBe(values[1])
   writeFileSync(file, intact)
   for (const one of tablesIn(path)) rmSync(one)
+  expect(await db.iterator().all()).toEqual(entries)
+})
+
+test.each<[string, (file: string) => void]>([
+  ['damaged', (file) => invert(file, -30)],
+  ['truncated', (file) => truncateSync(file, 100)],
+  ['removed', (file) => rmSync(file)],
+  ['replaced', (file) => cpSync(tablesIn(dirname(file)).find((one) => one !== file) as string, file)]
+])('a member learns of a table that was %s between the open and its first read', async (_, damage) => {
+  const path = await filled()
+  const { file, key } = victimIn(path)
+  await becomeMember(path, newMember, small)
+  const member = await openMember(path, small)
+  try {
+    damage(file)
+    expect(member.damage).toBeUndefined()
+    expect(await failureOf(() => member.database.get(Buffer.from(key)))).toMatchObject(corruption(file))
+    await member.damageChecked()
+    expect(member.damage).toMatchObject(corruption(file))
+  } finally {
+    await member.close()
+  }
+})
+
+test.each<[string, (path: string) => Promise<void>]>([
+  [
+    'a restore',
+    async (path) => {
+      const backups = scratch()
+      await using db = await open(await filled(), small)
+      await db.backup(backups)
+      await restore(backups, path)
+    }
+  ],
+  [
+    'a repair that has rewritten a table',
+    async (path) => {
+      cpSync(await filled(), path, { recursive: true })
+      invert(victimIn(path).file, -30)
+      await repair(path)
+    }
+  ]
+])('after %s the manifest describes each table', async (_, make) => {
+  const path = scratch()
+  await make(path)
+  const tables = manifestIn(path).version.levels.flat()
+  expect(tables.length).toBeGreaterThan(64)
+  expect(tables.filter(({ blocks }) => blocks === undefined)).toEqual([])
+  await using db = await open(path, { readOnly: true })
   expect(await db.iterator().all()).toEqual(entries)
 })
