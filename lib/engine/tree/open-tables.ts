@@ -2,8 +2,9 @@
 // with the manifest, and the first read loads the table (docs/internals/files.md#opening-tables).
 
 import native from '#native'
+import { VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
-import { attempt } from '../../disk/fs.ts'
+import { attempt, isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { OpenedTable } from './lsm-tree.ts'
 import { isValueFile, type TableFile, type Version } from './version.ts'
@@ -28,7 +29,8 @@ const loadedFilesMax = 64
 /** The event loop spends about a millisecond on a batch. A disk serves the inodes of several batches at a time. */
 const batches = { files: 64, running: 4 } as const
 
-const isLarge = ({ levels }: Version): boolean => levels.reduce((sum, level) => sum + level.length, 0) > loadedFilesMax
+const countOf = ({ levels }: Version): number => levels.reduce((sum, level) => sum + level.length, 0)
+const isLarge = (version: Version): boolean => countOf(version) > loadedFilesMax
 
 type Listable = TableFile & Required<Pick<TableFile, 'blocks' | 'dataBytes' | 'filterBytes'>>
 
@@ -83,6 +85,15 @@ export function openTableNow(engine: native.Engine, directory: string, version: 
       native.openTableNow(engine, join(directory, tableName(file.number)), file.number, file.id)
   )
   return { handle: table, pinnedBytes }
+}
+
+/** For a process that pools no file of the version: adds to a lack of descriptors how many it needs. */
+export function withDescriptorNeed(error: unknown, directory: string, version: Version): unknown {
+  if (!(error instanceof VarveError) || !isOutOfDescriptors(error) || countOf(version) === 0) return error
+  const text =
+    `The process has too many open files. A reader or a shared process keeps all ${countOf(version)} tables and value ` +
+    `files of ${directory} open, because the writer may remove them. Raise the limit well above that with ulimit -n.`
+  return new VarveError(error.code, text, { cause: error.cause, file: directory })
 }
 
 // A table that is left out is loaded instead, which reports what is wrong with it.

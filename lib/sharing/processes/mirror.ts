@@ -23,8 +23,8 @@ import { carriedOver, lineageOf } from '../../engine/tree/lineage.ts'
 import type { LsmTree, OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { manifestNameIn } from '../../engine/tree/manifest.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
-import { openTableNow } from '../../engine/tree/open-tables.ts'
-import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { openTableNow, withDescriptorNeed } from '../../engine/tree/open-tables.ts'
+import { emptyVersion, identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { PositionFile } from './position-file.ts'
 
 export interface MirrorContext {
@@ -66,6 +66,8 @@ export class Mirror {
   #stamp: number | undefined
   /** The name and length of the manifest that was read last. */
   #manifest = ''
+  /** The version that was read last, which the tree may not have yet. */
+  #version = emptyVersion
   /** Reads may have seen the entries up to this index. */
   #shownIndex = 0
   #steps: Steps | undefined
@@ -160,7 +162,9 @@ export class Mirror {
         this.#closeTail()
         errors = failed === this.#manifest ? errors + 1 : 1
         failed = this.#manifest
-        if (errors === sameErrorsMax) throw asRewritten(error, this.#context.directory)
+        if (errors < sameErrorsMax) continue
+        const { directory } = this.#context
+        throw withDescriptorNeed(asRewritten(error, directory), directory, this.#version)
       }
     }
   }
@@ -172,6 +176,7 @@ export class Mirror {
     const bytes = this.#disk.readFileNow(path)
     this.#manifest = `${path} ${bytes.length}`
     const version = yield* this.#manifests.steps(path, bytes)
+    this.#version = version
     if (version === tree.version) return
     const present = new Set(tree.openFiles().map(identityOf))
     const tables = new Map<number, OpenedTable>()

@@ -19,8 +19,8 @@ import { replay } from '../../engine/log/replay.ts'
 import type { OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { currentManifest } from '../../engine/tree/manifest.ts'
 import type { ManifestTail } from '../../engine/tree/manifest-tail.ts'
-import { openTables } from '../../engine/tree/open-tables.ts'
-import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { openTables, withDescriptorNeed } from '../../engine/tree/open-tables.ts'
+import { emptyVersion, identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import type { Settings } from '../../options/options.ts'
 
 export interface LiveContext {
@@ -55,6 +55,8 @@ export class LiveRecovery {
   #flushes = 0
   /** The name and length of the manifest that was read last. */
   #manifest = ''
+  /** The version that was read last. */
+  #version = emptyVersion
 
   /** `given`: tables that are open already. They still belong to the caller. */
   constructor(context: LiveContext, given: readonly (readonly [TableFile, OpenedTable])[] = []) {
@@ -68,6 +70,8 @@ export class LiveRecovery {
       const state = await this.#repeat()
       if (state !== 'member') for (const file of state.version.levels.flat()) this.#opened.delete(identityOf(file))
       return state
+    } catch (error) {
+      throw withDescriptorNeed(error, this.#context.directory, this.#version)
     } finally {
       for (const { handle } of this.#opened.values()) native.release(handle)
     }
@@ -124,6 +128,7 @@ export class LiveRecovery {
     const bytes = await disk.readFile(path)
     this.#manifest = `${name} ${bytes.length}`
     const version = await this.#context.manifests.read(path, bytes)
+    this.#version = version
     const { index } = version.flushed
     if (index > (this.#flushedIndex ?? index)) this.#flushes++
     this.#flushedIndex = index

@@ -19,6 +19,7 @@ test.runIf(skipUnless('open and close', existsSync('/proc/self/fd'), 'needs /pro
       hasMoreFiles: true,
       takesHalf: true,
       besideWriter: 'VARVE_IO_ERROR true',
+      neededFiles: true,
       takesOption: true,
       hasMoreLogFiles: true,
       iterator: true,

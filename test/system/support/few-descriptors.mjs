@@ -34,7 +34,9 @@ async function run(directory) {
   await db.load(entriesOf('a'))
   found.hasMoreFiles = namesIn(path, '.sst').length > 64
   found.takesHalf = Math.abs(openTables() - free / 2) <= 2
-  found.besideWriter = await open(path, { readOnly: true }).catch(causeOf)
+  const refusal = await open(path, { readOnly: true }).catch((error) => error)
+  found.besideWriter = causeOf(refusal)
+  found.neededFiles = Number(/keeps all (\d+) /.exec(refusal.message)?.[1]) > 64
   await db.close()
 
   db = await open(path, { ...options, historyBytes: 64 << 20, durability: 'os', limits: { openFilesMax: 8 } })
