@@ -11,7 +11,7 @@
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
-import { loadState, numbersOf, openTables, type Recovered } from '../../components/recovery.ts'
+import { loadState, numbersOf, type Recovered } from '../../components/recovery.ts'
 import { noDatabase } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
@@ -19,7 +19,8 @@ import { replay } from '../../engine/log/replay.ts'
 import type { OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { currentManifest } from '../../engine/tree/manifest.ts'
 import type { ManifestTail } from '../../engine/tree/manifest-tail.ts'
-import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { openTables, withDescriptorNeed } from '../../engine/tree/open-tables.ts'
+import { emptyVersion, identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import type { Settings } from '../../options/options.ts'
 
 export interface LiveContext {
@@ -54,6 +55,8 @@ export class LiveRecovery {
   #flushes = 0
   /** The name and length of the manifest that was read last. */
   #manifest = ''
+  /** The version that was read last. */
+  #version = emptyVersion
 
   /** `given`: tables that are open already. They still belong to the caller. */
   constructor(context: LiveContext, given: readonly (readonly [TableFile, OpenedTable])[] = []) {
@@ -67,6 +70,8 @@ export class LiveRecovery {
       const state = await this.#repeat()
       if (state !== 'member') for (const file of state.version.levels.flat()) this.#opened.delete(identityOf(file))
       return state
+    } catch (error) {
+      throw withDescriptorNeed(error, this.#context.directory, this.#version)
     } finally {
       for (const { handle } of this.#opened.values()) native.release(handle)
     }
@@ -123,6 +128,7 @@ export class LiveRecovery {
     const bytes = await disk.readFile(path)
     this.#manifest = `${name} ${bytes.length}`
     const version = await this.#context.manifests.read(path, bytes)
+    this.#version = version
     const { index } = version.flushed
     if (index > (this.#flushedIndex ?? index)) this.#flushes++
     this.#flushedIndex = index
@@ -131,24 +137,15 @@ export class LiveRecovery {
 
   async #openTables(version: Version): Promise<Map<number, OpenedTable>> {
     const { engine, directory } = this.#context
-    const opening = version.levels.flat().map(async (file) => {
-      const identity = identityOf(file)
-      let table = this.#given.get(identity) ?? this.#opened.get(identity)
-      if (table === undefined) {
-        const { tables } = await openTables(
-          engine,
-          directory,
-          { ...version, levels: [[file]] },
-          new Set(),
-          'standalone',
-          () => 0
-        )
-        table = tables.get(file.number) as OpenedTable
-        this.#opened.set(identity, table)
-      }
-      return [file.number, table] as const
-    })
-    await Promise.allSettled(opening)
-    return new Map(await Promise.all(opening))
+    const known = (file: TableFile) => this.#given.get(identityOf(file)) ?? this.#opened.get(identityOf(file))
+    const files = version.levels.flat()
+    const wanted = files.filter((file) => known(file) === undefined)
+    const { tables, failures } = await openTables({ engine, directory, pooling: () => 0 }, version, wanted)
+    for (const file of wanted) {
+      const table = tables.get(file.number)
+      if (table !== undefined) this.#opened.set(identityOf(file), table)
+    }
+    for (const error of failures.values()) throw error
+    return new Map(files.map((file) => [file.number, known(file) as OpenedTable]))
   }
 }
