@@ -31,7 +31,7 @@ struct FaultPlan {
 // again.
 //
 // The fault plan makes the n-th counted call fail, once or from then on. Hints (StartWriteback,
-// AdviseSequential), Dump, Overwrite, Digest and calls on handles that Crash or Kill has closed are
+// StartRead), Dump, Overwrite, Digest and calls on handles that Crash or Kill has closed are
 // not counted.
 //
 // Paths are absolute: "/a//b/", "/a/./b" and "a/b" are the same, and ".." has no special meaning.

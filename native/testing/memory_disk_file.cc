@@ -46,7 +46,7 @@ class MemoryFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
-  void AdviseSequential(uint64_t, uint64_t) const override {}
+  void StartRead(uint64_t, uint64_t) const override {}
   Status CheckName() const override;
 
  private:

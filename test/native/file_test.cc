@@ -172,7 +172,7 @@ TEST_P(FileContract, SyncsAndHints) {
   file->StartWriteback(0, 4);
   ASSERT_OK(file->SyncData());
   ASSERT_OK(file->Sync());
-  file->AdviseSequential(0, 4);
+  file->StartRead(0, 4);
   ASSERT_OK(fs_->SyncDirectory(root_));
   EXPECT_EQ(fs_->SyncDirectory(Path("absent")).code(), Code::kNotFound);
   EXPECT_EQ(fs_->SyncDirectory(Path("a")).os_error(), ENOTDIR);

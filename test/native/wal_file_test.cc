@@ -29,7 +29,7 @@ class Refusing : public File {
   Status Allocate(uint64_t size) override { return file_->Allocate(size); }
   Status Truncate(uint64_t size) override { return file_->Truncate(size); }
   Status Size(uint64_t* size) const override { return file_->Size(size); }
-  void AdviseSequential(uint64_t, uint64_t) const override {}
+  void StartRead(uint64_t, uint64_t) const override {}
   Status WriteDirect(const DirectWrite& write) override {
     return write.descriptor == -1 ? File::WriteDirect(write) : Status::Unsupported("not here");
   }

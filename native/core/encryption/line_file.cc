@@ -70,7 +70,7 @@ class LineFile final : public ConvertedFile {
     return Status::Ok();
   }
   void StartWriteback(uint64_t, uint64_t) override {}
-  void AdviseSequential(uint64_t, uint64_t) const override {}
+  void StartRead(uint64_t, uint64_t) const override {}
 
  private:
   Status Decode(Slice stored);

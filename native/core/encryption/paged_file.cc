@@ -41,8 +41,10 @@ class PagedFile final : public ConvertedFile {
   void StartWriteback(uint64_t offset, uint64_t size) override {
     stored_->StartWriteback(StartOfPageAt(offset), StoredSizeOfPages(size));
   }
-  void AdviseSequential(uint64_t offset, uint64_t size) const override {
-    stored_->AdviseSequential(StartOfPageAt(offset), StoredSizeOfPages(size));
+  void StartRead(uint64_t offset, uint64_t size) const override {
+    if (size == 0) return;
+    const uint64_t start = StartOfPageAt(offset);
+    stored_->StartRead(start, PagesFor(offset + size) * kStoredPageBytes - start);
   }
   void TolerateDamage() override;
 

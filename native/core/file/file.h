@@ -57,6 +57,10 @@ class File {
   // Reads only from the page cache. Returns kWouldBlock if some of the bytes are not there, or if
   // the kernel or the file system cannot report that.
   virtual Status ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* read) const = 0;
+  // Starts reading a range into the page cache without waiting for the data, so that the disk works
+  // on several ranges at once. It is a hint: Windows ignores it, and so does a closed
+  // ReopenableFile. It can block for metadata or a full queue, so the event loop must not call it.
+  virtual void StartRead(uint64_t offset, uint64_t size) const = 0;
   // Writes all of `bytes`, in several system calls if necessary.
   virtual Status WriteAt(uint64_t offset, Slice bytes) = 0;
   // Returns when the data is on disk, with the metadata needed to read it (size, extents). After a
@@ -72,7 +76,6 @@ class File {
   virtual Status Allocate(uint64_t size) = 0;
   virtual Status Truncate(uint64_t size) = 0;
   virtual Status Size(uint64_t* size) const = 0;
-  virtual void AdviseSequential(uint64_t offset, uint64_t size) const = 0;
   // Writes to blocks that the file already has, and returns when they are on disk. kUnsupported:
   // the caller has to repeat the write without a descriptor. kNoSpace: the caller may try again,
   // with a single write of everything that is not synced yet. REQUIRES: the page cache holds no

@@ -74,7 +74,7 @@ class PosixFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
-  void AdviseSequential(uint64_t offset, uint64_t size) const override;
+  void StartRead(uint64_t offset, uint64_t size) const override;
   Status WriteDirect(const DirectWrite& write) override;
   int DirectDescriptor() override;
   Status CheckName() const override;
@@ -231,12 +231,16 @@ Status PosixFile::Size(uint64_t* size) const {
   return Status::Ok();
 }
 
-void PosixFile::AdviseSequential(uint64_t offset, uint64_t size) const {
+void PosixFile::StartRead(uint64_t offset, uint64_t size) const {
 #if defined(__linux__)
-  // POSIX_FADV_SEQUENTIAL is not used, because it also changes the readahead of point reads through
-  // the same descriptor.
-  (void)posix_fadvise(descriptor_, static_cast<off_t>(offset), static_cast<off_t>(size),
-                      POSIX_FADV_WILLNEED);
+  // Linux cuts the range off at the larger of the device's read-ahead and its largest request.
+  constexpr uint64_t kStepBytes = 256 << 10;
+  for (const uint64_t end = offset + size; offset < end;) {
+    const uint64_t step = std::min(end - offset, kStepBytes - offset % DirectWrite::kBlockBytes);
+    (void)posix_fadvise(descriptor_, static_cast<off_t>(offset), static_cast<off_t>(step),
+                        POSIX_FADV_WILLNEED);
+    offset += step;
+  }
 #elif defined(__APPLE__)
   radvisory advice{static_cast<off_t>(offset),
                    static_cast<int>(std::min<uint64_t>(size, kTransferBytesMax))};

@@ -240,9 +240,9 @@ Status ReopenableFile::Size(uint64_t* size) const {
   return With([size](File& file) { return file.Size(size); });
 }
 
-void ReopenableFile::AdviseSequential(uint64_t offset, uint64_t size) const {
+void ReopenableFile::StartRead(uint64_t offset, uint64_t size) const {
   if (!Pin()) return;
-  file_->AdviseSequential(offset, size);
+  file_->StartRead(offset, size);
   Unpin();
 }
 

@@ -108,7 +108,7 @@ class ReopenableFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
-  void AdviseSequential(uint64_t offset, uint64_t size) const override;
+  void StartRead(uint64_t offset, uint64_t size) const override;
   Status WriteDirect(const DirectWrite& write) override;
   int DirectDescriptor() override;
   Status CheckName() const override;

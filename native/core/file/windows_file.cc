@@ -39,7 +39,7 @@ class WindowsFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
-  void AdviseSequential(uint64_t, uint64_t) const override {}
+  void StartRead(uint64_t, uint64_t) const override {}
   Status WriteDirect(const DirectWrite& write) override;
   Status CheckName() const override;
 

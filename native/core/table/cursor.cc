@@ -281,10 +281,10 @@ Status TableCursor::ReadAhead(uint32_t block) {
 void TableCursor::AdviseNext(uint64_t start, uint64_t end) const {
   const uint64_t size = std::min(window_ * 2, options_.readahead_bytes);
   if (!options_.reverse && ahead_end_ < blocks()) {
-    table_->file_->AdviseSequential(end, std::min(size, table_->layout_.data_end() - end));
+    table_->file_->StartRead(end, std::min(size, table_->layout_.data_end() - end));
   } else if (options_.reverse && ahead_first_ > 0) {
     const uint64_t length = std::min(size, start - kTableHeaderBytes);
-    table_->file_->AdviseSequential(start - length, length);
+    table_->file_->StartRead(start - length, length);
   }
 }
 

@@ -82,7 +82,7 @@ class WalFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
-  void AdviseSequential(uint64_t offset, uint64_t size) const override;
+  void StartRead(uint64_t offset, uint64_t size) const override;
   Status CheckName() const override { return file_->CheckName(); }
 
  private:
