@@ -192,6 +192,13 @@ declare namespace native {
   function memoryCalls(fs: FileSystem): number
   function memoryCapacity(fs: FileSystem, bytes: number): void
   function memoryCold(fs: FileSystem, cold: boolean): void
+  /**
+   * Empties the page cache of the files that exist. What starts a read without waiting: with 0 nothing, with 1 a hint, and
+   * with 2 also a read that is refused because it would wait.
+   */
+  function memoryDropPageCache(fs: FileSystem, starts: 0 | 1 | 2): void
+  /** The number of successive waits for the disk so far. Reads that were started before a wait end with it. */
+  function memoryWaits(fs: FileSystem): number
   function memoryDump(fs: FileSystem, path: string): Buffer
   function memoryOverwrite(fs: FileSystem, path: string, bytes: Uint8Array): void
   function memoryDigest(fs: FileSystem): string
@@ -423,8 +430,8 @@ declare namespace native {
   /** Returns 1 if the key exists, or an Answer. */
   function has(...args: Lookup): number
   /**
-   * Lane `read`. `nowMs` must be the current time. The outcome is the value, Answer.Typed, or undefined if the key does
-   * not exist.
+   * Lane `lookup`, on which the jobs of a turn read from the disk together. `nowMs` must be the current time. The outcome
+   * is the value, Answer.Typed, or undefined if the key does not exist.
    */
   function getJob(
     engine: Engine,
@@ -439,7 +446,7 @@ declare namespace native {
    * length of the value is returned.
    */
   function getEntry(...args: [...Lookup, facts: Float64Array, slab: Uint8Array, offset: number]): number
-  /** Lane `read`. `nowMs` must be the current time. The outcome has a `value` only if `wantsValue`. */
+  /** Lane `lookup`. `nowMs` must be the current time. The outcome has a `value` only if `wantsValue`. */
   function getEntryJob(
     engine: Engine,
     space: number,
@@ -450,6 +457,18 @@ declare namespace native {
   ): Job<{ value?: Buffer; sequence: number; expiresAt: number; isTyped?: true } | undefined>
   /** `getEntryJob` that also copies the value on the lane. Its buffer cannot be transferred to another thread. */
   function getLongEntryJob(...args: Parameters<typeof getEntryJob>): ReturnType<typeof getEntryJob>
+  /**
+   * Lane `lookup`. Brings the entries of the keys into the block cache, and those of their values in value files that fit
+   * into `valueBytesMax` together. It ignores errors of reads. The outcome is what is left of `valueBytesMax`.
+   */
+  function cacheKeysJob(
+    engine: Engine,
+    space: number,
+    keys: readonly (string | Uint8Array)[],
+    sequence: number,
+    nowMs: number,
+    valueBytesMax: number
+  ): Job<number>
   /**
    * Looks up the keys with numbers `from` to `count - 1`. `keys` has all keys one after another, `keySizes` their
    * sizes. Values are copied into the slabs in order. Each value is in one slab: the first one, from the current one

@@ -117,8 +117,11 @@ export interface Source {
    * snapshot, or if the range is empty. The caller then reads a page, and may ask again for the rest. @internal
    */
   nearest?(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined
-  /** Loads the blocks of these keys from the disk, all at once. Never rejects. */
-  prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown>
+  /**
+   * Brings the entries of these keys into the cache, and their large values up to `valueBytesMax` in all, by default none.
+   * The reads of all calls of a turn wait for the disk together. Never rejects.
+   */
+  prefetch(space: number, keys: readonly Uint8Array[], valueBytesMax?: number): Promise<unknown>
   /** Frees what fetches have kept for the repeated reads, as far as those have returned it. */
   forget(): void
 }

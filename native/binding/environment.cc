@@ -45,6 +45,7 @@ void Environment::EndWork(void* data) {
   Environment* environment = static_cast<Environment*>(data);
   for (const auto& [id, job] : environment->jobs_) job->progress.cancelled = true;
   environment->timers_.Close();
+  environment->lookups_.Close();
   environment->direct_syncs_.Close();
   for (const auto& handle : environment->executors_) handle->executor->Drain();
   environment->outcomes_.Close();
@@ -79,6 +80,7 @@ Job* Environment::FindJob(double id) {
 void Environment::WaitFor(const Job* job) {
   // A sync in the kernel's queue has no lane, and ends only when this thread takes it from there.
   if (!job->executor) direct_syncs_.Finish();
+  if (job->has_lookups) lookups_.Hurry();
   for (const std::shared_ptr<ExecutorHandle>& handle : executors_) {
     if (!handle->stepped || handle->executor.get() != job->executor) continue;
     while (!outcomes_.Has(job) && handle->stepped->Step()) {
@@ -89,6 +91,12 @@ void Environment::WaitFor(const Job* job) {
 
 void Environment::KeepExecutor(std::shared_ptr<ExecutorHandle> executor) {
   executors_.push_back(std::move(executor));
+}
+
+bool Environment::IsStepped(const Executor* executor) const {
+  return std::any_of(executors_.begin(), executors_.end(), [executor](const auto& handle) {
+    return handle->stepped && handle->executor.get() == executor;
+  });
 }
 
 void Environment::SweepExecutors() {

@@ -18,6 +18,7 @@
 #include "binding/handle_kinds.h"
 #include "binding/handles.h"
 #include "binding/jobs.h"
+#include "binding/lookups.h"
 #include "binding/loop_timers.h"
 #include "binding/outcomes.h"
 #include "binding/receivers.h"
@@ -39,6 +40,7 @@ class Environment {
   OutcomeQueue& outcomes() { return outcomes_; }
   Receivers& receivers() { return receivers_; }
   DirectSyncs& direct_syncs() { return direct_syncs_; }
+  Lookups& lookups() { return lookups_; }
   LoopTimers& timers() { return timers_; }
   LookupScratch& scratch() { return *scratch_; }
 
@@ -53,6 +55,7 @@ class Environment {
   // destroyed on this thread, and never by one of its own tasks.
   void KeepExecutor(std::shared_ptr<ExecutorHandle> executor);
   void SweepExecutors();
+  bool IsStepped(const Executor* executor) const;
 
   // Passes the outcomes of finished jobs to the receivers. Does nothing while no receiver is
   // active.
@@ -64,6 +67,7 @@ class Environment {
   static void EndWork(void* environment);
 
   const napi_env env_;
+  Lookups lookups_{this};  // outlives the jobs
   HandleTable handles_;
   OutcomeQueue outcomes_;
   Receivers receivers_;

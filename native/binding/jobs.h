@@ -32,6 +32,7 @@ class Job {
 
   uint64_t id = 0;
   Executor* executor = nullptr;  // set by RunJob
+  bool has_lookups = false;      // it is a LookupJob
   Status status;
   JobProgress progress;
   // Set by the lane before Run, and by a cancellation. If the cancellation is first, Run sees it.
@@ -57,8 +58,8 @@ class JobOf final : public Job {
   Work work_;
 };
 
-// Registers the job and returns its number. The caller must then start it (RunJob or
-// DirectSyncs::Begin), because only the queue of outcomes deletes it.
+// Registers the job and returns its number. The caller must then start it (RunJob,
+// DirectSyncs::Begin or Lookups), because only the queue of outcomes deletes it.
 napi_value RegisterJob(Environment* environment, Job* job);
 // Runs a registered job on a lane.
 void RunJob(Environment* environment, Executor* executor, Lane lane, Job* job);

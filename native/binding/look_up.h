@@ -7,8 +7,8 @@
 
 #include "binding/answers.h"
 #include "binding/arguments.h"
-#include "binding/jobs.h"
 #include "binding/keys.h"
+#include "binding/lookups.h"
 
 namespace varve::binding {
 
@@ -49,54 +49,85 @@ bool LookUp(napi_env env, Arguments<kCount>* arguments, ReadRoom read_room, Look
   return false;
 }
 
-// Base of the jobs that look a key up. Derived structs convert the result.
-struct LookUpWork {
-  std::shared_ptr<Engine> engine;
-  std::shared_ptr<const View> view;
+// The lookup of a key for a job. It reads the state of the moment when the job was created.
+class KeyLookup : public JobLookup {
+ public:
+  size_t HeldBytes() const override { return kResultBytes + answer.value.size(); }
+
+  const View* view = nullptr;
   std::string key;
   LookupKey lookup;
   uint64_t now_ms = 0;
-  bool wants_value = true;
   // Results:
   LookupResult result;
   ReadAnswer answer;
 
-  Status Run(JobProgress*) {
-    lookup.key = key;
-    VARVE_TRY(view->Get(lookup, ReadTier::kMayBlock, &result));
-    VARVE_TRY(CheckExpiry(result, now_ms, &answer));
-    if (!wants_value) return Status::Ok();
-    return LoadValue(*view, key, result, ReadTier::kMayBlock, &result.pin, &answer);
+ protected:
+  // Is asked once, when `answer` has the size of the value.
+  virtual bool WantsValue() = 0;
+
+  Status Advance(ReadTier tier) override {
+    if (!is_searched_) {
+      lookup.key = key;
+      VARVE_TRY(view->Get(lookup, tier, &result));
+      VARVE_TRY(CheckExpiry(result, now_ms, &answer));
+      if (answer.code != kFound || !WantsValue()) return Status::Ok();
+      is_searched_ = true;
+    }
+    if (!IsReference(result.kind)) return Status::Ok();
+    result.pin.Release();
+    return view->values().Read(key, result.sequence, answer.size, tier, CacheFill::kAlways,
+                               &result.pin, &answer.value);
   }
+
+ private:
+  // For the block that a result pins, and the time that the event loop needs for it.
+  static constexpr size_t kResultBytes = 8 << 10;
+
+  bool is_searched_ = false;
+};
+
+// Base of the jobs that return what they have found for one key. Derived classes convert it.
+class KeyJob : public LookupJob, public KeyLookup {
+ public:
+  // Reads the arguments, starts the job and returns its number. nullptr: an exception is pending.
+  template <size_t kCount>
+  static napi_value Start(napi_env env, Arguments<kCount>* arguments, std::unique_ptr<KeyJob> job) {
+    job->engine_ = arguments->template Share<Engine>(0, "engine");
+    if (arguments->failed()) return nullptr;
+    const uint64_t space = arguments->Integer(1, "space", kSpaceMax);
+    const Sequence sequence = SequenceArgument(*job->engine_, arguments, 3);
+    job->now_ms = arguments->Integer(4, "nowMs");
+    KeyArgument key;
+    if (arguments->failed() || !key.Read(env, (*arguments)[2], space)) return nullptr;
+    job->view_ = job->engine_->view();
+    if (!job->view_) return ThrowNoView(env);
+    job->view = job->view_.get();
+    job->key = key.stored();
+    job->lookup = key.Lookup(sequence);
+    KeyJob* const started = job.get();
+    JobLookup* const only = started;
+    return arguments->environment().lookups().Start(started->engine_->executor(), std::move(job),
+                                                    std::span(&only, 1));
+  }
+
+  // The pinned block belongs to the cache of the engine.
+  ~KeyJob() override { result.pin.Release(); }
+
+  bool wants_value = true;
+
+ protected:
+  bool WantsValue() override { return wants_value; }
   // False: the entry expires, but the caller passed no time. An exception is pending.
   bool CheckTime(napi_env env) const {
     if (answer.code != kNeedsTime) return true;
     ThrowInvalid(env, "nowMs", "must be the time: the entry expires");
     return false;
   }
+
+ private:
+  std::shared_ptr<Engine> engine_;
+  std::shared_ptr<const View> view_;
 };
-
-// Reads the arguments of a job. False: an exception is pending.
-template <size_t kCount>
-bool ReadLookUp(napi_env env, Arguments<kCount>* arguments, LookUpWork* work) {
-  work->engine = arguments->template Share<Engine>(0, "engine");
-  if (arguments->failed()) return false;
-  const uint64_t space = arguments->Integer(1, "space", kSpaceMax);
-  const Sequence sequence = SequenceArgument(*work->engine, arguments, 3);
-  work->now_ms = arguments->Integer(4, "nowMs");
-  KeyArgument key;
-  if (arguments->failed() || !key.Read(env, (*arguments)[2], space)) return false;
-  work->view = work->engine->view();
-  if (!work->view) return ThrowNoView(env) != nullptr;
-  work->key = key.stored();
-  work->lookup = key.Lookup(sequence);
-  return true;
-}
-
-template <class Work>
-napi_value StartLookUp(Environment* environment, Work work) {
-  const std::shared_ptr<Executor> executor = work.engine->executor();
-  return StartJob(environment, executor, Lane::kRead, std::move(work));
-}
 
 }  // namespace varve::binding

@@ -82,6 +82,20 @@ napi_value Cold(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+napi_value DropPageCache(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  MemoryFileSystem* memory = MemoryOf(env, &arguments);
+  const uint64_t starts = memory ? arguments.Integer(1, "starts", 2) : 0;
+  if (memory && !arguments.failed()) memory->DropPageCache(static_cast<ReadStarts>(starts));
+  return nullptr;
+}
+
+napi_value Waits(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  MemoryFileSystem* memory = MemoryOf(env, &arguments);
+  return memory ? MakeNumber(env, memory->waits()) : nullptr;
+}
+
 napi_value Dump(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   MemoryFileSystem* memory = MemoryOf(env, &arguments);
@@ -117,6 +131,7 @@ constexpr Export kMemoryDiskExports[] = {
     {"memoryCrash", Crash}, {"memoryKill", Kill},           {"memoryFaults", Faults},
     {"memoryCalls", Calls}, {"memoryCapacity", Capacity},   {"memoryCold", Cold},
     {"memoryDump", Dump},   {"memoryOverwrite", Overwrite}, {"memoryDigest", Digest},
+    {"memoryDropPageCache", DropPageCache}, {"memoryWaits", Waits},
 };
 
 }  // namespace

@@ -34,11 +34,13 @@ void OutcomeQueue::KeepAlive(napi_env env, bool on) {
   }
 }
 
-void OutcomeQueue::Push(std::unique_ptr<Job> job) {
+void OutcomeQueue::Push(std::span<std::unique_ptr<Job>> jobs) {
   {
     std::lock_guard<std::mutex> lock(mutex_);
-    if (job.get() == awaited_) arrived_.notify_one();
-    jobs_.push_back(std::move(job));
+    for (std::unique_ptr<Job>& job : jobs) {
+      if (job.get() == awaited_) arrived_.notify_one();
+      jobs_.push_back(std::move(job));
+    }
     if (woken_) return;
     woken_ = true;
   }

@@ -9,6 +9,7 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <vector>
 
 #include "binding/jobs.h"
@@ -24,7 +25,8 @@ class OutcomeQueue {
   void Close();
   void KeepAlive(napi_env env, bool on);
 
-  void Push(std::unique_ptr<Job> job);
+  void Push(std::unique_ptr<Job> job) { Push(std::span(&job, 1)); }
+  void Push(std::span<std::unique_ptr<Job>> jobs);
   // Adds a job without a wake-up, for callers on the environment's thread that deliver it
   // themselves.
   void Add(std::unique_ptr<Job> job);

@@ -66,8 +66,8 @@ napi_value Has(napi_env env, napi_callback_info info) {
   return MakeInteger(env, answer.code == kFound ? 1 : answer.code);
 }
 
-struct GetWork : LookUpWork {
-  napi_value Result(Environment* environment) {
+struct ValueJob final : KeyJob {
+  napi_value Result(Environment* environment) override {
     if (!CheckTime(environment->env())) return nullptr;
     if (answer.code != kFound) return Undefined(environment);
     if (IsTyped(result.kind)) return MakeInteger(environment->env(), kTyped);
@@ -77,9 +77,7 @@ struct GetWork : LookUpWork {
 
 napi_value GetJob(napi_env env, napi_callback_info info) {
   Arguments<5> arguments(env, info);
-  GetWork work;
-  if (!ReadLookUp(env, &arguments, &work)) return nullptr;
-  return StartLookUp(&arguments.environment(), std::move(work));
+  return KeyJob::Start(env, &arguments, std::make_unique<ValueJob>());
 }
 
 constexpr Export kReadExports[] = {{"get", Get<false>},

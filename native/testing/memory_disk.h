@@ -9,6 +9,7 @@
 #include <mutex>
 
 #include "core/file/file.h"
+#include "testing/memory_page_cache.h"
 
 namespace varve {
 
@@ -76,6 +77,9 @@ class MemoryFileSystem final : public FileSystem {
   uint64_t calls() const;            // counted since SetFaults, or since creation
   void SetCapacity(uint64_t bytes);  // kNoSpace beyond it; 0: no limit
   void SetCold(bool cold);           // true: ReadAtNoWait of every file returns kWouldBlock
+  // Empties the page cache of the files that exist. Until the first call it has everything.
+  void DropPageCache(ReadStarts starts);
+  uint64_t waits() const;  // the number of successive waits for the disk so far
 
   // For damage tests: Dump reads the current image, Overwrite changes both images.
   Status Dump(const std::string& path, std::string* contents) const;

@@ -92,6 +92,16 @@ void MemoryFileSystem::SetCold(bool cold) {
   impl_->cold = cold;
 }
 
+void MemoryFileSystem::DropPageCache(ReadStarts starts) {
+  const std::lock_guard<std::mutex> guard(impl_->mutex);
+  impl_->page_cache.Drop(impl_->nodes_made, starts);
+}
+
+uint64_t MemoryFileSystem::waits() const {
+  const std::lock_guard<std::mutex> guard(impl_->mutex);
+  return impl_->page_cache.waits();
+}
+
 Status MemoryFileSystem::Dump(const std::string& path, std::string* contents) const {
   const std::lock_guard<std::mutex> guard(impl_->mutex);
   memory::Place place;

@@ -28,13 +28,15 @@ class MemoryFile final : public File {
 
   Status ReadAt(uint64_t offset, size_t size, char* to, size_t* read) const override {
     const std::lock_guard<std::mutex> guard(impl_->mutex);
-    return Read(offset, size, to, read);
+    VARVE_TRY(Read(offset, size, to, read));
+    impl_->page_cache.Wait({node_->number, offset, *read});
+    return Status::Ok();
   }
 
   Status ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* read) const override {
     const std::lock_guard<std::mutex> guard(impl_->mutex);
     VARVE_TRY(Read(offset, size, to, read));
-    if (!impl_->cold) return Status::Ok();
+    if (impl_->page_cache.Try({node_->number, offset, *read}) && !impl_->cold) return Status::Ok();
     *read = 0;
     return Status::WouldBlock();
   }
@@ -46,7 +48,11 @@ class MemoryFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
-  void StartRead(uint64_t, uint64_t) const override {}
+  void StartRead(uint64_t offset, uint64_t size) const override {
+    const std::lock_guard<std::mutex> guard(impl_->mutex);
+    const uint64_t end = node_->image.size();
+    if (offset < end) impl_->page_cache.Hint({node_->number, offset, std::min(size, end - offset)});
+  }
   Status CheckName() const override;
 
  private:

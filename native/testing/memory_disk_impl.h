@@ -94,6 +94,7 @@ struct MemoryFileSystem::Impl {
   uint64_t calls = 0;
   uint64_t capacity = 0;
   bool cold = false;
+  MemoryPageCache page_cache;
 };
 
 namespace memory {

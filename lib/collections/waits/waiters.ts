@@ -324,6 +324,6 @@ const renumbered = (source: Source, numberOf: (space: number) => number): Source
   original: source,
   get: (space, key, wantsValue) => source.get(numberOf(space), key, wantsValue),
   page: (space, range, limits) => source.page(numberOf(space), range, limits),
-  prefetch: (space, keys) => source.prefetch(numberOf(space), keys),
+  prefetch: (space, keys, valueBytesMax) => source.prefetch(numberOf(space), keys, valueBytesMax),
   forget: () => source.forget()
 })

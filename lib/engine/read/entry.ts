@@ -202,7 +202,22 @@ export class EntryReader {
     }
   }
 
-  /** `get` on a read thread, which may wait for the disk. */
+  /** @see native.cacheKeysJob. It needs no job if all that is wanted is in memory. */
+  async cache(
+    space: number,
+    keys: readonly Uint8Array[],
+    sequence: number,
+    nowMs: number,
+    valueBytesMax: number
+  ): Promise<number> {
+    const isCold = (key: Uint8Array): boolean =>
+      native.has(this.#engine, space, key, sequence, nowMs, tiers.noWait) === wouldBlock
+    const cold = valueBytesMax > 0 ? keys : attempt(() => keys.filter(isCold))
+    if (cold.length === 0) return valueBytesMax
+    return outcome(attempt(() => native.cacheKeysJob(this.#engine, space, cold, sequence, nowMs, valueBytesMax)))
+  }
+
+  /** `get` that waits for the disk together with the other reads of this turn. */
   async getFromDisk(
     space: number,
     key: string | Uint8Array,
@@ -215,7 +230,7 @@ export class EntryReader {
     return entry === undefined ? undefined : { ...entry, value: entry.value ?? noBytes }
   }
 
-  /** `getFromDisk` that also copies the value on that thread. @see native.getLongEntryJob */
+  /** `getFromDisk` that also copies the value on a thread. @see native.getLongEntryJob */
   async getLong(space: number, key: Uint8Array, sequence: number, nowMs: number): Promise<StoredEntry | undefined> {
     const job = attempt(() => native.getLongEntryJob(this.#engine, space, key, sequence, nowMs, true))
     this.longReads++

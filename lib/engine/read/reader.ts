@@ -1,5 +1,5 @@
 // Reader: point reads. One native call answers from memtables, the block cache and the page cache. Only if a block has
-// to come from the disk does a read thread take over. Keys are passed encoded; values are returned decoded.
+// to come from the disk does a job take over. Keys are passed encoded; values are returned decoded.
 
 import native from '#native'
 import { SlabBuffer } from '../../base/slab-buffer.ts'
@@ -190,7 +190,7 @@ export class Reader {
     return size === bytes ? own : own.subarray(0, size)
   }
 
-  /** `get` on a read thread, which may wait for the disk. */
+  /** `get` that waits for the disk together with the other reads of this turn. */
   async getFromDisk(key: Key, encoding: Encoding, sequence: number, nowMs: number): Promise<unknown> {
     const { engine, space, clock } = this.#context
     const bytes = await outcome(
@@ -208,7 +208,7 @@ export class Reader {
     return answer === wouldBlock ? diskNeeded : answer === 1
   }
 
-  /** `has` on a read thread, which may wait for the disk. */
+  /** `has` that waits for the disk like `getFromDisk`. */
   async hasOnDisk(key: Key, sequence: number, nowMs: number): Promise<boolean> {
     const { engine, space, clock } = this.#context
     const job = attempt(() => native.getEntryJob(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs, false))

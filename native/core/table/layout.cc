@@ -3,6 +3,7 @@
 
 #include <cstring>
 
+#include "core/table/started_reads.h"
 #include "core/util/coding.h"
 #include "core/util/huge_pages.h"
 
@@ -118,8 +119,10 @@ int TableLayout::Find(Slice name) const {
 
 Status ReadTableBytes(const File& file, uint64_t offset, size_t size, bool may_wait, char* to) {
   size_t read = 0;
-  Status status =
-      may_wait ? file.ReadAt(offset, size, to, &read) : file.ReadAtNoWait(offset, size, to, &read);
+  StartedReads* const started = StartedReads::OfThisThread();
+  Status status = started    ? started->Read(file, offset, size, may_wait, to, &read)
+                  : may_wait ? file.ReadAt(offset, size, to, &read)
+                             : file.ReadAtNoWait(offset, size, to, &read);
   if (status.IsWouldBlock()) return status;
   if (status.ok() && read != size) status = Status::Corruption("the table is cut short");
   return status.At(file.path(), offset);

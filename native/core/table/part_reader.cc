@@ -269,7 +269,9 @@ Status PartReader::Allow(uint64_t bytes, ReadTier tier) const {
 Status PartReader::Read(FileRange range, ReadTier tier, char* to) const {
   Status status =
       ReadTableBytes(*table_.file, range.offset, range.size, tier == ReadTier::kMayBlock, to);
-  if (status.IsWouldBlock()) table_.would_block->fetch_add(1, std::memory_order_relaxed);
+  if (status.IsWouldBlock() && tier != ReadTier::kMayBlock) {
+    table_.would_block->fetch_add(1, std::memory_order_relaxed);
+  }
   return status;
 }
 

@@ -270,7 +270,7 @@ bool TableReader::Preload(uint32_t* next, char* buffer, size_t buffer_bytes) con
 
 Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const {
   Status status = ReadTableBytes(*file_, offset, size, tier != ReadTier::kNoWait, to);
-  if (status.IsWouldBlock()) Increment(&counters_->would_block);
+  if (status.IsWouldBlock() && tier == ReadTier::kNoWait) Increment(&counters_->would_block);
   if (status.ok()) Increment(&counters_->block_bytes_read, size);
   return status;
 }

@@ -1,4 +1,4 @@
-// The executor that runs tasks on threads. Each lane is a queue in one of two pools, which all
+// The executor that runs tasks on threads. Each lane is a queue in one of three pools, which all
 // executors of the process share.
 #include "core/util/executor.h"
 
@@ -22,7 +22,8 @@ constexpr char kBackgroundName[] = "varve-merge";
 // Freed memory goes back to the system whenever background tasks have run for this long.
 constexpr std::chrono::seconds kTrimmedAfter{3};
 
-// There are two pools, so that flushes and compactions never occupy the threads for syncs and reads.
+// Flushes and compactions have a pool of their own, and so do lookups. So neither occupies the threads
+// for syncs and scans.
 struct SharedPools {
   // REQUIRES: it is called by a thread of `for_background`, which has the normal priority. A thread
   // with a low one could be preempted while it has locked the heap of the event loop.
@@ -42,6 +43,7 @@ struct SharedPools {
   std::atomic<int64_t> untrimmed_ticks{0};
   ThreadPool for_foreground{{.thread_name = "varve-io", .threads_max = 8}};
   ThreadPool for_background{{.thread_name = kBackgroundName, .threads_max = 4}};
+  ThreadPool for_lookups{{.thread_name = "varve-lookup", .threads_max = kLookupThreadsMax}};
 };
 
 // The pools end with the last executor, because the addon may be unloaded after that.
@@ -101,6 +103,7 @@ class ThreadExecutor final : public Executor {
       queue.after_task = [count = count_] { count->Leave(); };
     QueueOf(Lane::kRead)->width = static_cast<size_t>(std::max(1, options.read_threads));
     QueueOf(Lane::kCompact)->width = static_cast<size_t>(std::max(1, options.compact_threads));
+    QueueOf(Lane::kLookup)->width = kLookupThreadsMax;
     pools_->for_foreground.Widen(added_threads_);
   }
 
@@ -111,6 +114,7 @@ class ThreadExecutor final : public Executor {
 
   void Submit(Lane lane, Task task) override {
     if (!count_->Enter()) return task();
+    if (lane == Lane::kLookup) return pools_->for_lookups.Submit(QueueOf(lane), std::move(task));
     if (lane != Lane::kFlush && lane != Lane::kCompact) {
       return pools_->for_foreground.Submit(QueueOf(lane), std::move(task));
     }

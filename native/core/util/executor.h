@@ -16,11 +16,13 @@ enum class Lane : uint8_t {
   kSync = 0,     // syncs of the write-ahead log: one at a time
   kWrite = 1,    // large batches, applied off the event loop: one at a time
   kDisk = 2,     // the manifest, changes of directories and files: one at a time
-  kRead = 3,     // reads that need the disk: `read_threads` at a time
+  kRead = 3,     // scans and other long reads: `read_threads` at a time
   kFlush = 4,    // memtable → table: one at a time, in the background (background.h)
   kCompact = 5,  // table → table, verification: `compact_threads` at a time, in the background
+  kLookup = 6,   // point reads that need the disk (read/lookup_queue.h)
 };
-inline constexpr int kLanes = 6;
+inline constexpr int kLanes = 7;
+inline constexpr size_t kLookupThreadsMax = 64;
 
 // Tasks of a lane start in the order of their submission; a lane that runs one at a time also
 // finishes them in that order. Every task runs exactly once, and the destructor returns after the

@@ -148,8 +148,8 @@ export class Isolation implements Source {
     return this.snapshot.nearest?.(database, range, around)
   }
 
-  prefetch(database: number, keys: readonly Uint8Array[]): Promise<unknown> {
-    return this.snapshot.prefetch(database, keys)
+  prefetch(database: number, keys: readonly Uint8Array[], valueBytesMax?: number): Promise<unknown> {
+    return this.snapshot.prefetch(database, keys, valueBytesMax)
   }
 
   forget(): void {

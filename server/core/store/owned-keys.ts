@@ -32,7 +32,7 @@ export function ownedPart(source: Source): OwnedSource {
     get: (space, key, wantsValue) =>
       space >= systemDatabase || ownership.owns(slotOf(key)) ? source.get(space, key, wantsValue) : undefined,
     page,
-    prefetch: (space, keys) => source.prefetch(space, keys),
+    prefetch: (space, keys, valueBytesMax) => source.prefetch(space, keys, valueBytesMax),
     forget: () => source.forget()
   }
 }

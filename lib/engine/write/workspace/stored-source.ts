@@ -25,6 +25,7 @@ import {
   type ValueVisitor,
   type Visited
 } from '../../../base/source.ts'
+import { timers } from '../../../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import type { Settings } from '../../../options/options.ts'
@@ -104,6 +105,8 @@ const shortPageEntriesMax = 64
 const boundedBytesMax = 4 << 20
 /** To count these takes about half a millisecond. */
 const edgeKeysMax = 4_096
+/** So many lookups read together, and to submit them takes up to three milliseconds. */
+const prefetchKeysMax = 256
 const lastPage: Page = { entries: [], rest: undefined }
 const neighbourScans = new WeakMap<LsmTree, NeighbourScans>()
 
@@ -280,18 +283,20 @@ export class StoredSource implements Source {
       .finally(() => this.#afterScan())
   }
 
-  async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {
-    await this.#unapplied?.catch(() => undefined)
-    const load = (id: number, key: Uint8Array): unknown =>
-      this.#reader().get(id, key, this.#sequence, this.#timeMs, tiers.noWait, false) === diskNeeded &&
-      this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, false)
-    await Promise.allSettled(
-      keys.map(async (key) => {
+  async prefetch(space: number, keys: readonly Uint8Array[], valueBytesMax = 0): Promise<void> {
+    try {
+      await this.#unapplied?.catch(() => undefined)
+      for (let from = 0, bytesLeft = valueBytesMax; from < keys.length; from += prefetchKeysMax) {
+        if (from > 0) await new Promise<void>((resolve) => timers.nextTurn(resolve))
         this.#context.checkOpen()
         const id = this.#options.idOf(space)
-        return id !== undefined && load(id, key)
-      })
-    )
+        if (id === undefined) return
+        const slice = keys.slice(from, from + prefetchKeysMax)
+        bytesLeft = await this.#reader().cache(id, slice, this.#sequence, this.#timeMs, bytesLeft)
+      }
+    } catch {
+      // The read that needs the key reports the error.
+    }
   }
 
   forget(): void {

@@ -264,8 +264,8 @@ export class Workspace implements Source {
     return { source: this.#source, space: this.#inSource(space) }
   }
 
-  prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown> {
-    return this.#source.prefetch(this.#inSource(space), keys)
+  prefetch(space: number, keys: readonly Uint8Array[], valueBytesMax?: number): Promise<unknown> {
+    return this.#source.prefetch(this.#inSource(space), keys, valueBytesMax)
   }
 
   forget(): void {

@@ -123,8 +123,8 @@ export class TimedSource implements Snapshot {
     return this.#source.nearest?.(space, range, around)
   }
 
-  prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown> {
-    return this.#source.prefetch(space, keys)
+  prefetch(space: number, keys: readonly Uint8Array[], valueBytesMax?: number): Promise<unknown> {
+    return this.#source.prefetch(space, keys, valueBytesMax)
   }
 
   forget(): void {

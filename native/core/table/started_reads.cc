@@ -1,0 +1,62 @@
+// StartedReads: decides whether a read is started or waited for.
+#include "core/table/started_reads.h"
+
+#include <algorithm>
+
+#include "core/util/assertion.h"
+
+namespace varve {
+namespace {
+
+// The rest of a larger read keeps the disk busy by itself.
+constexpr size_t kStartedBytesMax = 1 << 20;
+
+thread_local StartedReads* reads_of_thread = nullptr;
+
+}  // namespace
+
+StartedReads::Attempt::Attempt(StartedReads* reads, ReadTraffic* traffic) {
+  VARVE_ASSERT(reads_of_thread == nullptr);
+  reads->missing_ = Range();
+  reads->traffic_ = traffic;
+  reads_of_thread = reads;
+}
+
+StartedReads::Attempt::~Attempt() { reads_of_thread = nullptr; }
+
+StartedReads* StartedReads::OfThisThread() { return reads_of_thread; }
+
+Status StartedReads::Read(const File& file, uint64_t offset, size_t size, bool may_wait, char* to,
+                          size_t* read) {
+  const Range range{&file, offset, size};
+  const bool is_small = size <= kSmallBytesMax;
+  if (may_wait) {
+    const bool is_alone = traffic_->queued.load(std::memory_order_relaxed) == 0;
+    if ((is_small && is_alone) ||
+        std::find(started_.begin(), started_.end(), range) != started_.end()) {
+      traffic_->waiting.fetch_add(1, std::memory_order_relaxed);
+      Status status = file.ReadAt(offset, size, to, read);
+      traffic_->waiting.fetch_sub(1, std::memory_order_relaxed);
+      return status;
+    }
+  }
+  if (is_small || !may_wait) {
+    Status status = file.ReadAtNoWait(offset, size, to, read);
+    if (!status.IsWouldBlock()) return status;
+  }
+  missing_ = range;
+  if (may_wait) {
+    file.StartRead(offset, std::min(size, kStartedBytesMax));
+    started_.push_back(range);
+  }
+  return Status::WouldBlock();
+}
+
+bool StartedReads::IsStillMissing() const {
+  VARVE_ASSERT(missing_.file != nullptr);
+  char first = 0;
+  size_t read = 0;
+  return missing_.file->ReadAtNoWait(missing_.offset, 1, &first, &read).IsWouldBlock();
+}
+
+}  // namespace varve

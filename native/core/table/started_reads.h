@@ -1,0 +1,61 @@
+// StartedReads: the reads of tables that one lookup has started. They let a lookup stop where it
+// would wait for the disk, so that its thread can start the reads of other lookups first.
+//
+// While an Attempt exists, ReadTableBytes of its thread goes through Read. A read that may wait is
+// then only started and fails with kWouldBlock, and the next attempt waits for it. So each attempt
+// gets further than the last one, even if no cache keeps what was read.
+//
+// Thread safety: one thread at a time. The files must outlive it.
+#pragma once
+
+#include <atomic>
+#include <vector>
+
+#include "core/file/file.h"
+
+namespace varve {
+
+// What the threads of a queue of lookups tell each other.
+struct ReadTraffic {
+  std::atomic<size_t> queued{0};   // lookups that wait for a thread
+  std::atomic<size_t> waiting{0};  // threads in a read that may block
+};
+
+class StartedReads {
+ public:
+  // A larger read always takes two attempts, between which the caller can wait for memory.
+  static constexpr size_t kSmallBytesMax = 256 << 10;
+
+  class Attempt {
+   public:
+    // `traffic` may be null if no read of the attempt may wait.
+    Attempt(StartedReads* reads, ReadTraffic* traffic);
+    ~Attempt();
+    Attempt(const Attempt&) = delete;
+    Attempt& operator=(const Attempt&) = delete;
+  };
+  // Null outside of an attempt.
+  static StartedReads* OfThisThread();
+
+  Status Read(const File& file, uint64_t offset, size_t size, bool may_wait, char* to,
+              size_t* read);
+  // The size of the read at which the last attempt has stopped; 0: there is none.
+  size_t missing_bytes() const { return missing_.size; }
+  // Whether that read is still not in the page cache. It never waits. REQUIRES: missing_bytes() > 0.
+  bool IsStillMissing() const;
+
+ private:
+  struct Range {
+    const File* file = nullptr;
+    uint64_t offset = 0;
+    size_t size = 0;
+
+    bool operator==(const Range&) const = default;
+  };
+
+  std::vector<Range> started_;
+  Range missing_;
+  ReadTraffic* traffic_ = nullptr;
+};
+
+}  // namespace varve
