@@ -139,7 +139,7 @@ export interface OpenOptions<
   readonly historyBytes?: number
   /** true: change feeds also report entries that expire. Needs `historyBytes`. Default false. */
   readonly logExpiries?: boolean
-  /** How many reads of this database may wait for the disk at the same time, each on a thread. Default 2. */
+  /** How many scans and other long reads may run at the same time, each on a thread. Gets do not count. Default 2. */
   readonly readThreads?: number
   /**
    * Type of the keys: 'utf8' (default), 'buffer', 'view', 'ordered' or a codec. Keys are sorted by their encoded bytes.

@@ -71,7 +71,7 @@ const keys = {
     endpoint,
     'host:port that clients are told, if it differs from the address to listen on'
   ),
-  'server.threads': key(integer(1, 64), 4, 'threads that read the disk'),
+  'server.threads': key(integer(1, 64), 4, 'threads that scan the disk'),
   'server.keyspace_events': optional(eventClasses, 'keyspace notifications in the letters of Redis, such as `Ex`'),
   'server.insecure': key(
     trueOrFalse,
