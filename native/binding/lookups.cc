@@ -53,7 +53,8 @@ void DeliverLookups(OutcomeQueue* outcomes, const LookupQueue::Lookups& lookups)
 
 Status JobLookup::Attempt(ReadTier tier) {
   job->claimed.exchange(true);
-  return job->progress.cancelled.load(std::memory_order_relaxed) ? Status::Aborted() : Advance(tier);
+  return job->progress.cancelled.load(std::memory_order_relaxed) ? Status::Aborted()
+                                                                 : Advance(tier);
 }
 
 LookupJob::~LookupJob() {

@@ -128,10 +128,12 @@ napi_value Digest(napi_env env, napi_callback_info info) {
 }
 
 constexpr Export kMemoryDiskExports[] = {
-    {"memoryCrash", Crash}, {"memoryKill", Kill},           {"memoryFaults", Faults},
-    {"memoryCalls", Calls}, {"memoryCapacity", Capacity},   {"memoryCold", Cold},
-    {"memoryDump", Dump},   {"memoryOverwrite", Overwrite}, {"memoryDigest", Digest},
-    {"memoryDropPageCache", DropPageCache}, {"memoryWaits", Waits},
+    {"memoryCrash", Crash},       {"memoryKill", Kill},
+    {"memoryFaults", Faults},     {"memoryCalls", Calls},
+    {"memoryCapacity", Capacity}, {"memoryCold", Cold},
+    {"memoryDump", Dump},         {"memoryOverwrite", Overwrite},
+    {"memoryDigest", Digest},     {"memoryDropPageCache", DropPageCache},
+    {"memoryWaits", Waits},
 };
 
 }  // namespace

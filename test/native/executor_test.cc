@@ -27,8 +27,8 @@
 namespace varve::executor_test {
 namespace {
 
-constexpr Lane kAllLanes[] = {Lane::kSync, Lane::kWrite, Lane::kDisk,
-                              Lane::kRead, Lane::kFlush, Lane::kCompact, Lane::kLookup};
+constexpr Lane kAllLanes[] = {Lane::kSync,  Lane::kWrite,   Lane::kDisk,  Lane::kRead,
+                              Lane::kFlush, Lane::kCompact, Lane::kLookup};
 
 TEST(ThreadExecutor, RunsTasksOfALaneInOrder) {
   std::vector<int> order;
@@ -164,7 +164,9 @@ TEST(ThreadExecutor, ThreadsHaveNamesPrioritiesAndBlockedSignals) {
       pthread_getname_np(pthread_self(), name, sizeof(name));
       const int nice = NiceOfThisThread();
       const bool background = lane == Lane::kFlush || lane == Lane::kCompact;
-      EXPECT_STREQ(name, background ? "varve-merge" : lane == Lane::kLookup ? "varve-lookup" : "varve-io");
+      EXPECT_STREQ(name, background              ? "varve-merge"
+                         : lane == Lane::kLookup ? "varve-lookup"
+                                                 : "varve-io");
       EXPECT_EQ(nice >= 10, background);
       sigset_t blocked;
       pthread_sigmask(SIG_BLOCK, nullptr, &blocked);

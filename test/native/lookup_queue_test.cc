@@ -12,13 +12,14 @@
 #include "testing/memory_disk.h"
 #include "testing/stepped_executor.h"
 
-namespace varve {
-namespace lookup_queue_test {
+namespace varve::lookup_queue_test {
+namespace {
 
 constexpr size_t kPage = 4096, kChain = 3;
 
 struct Chain final : QueuedLookup {
   Status Attempt(ReadTier tier) override {
+    ++attempts;
     std::string bytes(size, '\0');
     for (size_t i = 0; i < length; ++i) {
       VARVE_TRY(ReadTableBytes(*file, offset + i * size, size, tier == ReadTier::kMayBlock,
@@ -30,7 +31,7 @@ struct Chain final : QueuedLookup {
 
   const File* file = nullptr;
   uint64_t offset = 0;
-  size_t size = kPage, length = kChain, held = 0;
+  size_t size = kPage, length = kChain, held = 0, attempts = 0;
 };
 
 // Its reads cannot be started, and they block until the test opens it.
@@ -111,6 +112,23 @@ TEST_F(Lookups, WaitOnceForEachStepAndReturnInGroups) {
   EXPECT_EQ(deliveries_, chains_.size() / LookupQueue::kGroupMax);
 }
 
+TEST_F(Lookups, ALongChainIsNotRepeatedForEachRead) {
+  SteppedExecutor executor(0);
+  Prepare(&executor, 400, ReadStarts::kHints);
+  chains_.resize(2);
+  for (size_t i = 0; i < chains_.size(); ++i) {
+    chains_[i].size = 16 * kPage;
+    chains_[i].length = 32;
+    chains_[i].offset = i * 32 * 16 * kPage;
+  }
+  AddAll();
+  executor.Drain();
+  for (const Chain& chain : chains_) {
+    EXPECT_TRUE(chain.outcome.ok());
+    EXPECT_LE(chain.attempts, 6u);
+  }
+}
+
 TEST_F(Lookups, AnErrorEndsOnlyItsLookup) {
   SteppedExecutor executor(0);
   Prepare(&executor, 10, ReadStarts::kHints);
@@ -180,5 +198,5 @@ TEST_F(Lookups, LargeReadsShareALimitAndLeaveRoomForSmallOnes) {
   EXPECT_EQ(delivered_, 30u);
 }
 
-}  // namespace lookup_queue_test
-}  // namespace varve
+}  // namespace
+}  // namespace varve::lookup_queue_test

@@ -122,7 +122,6 @@ void LookupQueue::Deliver(Lock* lock) {
   lock->lock();
 }
 
-// Releases the lock for good.
 void LookupQueue::AddThreads(Lock* lock) {
   size_t added = 0;
   if (threads_ < threads_wanted_ && NextTurns() != nullptr) {
@@ -140,8 +139,8 @@ void LookupQueue::Work() {
   for (;;) {
     std::deque<Turn>* const turns = threads_ > threads_wanted_ ? nullptr : NextTurns();
     if (turns == nullptr) break;
-    const bool is_due = ended_.size() >= kGroupMax || turns == &large_ ||
-                        turns->front().number >= round_end_;
+    const bool is_due =
+        ended_.size() >= kGroupMax || turns == &large_ || turns->front().number >= round_end_;
     if (is_due && !ended_.empty()) {
       Deliver(&lock);
     } else {

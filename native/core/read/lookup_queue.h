@@ -65,7 +65,8 @@ class LookupQueue : public std::enable_shared_from_this<LookupQueue> {
     uint64_t number;
   };
 
-  // REQUIRES, for all of these: the mutex is held. Those with a Lock release it for a while.
+  // REQUIRES, for all of these: the mutex is held. Those with a Lock release it for a while, and
+  // AddThreads for good.
   void Enqueue(std::deque<Turn>* turns, QueuedLookup* lookup);
   void Admit();
   bool IsPaused() const { return held_bytes_ >= kHeldBytesMax && !is_hurried_; }

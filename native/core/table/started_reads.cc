@@ -2,6 +2,7 @@
 #include "core/table/started_reads.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/util/assertion.h"
 
@@ -10,6 +11,9 @@ namespace {
 
 // The rest of a larger read keeps the disk busy by itself.
 constexpr size_t kStartedBytesMax = 1 << 20;
+// An attempt that has read more waits for its further reads, because the next one would have to
+// repeat too much.
+constexpr size_t kRepeatedBytesMax = 256 << 10;
 
 thread_local StartedReads* reads_of_thread = nullptr;
 
@@ -18,6 +22,7 @@ thread_local StartedReads* reads_of_thread = nullptr;
 StartedReads::Attempt::Attempt(StartedReads* reads, ReadTraffic* traffic) {
   VARVE_ASSERT(reads_of_thread == nullptr);
   reads->missing_ = Range();
+  reads->attempt_bytes_ = 0;
   reads->traffic_ = traffic;
   reads_of_thread = reads;
 }
@@ -30,9 +35,10 @@ Status StartedReads::Read(const File& file, uint64_t offset, size_t size, bool m
                           size_t* read) {
   const Range range{&file, offset, size};
   const bool is_small = size <= kSmallBytesMax;
+  const bool is_far = std::exchange(attempt_bytes_, attempt_bytes_ + size) > kRepeatedBytesMax;
   if (may_wait) {
     const bool is_alone = traffic_->queued.load(std::memory_order_relaxed) == 0;
-    if ((is_small && is_alone) ||
+    if ((is_small && is_alone) || is_far ||
         std::find(started_.begin(), started_.end(), range) != started_.end()) {
       traffic_->waiting.fetch_add(1, std::memory_order_relaxed);
       Status status = file.ReadAt(offset, size, to, read);

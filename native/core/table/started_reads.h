@@ -23,7 +23,7 @@ struct ReadTraffic {
 
 class StartedReads {
  public:
-  // A larger read always takes two attempts, between which the caller can wait for memory.
+  // A larger read takes two attempts, between which the caller can wait for memory.
   static constexpr size_t kSmallBytesMax = 256 << 10;
 
   class Attempt {
@@ -55,6 +55,7 @@ class StartedReads {
 
   std::vector<Range> started_;
   Range missing_;
+  size_t attempt_bytes_ = 0;
   ReadTraffic* traffic_ = nullptr;
 };
 

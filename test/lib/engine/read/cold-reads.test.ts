@@ -19,8 +19,6 @@ const all = Array.from({ length: count }, (_, i) => i)
 const picked = all.filter((i) => i % 20 === 0)
 const keys = picked.map(keyOf)
 const values = picked.map(valueAt)
-/** The summary, a filter part, an index part and a block, and the summary, an index part and a block of a value file. */
-const waitsMax = 7
 const starts = { none: 0, hints: 1, hintsAndNoWait: 2 } as const
 
 async function fill(db: Database): Promise<void> {
@@ -43,6 +41,14 @@ async function cold(how: keyof typeof starts, options: OpenOptions = {}) {
   return { machine, db, counted, [Symbol.asyncDispose]: close }
 }
 
+/** The waits of one get of a large value, and two for parts that share a page only in its case. */
+async function waitsOfOne(options: OpenOptions = {}): Promise<number> {
+  await using disk = await cold('none', options)
+  const { waits } = await disk.counted(() => disk.db.get(keyOf(1000)))
+  expect(waits).toBeLessThan(15)
+  return waits + 2
+}
+
 const reads: Record<string, [(db: Database) => Promise<unknown>, unknown]> = {
   get: [(db) => Promise.all(keys.map((key) => db.get(key))), values],
   getMany: [(db) => db.getMany(keys), values],
@@ -59,7 +65,8 @@ describe.each([
   ['hints', 'encryption', { encryptionKey: keyA }],
   ['hints', 'no block cache', { blockCacheBytes: 0 }]
 ] as const)('where %s start reads, with %s', (how, _, options) => {
-  test('100 keys wait for the disk as often as one', async () => {
+  test('100 keys wait for the disk about as often as one', async () => {
+    const waitsMax = await waitsOfOne(options)
     await using disk = await cold(how, options)
     for (const [name, [read, expected]] of Object.entries(reads)) {
       await disk.machine.run(disk.db.close())
@@ -85,7 +92,8 @@ test('a damaged block fails only its own read', async () => {
   await using disk = await cold('hints')
   for (const [name, bytes] of await filesOf(disk.machine)) {
     const at = name.endsWith('.sst') ? bytes.indexOf(valueAt(40).slice(100, 120)) : -1
-    if (at >= 0) native.memoryOverwrite(disk.machine.fs, `${directory}/${name}`, Buffer.from(bytes).fill(0, at, at + 20))
+    if (at >= 0)
+      native.memoryOverwrite(disk.machine.fs, `${directory}/${name}`, Buffer.from(bytes).fill(0, at, at + 20))
   }
   const found = await disk.machine.run(Promise.all(keys.map((key) => disk.db.get(key).catch((error) => error.code))))
   expect(found).toEqual(picked.map((i) => (i === 40 ? 'VARVE_CORRUPTION' : valueAt(i))))
@@ -96,11 +104,16 @@ test('prefetch caches entries together, and large values within its limit', asyn
   const { reads }: DatabaseStore = Reflect.construct(DatabaseStore, [disk.db, false])
   const bytes = keys.map((key) => Buffer.from(key))
   const { waits } = await disk.counted(() => reads.latest().prefetch(0, bytes, 5 * 20_000))
-  expect(waits).toBeLessThanOrEqual(waitsMax)
+  expect(waits).toBeLessThanOrEqual(await waitsOfOne())
   native.memoryCold(disk.machine.fs, true)
   const isCached = (i: number): boolean => {
     try {
-      return reads.latest().get(0, Buffer.from(keyOf(i)), true)?.value.toString() === valueAt(i)
+      return (
+        reads
+          .latest()
+          .get(0, Buffer.from(keyOf(i)), true)
+          ?.value.toString() === valueAt(i)
+      )
     } catch {
       return false
     }
@@ -118,14 +131,17 @@ describe('on threads', () => {
     return db
   }
 
-  test.each([1, 4, 5, 33, count])('%i gets show the state of their call, also after later writes and close', async (n) => {
-    const db = await opened()
-    const some = all.slice(0, n)
-    const found = Promise.all(some.map((i) => db.get(keyOf(i))))
-    for (const i of some) void db.put(keyOf(i), 'later')
-    await db.close()
-    expect(await found).toEqual(some.map(valueAt))
-  })
+  test.each([1, 4, 5, 33, count])(
+    '%i gets show the state of their call, also after later writes and close',
+    async (n) => {
+      const db = await opened()
+      const some = all.slice(0, n)
+      const found = Promise.all(some.map((i) => db.get(keyOf(i))))
+      for (const i of some) void db.put(keyOf(i), 'later')
+      await db.close()
+      expect(await found).toEqual(some.map(valueAt))
+    }
+  )
 
   test('a turn of the event loop gets a limited number of results', async () => {
     const db = await opened()
