@@ -187,10 +187,10 @@ bool Lookups::Poll(LookupRoute* route) {
   std::erase_if(route->collected, [&](QueuedLookup* queued) {
     JobLookup* const lookup = OfJob(queued);
     const bool was_missing = lookup->reads.missing_bytes() > 0;
-    if (was_missing && lookup->reads.IsStillMissing()) {
-      is_late = is_late || now > lookup->polled_until;
-      return false;
-    }
+    // Also if the bytes have arrived: where turns are long, a thread does several reads in one.
+    const bool is_overdue = was_missing && now > lookup->polled_until;
+    is_late = is_late || is_overdue;
+    if (was_missing && lookup->reads.IsStillMissing()) return false;
     const StartedReads::Attempt attempt(&lookup->reads, nullptr);
     lookup->outcome = lookup->Attempt(ReadTier::kNoWait);
     if (lookup->outcome.IsWouldBlock()) {
@@ -199,7 +199,7 @@ bool Lookups::Poll(LookupRoute* route) {
       lookup->polled_until = now + kPollTime;
       return false;
     }
-    if (was_missing) poll_penalty_ /= 2;
+    if (was_missing && !is_overdue) poll_penalty_ /= 2;
     if (lookup->job->End(*lookup)) environment_->outcomes().Add(std::unique_ptr<Job>(lookup->job));
     return true;
   });
