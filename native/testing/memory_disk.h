@@ -80,6 +80,7 @@ class MemoryFileSystem final : public FileSystem {
   // Empties the page cache of the files that exist. Until the first call it has everything.
   void DropPageCache(ReadStarts starts);
   uint64_t waits() const;  // the number of successive waits for the disk so far
+  DiskReads reads() const;
 
   // For damage tests: Dump reads the current image, Overwrite changes both images.
   Status Dump(const std::string& path, std::string* contents) const;

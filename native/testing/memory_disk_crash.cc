@@ -102,6 +102,11 @@ uint64_t MemoryFileSystem::waits() const {
   return impl_->page_cache.waits();
 }
 
+DiskReads MemoryFileSystem::reads() const {
+  const std::lock_guard<std::mutex> guard(impl_->mutex);
+  return impl_->page_cache.reads();
+}
+
 Status MemoryFileSystem::Dump(const std::string& path, std::string* contents) const {
   const std::lock_guard<std::mutex> guard(impl_->mutex);
   memory::Place place;

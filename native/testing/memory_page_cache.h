@@ -20,6 +20,11 @@ enum class ReadStarts : uint8_t {
   kHintsAndNoWait,  // also a refused ReadAtNoWait, as on recent Linux kernels
 };
 
+// What was asked of the device. Adjacent missing pages of one call are one request.
+struct DiskReads {
+  uint64_t requests = 0, bytes = 0;
+};
+
 class MemoryPageCache {
  public:
   struct Range {
@@ -48,6 +53,7 @@ class MemoryPageCache {
     return is_ready;
   }
   uint64_t waits() const { return now_; }
+  DiskReads reads() const { return reads_; }
 
  private:
   using Page = std::pair<uint64_t, uint64_t>;  // the numbers of the file and the page
@@ -63,13 +69,19 @@ class MemoryPageCache {
   // Returns the time at which all pages are there.
   uint64_t Start(const Range& range) {
     uint64_t ready = now_;
+    bool follows_missing = false;
     EachPage(range, [&](const Page& page) {
-      ready = std::max(ready, ready_at_.try_emplace(page, now_ + 1).first->second);
+      const auto [found, is_missing] = ready_at_.try_emplace(page, now_ + 1);
+      ready = std::max(ready, found->second);
+      if (is_missing) reads_.bytes += kBytes;
+      if (is_missing && !follows_missing) reads_.requests += 1;
+      follows_missing = is_missing;
     });
     return ready;
   }
 
   uint64_t last_dropped_ = 0, now_ = 0;
+  DiskReads reads_;
   ReadStarts starts_ = ReadStarts::kNone;
   std::map<Page, uint64_t> ready_at_;
 };

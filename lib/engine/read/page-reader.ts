@@ -101,7 +101,7 @@ export class PageReader<Item> {
     const engine = this.#kept?.engine ?? this.#context.engine
     const { bounds, isReverse, fillsCache, heads, at, limit } = this.#request
     const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2) | (heads === 'included' || heads === 'marked' ? 4 : 0)
-    const wanted = Number.isSafeInteger(limit) ? limit : 0
+    const wanted = limit < Number.MAX_SAFE_INTEGER ? limit : 0
     this.#scan = attempt(() =>
       native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs, wanted)
     )

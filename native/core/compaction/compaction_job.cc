@@ -16,6 +16,7 @@ Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult*
   reading.tier = ReadTier::kMayBlock;
   reading.fill_cache = false;
   reading.readahead_bytes = kCompactionReadaheadBytes;
+  reading.reads_all = true;
   MergeInput input;
   std::vector<std::unique_ptr<Cursor>> cursors;
   for (const auto& run : job.runs) {

@@ -112,7 +112,8 @@ class Merge {
     BlockPin pin;
     Slice value;
     VARVE_TRY(input_.values->Read(entry->key, entry->sequence, ReferredBytes(entry->value),
-                                  ReadTier::kMayBlock, CacheFill::kNever, &pin, &value));
+                                  ReadTier::kMayBlock, CacheFill::kNever, &pin, &value,
+                                  &inlined_ahead_));
     replaced_.assign(entry->expiry()).append(value);
     entry->kind = HasExpiry(entry->kind) ? Kind::kPutExpiring : Kind::kPut;
     entry->value = replaced_;
@@ -156,6 +157,7 @@ class Merge {
   JobResult value_result_;
   SingleOutput value_output_;
   JobPace pace_;
+  ValueFiles::Ahead inlined_ahead_;
   std::string key_;        // of the previous entry
   Sequence sequence_ = 0;  // of the previous entry
   bool key_kept_ = false;  // an entry of key_ was written

@@ -47,6 +47,10 @@ class ValueWalk {
     const PartReader& parts = place.file->parts();
     if (place.block == parts.blocks()) return Status::Ok();
     VARVE_TRY(parts.Enter(place.block, ReadTier::kMayBlock, CacheFill::kNever, &place.pins));
+    const IndexPart& part = *place.pins.part;
+    if (place.block == part.first() && part.number() % PartReader::kGroupParts == 0) {
+      parts.StartGroup(*place.pins.summary, part.number());
+    }
     heap_.push_back(std::move(place));
     std::push_heap(heap_.begin(), heap_.end(), IsAfter);
     return Status::Ok();
@@ -66,7 +70,9 @@ class ValueWalk {
 class References {
  public:
   explicit References(const Tables& run)
-      : run_(run), cursor_(NewLevelCursor(run, {.fill_cache = false})) {}
+      : run_(run),
+        cursor_(NewLevelCursor(
+            run, {.fill_cache = false, .readahead_bytes = ReadAhead::kRequestBytes})) {}
 
   // REQUIRES: keys come in key order.
   Status Find(const LookupKey& key, bool* is_found) {
@@ -89,7 +95,8 @@ class References {
 
 // Sets `bytes` to the size of the value if it is copied.
 Status CopyIfReferred(const ValueFiles::Place& place, std::vector<References>* runs,
-                      JobOutputs* outputs, JobResult* result, size_t* bytes) {
+                      ValueFiles::Ahead* ahead, JobOutputs* outputs, JobResult* result,
+                      size_t* bytes) {
   const LookupKey key{KeyAt(place), Hash64(KeyAt(place)), TrailerSequence(TrailerAt(place))};
   bool is_referred = false;
   for (size_t i = 0; i < runs->size() && !is_referred; ++i) {
@@ -100,6 +107,7 @@ Status CopyIfReferred(const ValueFiles::Place& place, std::vector<References>* r
     ++result->entries_dropped;
     return Status::Ok();
   }
+  ahead->Follow(place);
   BlockPin pin;
   Slice value;
   VARVE_TRY(place.file->ReadValue(*place.pins.part, place.block, ReadTier::kMayBlock,
@@ -115,11 +123,12 @@ Status CopyReferred(const ValueGcJob& job, JobOutputs* outputs, JobProgress* pro
   std::vector<References> runs(job.runs.begin(), job.runs.end());
   ValueWalk values;
   VARVE_TRY(values.Start(job.files));
+  ValueFiles::Ahead ahead;
   JobPace pace(progress);
   return pace.Run([&](bool* is_last) -> Status {
     while (values.valid()) {
       size_t bytes = 0;
-      VARVE_TRY(CopyIfReferred(values.place(), &runs, outputs, result, &bytes));
+      VARVE_TRY(CopyIfReferred(values.place(), &runs, &ahead, outputs, result, &bytes));
       VARVE_TRY(values.Next());
       if (pace.Count(bytes)) return Status::Ok();
     }

@@ -13,6 +13,7 @@ class ConvertedFile : public File {
   Status SyncData() final { return stored_->SyncData(); }
   Status Sync() final { return stored_->Sync(); }
   Status CheckName() const final { return stored_->CheckName(); }
+  void AdviseRandom() final { stored_->AdviseRandom(); }
   // Zeros, or a part of sealed bytes, would be damage.
   Status Allocate(uint64_t) final { return CannotResize(); }
   Status Truncate(uint64_t) final { return CannotResize(); }

@@ -77,9 +77,15 @@ class MergingCursor final : public Cursor {
     order_.clear();
     for (const auto& child : children_) {
       move(child.get());
-      if (!child->status().ok()) return Fail(child->status());
-      if (child->valid()) order_.push_back({PrefixOf(*child), child.get()});
+      if (child->valid()) {
+        order_.push_back({PrefixOf(*child), child.get()});
+      } else if (!child->status().ok()) {
+        Fail(child->status());
+        // A child that needs the disk does not stop the others, so that they start their reads too.
+        if (!status_.IsWouldBlock()) return;
+      }
     }
+    if (!status_.ok()) return;
     std::sort(order_.begin(), order_.end(), Before);
     CopyEntry();
   }

@@ -75,6 +75,7 @@ class PosixFile final : public File {
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
   void StartRead(uint64_t offset, uint64_t size) const override;
+  void AdviseRandom() override;
   Status WriteDirect(const DirectWrite& write) override;
   int DirectDescriptor() override;
   Status CheckName() const override;
@@ -247,6 +248,14 @@ void PosixFile::StartRead(uint64_t offset, uint64_t size) const {
   (void)fcntl(descriptor_, F_RDADVISE, &advice);
 #else
   (void)offset, (void)size;
+#endif
+}
+
+void PosixFile::AdviseRandom() {
+#if defined(__linux__)
+  (void)posix_fadvise(descriptor_, 0, 0, POSIX_FADV_RANDOM);
+#elif defined(__APPLE__)
+  (void)fcntl(descriptor_, F_RDAHEAD, 0);
 #endif
 }
 

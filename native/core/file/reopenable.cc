@@ -169,6 +169,7 @@ Status ReopenableFile::ReopenAndPin() const {
     return Status::Corruption("the file was removed while it was in use").At(path(), 0);
   }
   VARVE_TRY(status);
+  if (is_random_.load()) opened->AdviseRandom();
   if (!expected.empty()) {
     std::string found(expected.size(), '\0');
     size_t read = 0;
@@ -243,6 +244,13 @@ Status ReopenableFile::Size(uint64_t* size) const {
 void ReopenableFile::StartRead(uint64_t offset, uint64_t size) const {
   if (!Pin()) return;
   file_->StartRead(offset, size);
+  Unpin();
+}
+
+void ReopenableFile::AdviseRandom() {
+  is_random_.store(true);
+  if (!Pin()) return;
+  file_->AdviseRandom();
   Unpin();
 }
 

@@ -109,6 +109,7 @@ class ReopenableFile final : public File {
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
   void StartRead(uint64_t offset, uint64_t size) const override;
+  void AdviseRandom() override;  // also for later descriptors
   Status WriteDirect(const DirectWrite& write) override;
   int DirectDescriptor() override;
   Status CheckName() const override;
@@ -136,8 +137,9 @@ class ReopenableFile final : public File {
   // kOpen, which changes under mutex_, plus the number of pins.
   mutable std::atomic<uint32_t> state_{kOpen};
   mutable std::atomic<bool> was_used_{false};  // since the pool has last looked at the file
-  mutable std::mutex mutex_;                   // protects the next three members
-  mutable std::unique_ptr<File> file_;         // null while it is closed; a pin allows reading it
+  std::atomic<bool> is_random_{false};
+  mutable std::mutex mutex_;            // protects the next three members
+  mutable std::unique_ptr<File> file_;  // null while it is closed; a pin allows reading it
   OpenMode mode_;
   std::string start_;
   // The pool's mutex protects this member.

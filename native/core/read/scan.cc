@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "core/read/scan_values.h"
 #include "core/read/scan_walk.h"
 #include "core/table/entry.h"
 #include "core/util/ascii.h"
@@ -19,9 +20,6 @@ using Found = ScanWalk::Found;
 constexpr int64_t VisitsMax(ReadTier tier) {
   return tier == ReadTier::kMayBlock ? 1 << 14 : 1 << 12;
 }
-
-// After this many large values a scan is long, and its values may not displace others in the cache.
-constexpr uint64_t kShortScanValues = 16;
 
 void CopyBytes(Slice bytes, char* to, size_t capacity, size_t* used) {
   if (capacity == 0 || bytes.empty()) return;
@@ -65,7 +63,7 @@ bool MakeRoom(size_t key_bytes, size_t value_bytes, ScanPage* page) {
 
 struct Scan::Impl {
   Impl(std::shared_ptr<const View> view, ScanOptions scan_options)
-      : walk(std::move(view), std::move(scan_options)) {}
+      : walk(std::move(view), std::move(scan_options)), values(walk.options().reverse) {}
 
   // Heads are passed here and not by the walk, which would record them as empty spans for all scans.
   Found Find(int64_t* visits) {
@@ -79,16 +77,14 @@ struct Scan::Impl {
   Status CopyReferred(ReadTier tier, size_t size, ScanPage* page);
 
   ScanWalk walk;
-  uint64_t values_read = 0;
+  ScanValues values;
   ScanExpiries expiries;
 };
 
 Status Scan::Impl::CopyReferred(ReadTier tier, size_t size, ScanPage* page) {
-  CacheFill fill = ++values_read <= kShortScanValues ? CacheFill::kAlways : CacheFill::kIfRoom;
-  if (!walk.options().fill_cache) fill = CacheFill::kNever;
   BlockPin pin;
   Slice value;
-  VARVE_TRY(walk.view().values().Read(walk.key(), walk.sequence(), size, tier, fill, &pin, &value));
+  VARVE_TRY(values.Read(walk, size, tier, &pin, &value));
   CopyValue(value, page);
   return Status::Ok();
 }
@@ -120,7 +116,7 @@ Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
         static_cast<uint32_t>(key.size()) + (walk.is_typed() ? kHeadMark : 0);
     page->sizes[2 * page->entries + 1] = static_cast<uint32_t>(size);
     page->entries += 1;
-    walk.Pass();
+    walk.Take();
     if (is_alone) return Status::Ok();
   }
 }
@@ -147,6 +143,8 @@ Status Scan::Fill(ReadTier tier, ScanPage* page) {
 
 void Scan::Seek(Slice key) {
   const ScanOptions& options = impl_->walk.options();
+  impl_->walk.NoteSeek();
+  impl_->values.Forget();
   if (options.reverse) {
     std::string after(key);
     after.push_back('\0');
@@ -177,7 +175,7 @@ Status Scan::Count(ReadTier tier, uint64_t entries_max, ScanCount* count) {
       expiries.first_ms = std::min(expiries.first_ms, walk.expires_at());
       expiries.sum_ms += static_cast<double>(walk.expires_at());
     }
-    walk.Pass();
+    walk.Take();
   }
   return Status::Ok();
 }

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "core/entry/merging.h"
-#include "core/table/level_cursor.h"
 #include "core/util/assertion.h"
 
 namespace varve {
@@ -16,23 +15,15 @@ bool Overlaps(const TableProperties& table, const ScanOptions& options) {
   return !EndsBefore(table, options.start) && Slice(table.key_first) < Slice(options.end);
 }
 
-// The tables of a level that overlap the bounds. Those of level 0 are not `sorted` and may overlap.
-View::Tables Between(const View::Tables& tables, bool sorted, const ScanOptions& options) {
-  View::Tables found;
-  auto from = tables.begin();
-  if (sorted) {
-    from = std::partition_point(from, tables.end(), [&options](const auto& table) {
-      return EndsBefore(table->properties(), options.start);
-    });
-  }
-  for (; from != tables.end(); ++from) {
-    if (Overlaps((*from)->properties(), options)) {
-      found.push_back(*from);
-    } else if (sorted) {
-      break;
-    }
-  }
-  return found;
+// The tables of a sorted level that overlap the bounds.
+TableRun Between(const View::Tables& tables, const ScanOptions& options) {
+  const auto first = std::partition_point(tables.begin(), tables.end(), [&](const auto& table) {
+    return EndsBefore(table->properties(), options.start);
+  });
+  const auto end = std::partition_point(first, tables.end(), [&](const auto& table) {
+    return Slice(table->properties().key_first) < Slice(options.end);
+  });
+  return {first, end};
 }
 
 }  // namespace
@@ -42,12 +33,18 @@ void ScanSources::Open(const ScanOptions& options) {
   sequence_last_ = view_->memtable()->sequence_last();
   AddMemtable(*view_->memtable(), options);
   for (const auto& memtable : view_->frozen()) AddMemtable(*memtable, options);
+  demand_.limit = options.limit;
+  demand_.run_entries_max = 0;
+  demand_.start = &options.start;
+  demand_.end = &options.end;
   for (size_t level = 0; level < view_->levels().size(); ++level) {
-    View::Tables tables = Between(view_->levels()[level], level > 0, options);
+    const View::Tables& tables = view_->levels()[level];
     if (level > 0) {
-      AddTables(std::move(tables), options);
-    } else {
-      for (auto& table : tables) AddTables({std::move(table)}, options);
+      if (!tables.empty()) AddTables(Between(tables, options), level, options);
+      continue;
+    }
+    for (const auto& table : tables) {
+      if (Overlaps(table->properties(), options)) AddTables({&table, 1}, 0, options);
     }
   }
   std::vector<Covering::Part> all;
@@ -111,11 +108,12 @@ void ScanSources::AddMemtable(const Memtable& memtable, const ScanOptions& optio
   sources_.push_back({memtable.NewCursor(), sequence_last, run_ends_.size()});
 }
 
-void ScanSources::AddTables(View::Tables tables, const ScanOptions& options) {
+void ScanSources::AddTables(TableRun tables, size_t level, const ScanOptions& options) {
   if (tables.empty()) return;
   Source source;
   const size_t before = lists_.size();
-  for (const auto& table : tables) {
+  // A level may have thousands of tables, and `sequence_last` matters only beside its own ranges.
+  for (const auto& table : view_->HasRanges(level) ? tables : TableRun()) {
     source.sequence_last = std::max(source.sequence_last, table->properties().sequence_last);
     if (!table->range_tombstones().empty()) lists_.push_back(&table->range_tombstones());
   }
@@ -125,9 +123,15 @@ void ScanSources::AddTables(View::Tables tables, const ScanOptions& options) {
   cursor_options.reverse = options.reverse;
   cursor_options.fill_cache = options.fill_cache;
   cursor_options.readahead_bytes = kScanReadaheadBytes;
-  cursor_options.entries_wanted = options.limit;
+  cursor_options.demand = &demand_;
+  const TableProperties& nearest = (options.reverse ? tables.back() : tables.front())->properties();
+  cursor_options.run_entries = nearest.entries * (level == 0 ? 1 : view_->levels()[level].size());
+  if (cursor_options.run_entries > demand_.run_entries_max &&
+      (options.reverse ? nearest.key_last >= options.end : nearest.key_first <= options.start)) {
+    demand_.run_entries_max = cursor_options.run_entries;
+  }
   source.cursor = tables.size() == 1 ? tables.front()->NewCursor(cursor_options)
-                                     : NewLevelCursor(std::move(tables), cursor_options);
+                                     : NewLevelCursor(tables, cursor_options);
   sources_.push_back(std::move(source));
 }
 

@@ -10,6 +10,7 @@
 
 #include "core/entry/covering.h"
 #include "core/read/scan.h"
+#include "core/table/level_cursor.h"
 #include "core/util/assertion.h"
 
 namespace varve {
@@ -21,12 +22,15 @@ class ScanSources {
   explicit ScanSources(std::shared_ptr<const View> view) : view_(std::move(view)) {}
 
   bool opened() const { return cursor_ != nullptr; }
-  void Open(const ScanOptions& options);
+  void Open(const ScanOptions& options);  // `options` must outlive the sources
   // Closes the sources and continues with another view.
   void Reset(std::shared_ptr<const View> view);
   // Opens the sources again, so that they include entries that were written to the memtable since.
   void Reopen(const ScanOptions& options);
   const View& view() const { return *view_; }
+  const std::shared_ptr<const View>& shared_view() const { return view_; }
+  ScanDemand& demand() { return demand_; }
+  const ScanDemand& demand() const { return demand_; }
   // The memtable's last sequence when the sources were opened.
   Sequence sequence_last() const { return sequence_last_; }
 
@@ -48,18 +52,19 @@ class ScanSources {
   };
 
   void AddMemtable(const Memtable& memtable, const ScanOptions& options);
-  void AddTables(View::Tables tables, const ScanOptions& options);
+  void AddTables(TableRun tables, size_t level, const ScanOptions& options);
   RangeRun RunAt(size_t run) const;
   std::vector<Covering::Part> PartsOver(size_t source) const;
 
   std::shared_ptr<const View> view_;
+  ScanDemand demand_;
   Sequence sequence_last_ = 0;
   std::vector<Source> sources_;  // from new to old; only used by Open
   // The range tombstones in the order of their sources, and the end of each run in lists_.
   std::vector<const RangeTombstones*> lists_;
   std::vector<size_t> run_ends_;
   std::optional<Covering> covering_;
-  std::unique_ptr<Cursor> cursor_;  // reads view_ and lists_
+  std::unique_ptr<Cursor> cursor_;  // reads view_, demand_ and lists_
 };
 
 }  // namespace varve

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/table/entry.h"
+#include "core/table/started_reads.h"
 #include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/hash.h"
@@ -60,12 +61,27 @@ void ScanWalk::MoveToPosition(ReadTier tier) {
 
 void ScanWalk::SeekPosition() {
   versions_ = 0;
+  if (tier_ != ReadTier::kMayBlock || !SeekTogether()) SeekCursor();
+  is_positioned_ = true;
+}
+
+inline void ScanWalk::SeekCursor() {
   if (options_.reverse) {
     sources_.cursor()->SeekBefore(key_);
   } else {
     sources_.cursor()->Seek(key_, trailer_);
   }
-  is_positioned_ = true;
+}
+
+// In each attempt, every source waits for the read that it has started, and starts its next one.
+bool ScanWalk::SeekTogether() {
+  StartedReads reads;
+  for (int i = 0; i < StartedReads::kSeekAttempts; ++i) {
+    const StartedReads::Attempt attempt(&reads);
+    SeekCursor();
+    if (!sources_.cursor()->status().IsWouldBlock()) return true;
+  }
+  return false;
 }
 
 Found ScanWalk::Find(int64_t* visits) {

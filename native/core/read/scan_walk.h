@@ -32,6 +32,10 @@ class ScanWalk {
 
   const ScanOptions& options() const { return options_; }
   const View& view() const { return sources_.view(); }
+  const std::shared_ptr<const View>& shared_view() const { return sources_.shared_view(); }
+  const ScanDemand& demand() const { return sources_.demand(); }
+  // The caller has chosen another place, so what it has taken before says little about its needs.
+  void NoteSeek() { sources_.demand().taken_at_seek = demand().taken; }
   // Sets the position. REQUIRES: in a forward scan, `key` is at least the lower of the two bounds.
   void SetPosition(Slice key);
   // Continues on another view.
@@ -52,6 +56,11 @@ class ScanWalk {
     return options_.reverse ? TrailerSequence(newest_trailer_) : sources_.cursor()->sequence();
   }
   void Pass();
+  // Passes an entry that counts toward the limit.
+  void Take() {
+    sources_.demand().taken += 1;
+    Pass();
+  }
   // The key of the entry that was passed last, until the next Find.
   Slice passed_key() const { return key_; }
   // Why Find has failed.
@@ -65,6 +74,9 @@ class ScanWalk {
   };
 
   void SeekPosition();
+  void SeekCursor();
+  // Seeks so that the sources wait for the disk together. Returns false if some still have to wait.
+  bool SeekTogether();
   Found FindForward(int64_t* visits);
   Found FindBackward(int64_t* visits);
   void StepOverVersion(bool same_key);

@@ -66,6 +66,17 @@ bool View::EndsBeforeKey(size_t level, size_t at, Slice key, uint64_t prefix) co
   return EndsBefore(levels_[level][at]->properties(), key);
 }
 
+uint64_t View::FindRanges() const {
+  const auto has_ranges = [](const auto& table) { return !table->range_tombstones().empty(); };
+  uint64_t found = 1;
+  for (size_t level = 0; level < levels_.size(); ++level) {
+    const Tables& tables = levels_[level];
+    if (std::any_of(tables.begin(), tables.end(), has_ranges)) found |= LevelBit(level);
+  }
+  levels_with_ranges_.store(found, std::memory_order_relaxed);
+  return found;
+}
+
 // The table of the level that may contain the key, or the number of tables if there is none.
 size_t View::TableFor(size_t level, Slice key) const {
   const size_t tables = levels_[level].size();

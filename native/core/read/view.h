@@ -56,6 +56,12 @@ class View {
   const std::vector<std::shared_ptr<Memtable>>& frozen() const { return frozen_; }
   const std::vector<Tables>& levels() const { return levels_; }
   const ValueFiles& values() const { return values_; }
+  // False if no table of the level has range tombstones. The first call visits all tables.
+  bool HasRanges(size_t level) const {
+    uint64_t levels = levels_with_ranges_.load(std::memory_order_relaxed);
+    if (levels == 0) levels = FindRanges();
+    return (levels & LevelBit(level)) != 0;
+  }
 
  private:
   // The bounds of a level's tables as KeyPrefix numbers, so that a search mostly reads one array.
@@ -73,6 +79,8 @@ class View {
   bool IsWithin(size_t table, Slice key) const;
   size_t TableFor(size_t level, Slice key) const;
   void FindCandidates(const LookupKey& key, Candidates* candidates) const;
+  static uint64_t LevelBit(size_t level) { return level < 63 ? uint64_t{2} << level : 1; }
+  uint64_t FindRanges() const;
   struct Group;
   static void GetFromMemtable(const Memtable& memtable, Group* group);
   Status GetFromTables(size_t level, ReadTier tier, Group* group) const;
@@ -83,6 +91,7 @@ class View {
   std::vector<std::shared_ptr<Memtable>> frozen_;
   std::vector<Tables> levels_;
   ValueFiles values_;
+  mutable std::atomic<uint64_t> levels_with_ranges_{0};  // their bits and 1; 0: not known yet
 };
 
 }  // namespace varve

@@ -9,12 +9,12 @@
 namespace varve {
 namespace {
 
-// After this many consecutive blocks the cursor begins to read ahead.
-constexpr int kBlocksBeforeReadahead = 2;
 // After this many consecutive blocks a scan is long, and its blocks may not displace others in the
 // cache.
 constexpr int kShortScanBlocks = 16;
-constexpr size_t kWindowBytesMin = 32 << 10;
+// A caller may stop long before its limit, so a scan begins with no more than this.
+constexpr uint64_t kFirstReachBytes = 64 << 10;
+// A larger block is read alone, directly to its final place, which saves a copy.
 constexpr size_t kLongBlockBytes = 64 << 10;
 
 }  // namespace
@@ -25,7 +25,7 @@ std::unique_ptr<Cursor> TableReader::NewCursor(const CursorOptions& options) {
 
 TableCursor::TableCursor(std::shared_ptr<TableReader> table,
                          const TableReader::CursorOptions& options)
-    : table_(std::move(table)), options_(options) {}
+    : table_(std::move(table)), options_(options), further_(options.reverse) {}
 
 void TableCursor::SeekToFirst() {
   status_ = Status::Ok();
@@ -125,10 +125,14 @@ inline bool TableCursor::FindBlock(Slice key, uint64_t trailer, uint32_t* block)
 
 bool TableCursor::EnterBlock(uint32_t block) {
   if (block == block_ && pin_) return true;
-  if (last_block_ == kNoBlock || block != (options_.reverse ? last_block_ - 1 : last_block_ + 1)) {
-    if (block != last_block_) consecutive_blocks_ = 0;
+  // A cursor that would have blocked seeks again, and may come to the block before its last one.
+  const int64_t step = (int64_t{block} - last_block_) * (options_.reverse ? -1 : 1);
+  const int before = consecutive_blocks_;
+  if (last_block_ != kNoBlock && step >= -1 && step <= 1) {
+    consecutive_blocks_ = std::max(0, before + static_cast<int>(step));
   } else {
-    consecutive_blocks_ += 1;
+    consecutive_blocks_ = 0;
+    taken_before_ = options_.demand->taken;
   }
   walker_.Detach();
   pin_.Release();
@@ -136,6 +140,7 @@ bool TableCursor::EnterBlock(uint32_t block) {
   Status status = Load(block);
   if (!status.ok()) {
     block_ = kNoBlock;
+    consecutive_blocks_ = before;
     Fail(std::move(status));
     return false;
   }
@@ -144,22 +149,41 @@ bool TableCursor::EnterBlock(uint32_t block) {
   return true;
 }
 
-// A large block is not read ahead: it is read directly to its final place, which saves a copy.
-bool TableCursor::ReadsAhead(uint32_t block) const {
-  if (options_.readahead_bytes == 0 || consecutive_blocks_ < kBlocksBeforeReadahead) return false;
-  if (part().block_bytes(block) >= kLongBlockBytes) return false;
-  return options_.tier == ReadTier::kMayBlock ||
-         (options_.tier == ReadTier::kNoWait && !readahead_blocked_);
+double TableCursor::BlocksPerEntry() const {
+  return blocks() / static_cast<double>(std::max<uint64_t>(table_->properties_.entries, 1));
 }
 
-// How many blocks the reader probably still needs, with the current one. A scan that has gone far
-// beyond the estimate is passing deleted entries, and its end is unknown.
+// The share of the scan's entries that this table probably provides.
+double TableCursor::Share() const {
+  const uint64_t most = options_.demand->run_entries_max;
+  if (options_.run_entries >= most) return 1;
+  return static_cast<double>(options_.run_entries) / static_cast<double>(most);
+}
+
+// How many blocks the reader probably still needs, with the current one.
 uint32_t TableCursor::BlocksWanted() const {
-  const uint64_t entries = table_->properties_.entries;
-  if (options_.entries_wanted == 0 || options_.entries_wanted >= entries) return UINT32_MAX;
-  const auto left =
-      static_cast<int64_t>(options_.entries_wanted * blocks() / entries) - consecutive_blocks_;
-  return left < -kShortScanBlocks ? UINT32_MAX : static_cast<uint32_t>(std::max<int64_t>(left, 1));
+  if (options_.reads_all) return blocks();
+  const auto left = static_cast<double>(options_.demand->Left());
+  const auto taken = static_cast<double>(options_.demand->taken - taken_before_);
+  const double passed = consecutive_blocks_ - 1;  // the scan may have begun at the end of the first
+  // The table may have more of these keys than its share.
+  const double rate =
+      std::clamp(passed / (taken + 1), Share() * BlocksPerEntry(), BlocksPerEntry());
+  // Blocks that the taken entries do not explain had deleted ones, and as many may follow.
+  const double unexplained = passed - 2 * taken * BlocksPerEntry();
+  // A block is included if the chance that it is needed is a quarter.
+  const double further = std::max(left * rate + 0.75, unexplained);
+  return 1 + static_cast<uint32_t>(std::min<double>(further, blocks() - 1));
+}
+
+// How far the cursor may read at once: twice as far as the scan has come.
+uint64_t TableCursor::ReachBytes() const {
+  if (options_.reads_all) return ReadAhead::kDistanceMax;
+  const auto taken = static_cast<double>(options_.demand->taken_since_seek());
+  const double passed = std::max<double>(consecutive_blocks_, taken * Share() * BlocksPerEntry());
+  const double bytes = 2 * passed * static_cast<double>(table_->layout_.data_end()) / blocks();
+  return static_cast<uint64_t>(
+      std::clamp<double>(bytes, kFirstReachBytes, ReadAhead::kDistanceMax));
 }
 
 CacheFill TableCursor::Fill() const {
@@ -187,21 +211,29 @@ Status TableCursor::Load(uint32_t block) {
   const uint32_t next = options_.reverse ? block - 1 : block + 1;
   if (part().Has(next)) part().slots().PrefetchBlock(next);
   pin_ = part().slots().Find(block);
-  if (pin_) return Status::Ok();
+  return pin_ ? Status::Ok() : LoadMissing(block);
+}
+
+Status TableCursor::LoadMissing(uint32_t block) {
   if (ExceedsNoWaitLimit(block)) {
     table_->counters_->would_block.fetch_add(1, std::memory_order_relaxed);
     return Status::WouldBlock();
   }
-  if (IsAhead(block) || ReadsAhead(block)) {
-    Status status = LoadAhead(block);
-    // Some of the larger range is not in the page cache, but this block may be.
-    if (!status.IsWouldBlock()) return status;
+  if (IsAhead(block)) return AdoptAhead(block);
+  Plan plan{block, block + 1, 0};
+  if (options_.readahead_bytes != 0 && options_.tier != ReadTier::kCacheOnly) {
+    VARVE_TRY(MakePlan(block, &plan));
   }
-  return table_->FetchBlock(part(), block, options_.tier, Fill(), &pin_);
+  const bool is_alone = plan.end - plan.first == 1;
+  Status status =
+      is_alone ? table_->FetchBlock(part(), block, options_.tier, Fill(), &pin_) : ReadBlocks(plan);
+  is_cold_ = is_cold_ || options_.tier == ReadTier::kMayBlock || status.IsWouldBlock();
+  if (!status.ok()) return status;
+  if (is_cold_ && plan.further_bytes > 0) StartFurther(plan);
+  return is_alone ? Status::Ok() : AdoptAhead(block);
 }
 
-Status TableCursor::LoadAhead(uint32_t block) {
-  if (!IsAhead(block)) VARVE_TRY(ReadAhead(block));
+Status TableCursor::AdoptAhead(uint32_t block) {
   VARVE_ASSERT(IsAhead(block));
   const uint64_t offset = part().block_offset(block);
   const Slice bytes(ahead_.get() + (offset - ahead_offset_), part().block_bytes(block));
@@ -225,66 +257,88 @@ uint64_t TableCursor::OffsetOf(uint32_t block) const {
   return (is_here ? part() : *next_pins_.part).block_offset(block);
 }
 
-Status TableCursor::ReadAhead(uint32_t block) {
-  // The range continues where the last one ended, or one block before: a cursor that would have
-  // blocked enters the same block again.
-  const uint32_t next = options_.reverse ? ahead_first_ : ahead_end_;
-  const bool goes_on = block == next || block + 1 == next;
-  window_ =
-      std::clamp(goes_on ? window_ * 2 : 0, std::min(kWindowBytesMin, options_.readahead_bytes),
-                 options_.readahead_bytes);
-  uint32_t first = block, end = block + 1;
-  const auto bytes = [this](uint32_t from, uint32_t to) {
-    return static_cast<size_t>(OffsetOf(to) - OffsetOf(from));
+bool TableCursor::Extend(const IndexPart& in, uint32_t blocks_max, uint64_t bytes_max,
+                         Plan* plan) const {
+  const ScanDemand& demand = *options_.demand;
+  const auto fits = [&](uint32_t first, uint32_t end) {
+    return end - first <= blocks_max && OffsetOf(end) - OffsetOf(first) <= bytes_max;
   };
-  const uint32_t most = BlocksWanted();
-  const auto grow = [&](const IndexPart& in) {
-    const auto fits = [&](uint32_t from, uint32_t to) {
-      return to - from <= most && bytes(from, to) <= window_;
-    };
-    while (options_.reverse && in.Has(first - 1) && fits(first - 1, end)) --first;
-    while (!options_.reverse && in.Has(end) && fits(first, end + 1)) ++end;
-  };
-  grow(part());
-  if (end - first < most && (options_.reverse ? first == part().first() : end == part().end())) {
+  if (options_.reverse) {
+    for (; in.Has(plan->first - 1); --plan->first) {
+      if (demand.start && in.separator_key(plan->first - 1) < Slice(*demand.start)) return false;
+      if (!fits(plan->first - 1, plan->end)) break;
+    }
+    return true;
+  }
+  for (;; ++plan->end) {
+    const uint32_t last = plan->end - 1;
+    if (demand.end && in.Has(last) && in.separator_key(last) >= Slice(*demand.end)) return false;
+    if (!in.Has(plan->end) || !fits(plan->first, plan->end + 1)) return true;
+  }
+}
+
+Status TableCursor::MakePlan(uint32_t block, Plan* plan) {
+  const uint32_t wanted = BlocksWanted();
+  if (wanted == 1) return Status::Ok();
+  const uint64_t reach = ReachBytes();
+  const bool is_long = part().block_bytes(block) >= kLongBlockBytes;
+  const uint64_t bytes_max = is_long ? 0 : std::min<uint64_t>(reach, options_.readahead_bytes);
+  if (!Extend(part(), wanted, bytes_max, plan)) return Status::Ok();
+  const bool is_at_edge =
+      options_.reverse ? plan->first == part().first() : plan->end == part().end();
+  if (is_at_edge && plan->end - plan->first < wanted) {
     VARVE_TRY(PinNextPart());
-    if (next_pins_.part) grow(*next_pins_.part);
+    if (next_pins_.part && !Extend(*next_pins_.part, wanted, bytes_max, plan)) return Status::Ok();
   }
-  const uint64_t offset = OffsetOf(first);
-  const size_t size = bytes(first, end);
-  if (size > ahead_capacity_) {
-    ahead_first_ = ahead_end_ = 0;
-    ahead_ = std::make_unique_for_overwrite<char[]>(size);
-    ahead_capacity_ = size;
-  }
-  const bool waits = options_.tier == ReadTier::kMayBlock;
-  Status status = table_->ReadRange(offset, size, options_.tier, ahead_.get());
-  if (!status.ok()) {
-    // The end of the last range is kept, so that the next attempt continues from there.
-    ahead_first_ = ahead_end_ = options_.reverse ? block + 1 : block;
-    readahead_blocked_ = true;
-    return status;
-  }
-  std::atomic<uint64_t>& counter =
-      waits ? table_->counters_->blocks_from_disk : table_->counters_->blocks_from_page_cache;
-  counter.fetch_add(end - first, std::memory_order_relaxed);
-  ahead_first_ = first;
-  ahead_end_ = end;
-  ahead_offset_ = offset;
-  has_waited_ = has_waited_ || waits;
-  readahead_blocked_ = false;
-  if (has_waited_) AdviseNext(offset, offset + size);
+  const uint64_t block_bytes = table_->layout_.data_end() / blocks();
+  plan->further_bytes = std::min(reach, (wanted - (plan->end - plan->first)) * block_bytes);
   return Status::Ok();
 }
 
-// Asks the system to start reading the next range.
-void TableCursor::AdviseNext(uint64_t start, uint64_t end) const {
-  const uint64_t size = std::min(window_ * 2, options_.readahead_bytes);
-  if (!options_.reverse && ahead_end_ < blocks()) {
-    table_->file_->StartRead(end, std::min(size, table_->layout_.data_end() - end));
-  } else if (options_.reverse && ahead_first_ > 0) {
-    const uint64_t length = std::min(size, start - kTableHeaderBytes);
-    table_->file_->StartRead(start - length, length);
+Status TableCursor::ReadBlocks(const Plan& plan) {
+  const uint64_t offset = OffsetOf(plan.first);
+  const auto size = static_cast<size_t>(OffsetOf(plan.end) - offset);
+  ahead_first_ = ahead_end_ = 0;
+  if (size > ahead_capacity_) {
+    ahead_ = std::make_unique_for_overwrite<char[]>(size);
+    ahead_capacity_ = size;
+  }
+  VARVE_TRY(table_->ReadRange(offset, size, options_.tier, ahead_.get()));
+  std::atomic<uint64_t>& counter = options_.tier == ReadTier::kMayBlock
+                                       ? table_->counters_->blocks_from_disk
+                                       : table_->counters_->blocks_from_page_cache;
+  counter.fetch_add(plan.end - plan.first, std::memory_order_relaxed);
+  ahead_first_ = plan.first;
+  ahead_end_ = plan.end;
+  ahead_offset_ = offset;
+  return Status::Ok();
+}
+
+uint64_t TableCursor::BoundOffset() const {
+  const std::string* const key = options_.reverse ? options_.demand->start : options_.demand->end;
+  if (key == nullptr) return options_.reverse ? kTableHeaderBytes : table_->layout_.data_end();
+  const uint32_t beyond = options_.reverse ? 0 : 1;
+  const uint32_t number = pins_.summary->PartFor(*key, kTrailerFirst);
+  if (number != part().number()) return pins_.summary->index().block_offset(number + beyond);
+  const uint32_t block = part().Find(part().Approach(*key), *key, kTrailerFirst);
+  return part().block_offset(std::min(block + beyond, part().end()));
+}
+
+void TableCursor::StartFurther(const Plan& plan) {
+  const uint64_t bound = BoundOffset();
+  if (options_.reverse) {
+    const uint64_t end = OffsetOf(plan.first);
+    further_.Cover(*table_->file_, std::max(bound, end - std::min(end, plan.further_bytes)), end);
+  } else {
+    const uint64_t start = OffsetOf(plan.end);
+    further_.Cover(*table_->file_, start, std::min(bound, start + plan.further_bytes));
+  }
+  if (plan.further_bytes < ReadAhead::kRequestBytes) return;
+  // The next plan may need the part after the next one. Before the first part this wraps around.
+  const uint32_t number = options_.reverse ? part().number() - 2 : part().number() + 2;
+  const uint32_t group = number / PartReader::kGroupParts;
+  if (number < pins_.summary->parts() && std::exchange(started_group_, group) != group) {
+    table_->parts_.StartGroup(*pins_.summary, number);
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "core/file/read_ahead.h"
 #include "core/table/reader.h"
 
 namespace varve {
@@ -24,6 +25,11 @@ class TableCursor final : public Cursor {
 
  private:
   static constexpr uint32_t kNoBlock = UINT32_MAX;
+  // The blocks [first, end) that are read together, and how many bytes beyond them are started.
+  struct Plan {
+    uint32_t first, end;
+    uint64_t further_bytes;
+  };
 
   uint32_t blocks() const { return table_->parts_.blocks(); }
   // The part of the index that has the current block.
@@ -33,16 +39,24 @@ class TableCursor final : public Cursor {
   // Attaches the walker to a block. Returns false after an error.
   bool EnterBlock(uint32_t block);
   Status Load(uint32_t block);
+  Status LoadMissing(uint32_t block);
   bool ExceedsNoWaitLimit(uint32_t block);
-  Status LoadAhead(uint32_t block);
-  Status ReadAhead(uint32_t block);
+  Status MakePlan(uint32_t block, Plan* plan);
+  // Adds blocks of a part to the plan. Returns false at the bound of the scan.
+  bool Extend(const IndexPart& in, uint32_t blocks_max, uint64_t bytes_max, Plan* plan) const;
+  Status ReadBlocks(const Plan& plan);
+  Status AdoptAhead(uint32_t block);
   // Pins the part that follows the current one in the direction of the scan, if there is one.
   Status PinNextPart();
   // REQUIRES: the block, or the one before it, is in the current or the next part.
   uint64_t OffsetOf(uint32_t block) const;
-  void AdviseNext(uint64_t start, uint64_t end) const;
-  bool ReadsAhead(uint32_t block) const;
+  void StartFurther(const Plan& plan);
+  // The offset at which the blocks within the scan's bounds end, or a later one.
+  uint64_t BoundOffset() const;
+  double BlocksPerEntry() const;
+  double Share() const;
   uint32_t BlocksWanted() const;
+  uint64_t ReachBytes() const;
   CacheFill Fill() const;
   bool IsAhead(uint32_t block) const { return block >= ahead_first_ && block < ahead_end_; }
   // Copy the walker's entry, or move to the nearest block with an entry in the given direction.
@@ -62,9 +76,10 @@ class TableCursor final : public Cursor {
   // failure, so that a cursor that would have blocked continues as before.
   uint32_t last_block_ = kNoBlock;
   int consecutive_blocks_ = 0;
-  size_t window_ = 0;               // how many bytes are read ahead at a time
-  bool has_waited_ = false;         // a range was read ahead with kMayBlock
-  bool readahead_blocked_ = false;  // the last attempt to read ahead has failed
+  uint64_t taken_before_ = 0;  // by the scan, before the first of the consecutive blocks
+  bool is_cold_ = false;       // a read may have needed the disk
+  ReadAhead further_;
+  uint32_t started_group_ = UINT32_MAX;  // of index parts
   // How many bytes may still be read with kNoWait, until the tier is set again.
   size_t no_wait_bytes_left_ = TableReader::kNoWaitBytesMax;
   // Blocks [ahead_first_, ahead_end_) as they are in the file, from ahead_offset_ on.

@@ -2,19 +2,16 @@
 #include "core/table/level_cursor.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "core/util/assertion.h"
 
 namespace varve {
 namespace {
 
-using Tables = std::vector<std::shared_ptr<TableReader>>;
-
 class LevelCursor final : public Cursor {
  public:
-  LevelCursor(Tables tables, const TableReader::CursorOptions& options)
-      : tables_(std::move(tables)), options_(options) {}
+  LevelCursor(TableRun tables, const TableReader::CursorOptions& options)
+      : tables_(tables), options_(options) {}
 
   void SeekToFirst() override {
     if (!Open(0)) return;
@@ -89,7 +86,7 @@ class LevelCursor final : public Cursor {
     return valid_;
   }
 
-  const Tables tables_;
+  const TableRun tables_;
   TableReader::CursorOptions options_;
   std::unique_ptr<Cursor> cursor_;  // of tables_[at_]
   size_t at_ = 0;
@@ -97,8 +94,8 @@ class LevelCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> NewLevelCursor(Tables tables, const TableReader::CursorOptions& options) {
-  return std::make_unique<LevelCursor>(std::move(tables), options);
+std::unique_ptr<Cursor> NewLevelCursor(TableRun tables, const TableReader::CursorOptions& options) {
+  return std::make_unique<LevelCursor>(tables, options);
 }
 
 }  // namespace varve

@@ -3,7 +3,7 @@
 #pragma once
 
 #include <memory>
-#include <vector>
+#include <span>
 
 #include "core/table/reader.h"
 
@@ -15,7 +15,9 @@ inline bool EndsBefore(const TableProperties& table, Slice key) {
   return order < 0 || (order == 0 && table.bound_is_range_end != 0);
 }
 
-std::unique_ptr<Cursor> NewLevelCursor(std::vector<std::shared_ptr<TableReader>> tables,
-                                       const TableReader::CursorOptions& options);
+using TableRun = std::span<const std::shared_ptr<TableReader>>;
+
+// `tables` must outlive the cursor.
+std::unique_ptr<Cursor> NewLevelCursor(TableRun tables, const TableReader::CursorOptions& options);
 
 }  // namespace varve

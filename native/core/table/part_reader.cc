@@ -77,6 +77,20 @@ Status PartReader::Seek(Slice key, uint64_t trailer, ReadTier tier, CacheFill fi
   return Status::Ok();
 }
 
+void PartReader::StartGroup(const TableSummary& summary, uint32_t number) const {
+  const uint32_t first = number - number % kGroupParts;
+  const uint32_t end = std::min(first + kGroupParts, summary.parts());
+  if (summary_at_ >= 0) {
+    return table_.file->StartRead(section(parts_at_).offset + summary.offset(first),
+                                  summary.offset(end) - summary.offset(first));
+  }
+  const auto from = summary.PlainRanges(section(index_at_), first);
+  const auto to = summary.PlainRanges(section(index_at_), end - 1);
+  for (size_t i = 0; i < from.size(); ++i) {
+    table_.file->StartRead(from[i].offset, to[i].offset + to[i].size - from[i].offset);
+  }
+}
+
 Status PartReader::EnterAnother(uint32_t block, ReadTier tier, CacheFill fill,
                                 IndexPins* pins) const {
   VARVE_TRY(PinSummary(tier, fill, pins));

@@ -78,6 +78,9 @@ class PartReader {
     if (pins->summary || pins->summary.Find(&summary_)) return Status::Ok();
     return LoadSummary(tier, fill, pins);
   }
+  // For a sequential reader: starts the read of the kGroupParts index parts that include this one.
+  static constexpr uint32_t kGroupParts = 32;
+  void StartGroup(const TableSummary& summary, uint32_t number) const;
 
   bool has_filter() const { return filter_.lines != 0; }
   enum class Match : uint8_t { kNo, kMaybe, kNotCached };

@@ -57,6 +57,7 @@ Status TableReader::Open(std::unique_ptr<File> file, uint64_t number, const File
                          std::shared_ptr<TableReader>* table) {
   auto opened = std::make_shared<TableReader>(Key{}, file->path(), number, id);
   opened->file_ = std::move(file);
+  opened->file_->AdviseRandom();
   opened->counters_ = counters ? std::move(counters) : std::make_shared<ReadCounters>();
   Status loaded = opened->Load(std::move(cache));
   VARVE_TRY(loaded.InFile(opened->path_));

@@ -13,6 +13,7 @@
 #include "core/entry/cursor.h"
 #include "core/entry/range_tombstones.h"
 #include "core/file/file.h"
+#include "core/table/demand.h"
 #include "core/table/format.h"
 #include "core/table/layout.h"
 #include "core/table/part_reader.h"
@@ -76,14 +77,17 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
     ReadTier tier = ReadTier::kMayBlock;
     bool reverse = false;
     bool fill_cache = true;  // a long scan only uses free room in the cache
-    // After two consecutive blocks the cursor reads ahead, in growing steps of at most this many
-    // bytes. 0: never.
+    // The cursor reads the blocks that it expects to need together, up to this many bytes, and has
+    // further ones under way. 0: it reads block by block.
     size_t readahead_bytes = 0;
-    uint64_t entries_wanted = 0;  // it reads no further ahead than for so many entries; 0: unknown
+    bool reads_all = false;                      // it will need every block
+    const ScanDemand* demand = &kUnknownDemand;  // must outlive the cursor
+    uint64_t run_entries = 0;                    // see ScanDemand::run_entries_max
   };
   std::unique_ptr<Cursor> NewCursor(const CursorOptions& options);
 
   const TableProperties& properties() const { return properties_; }
+  const File& file() const { return *file_; }
   const PartReader& parts() const { return parts_; }
   const RangeTombstones& range_tombstones() const { return range_tombstones_; }
   uint64_t number() const { return number_; }

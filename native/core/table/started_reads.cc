@@ -31,9 +31,10 @@ Status StartedReads::Read(const File& file, uint64_t offset, size_t size, bool m
   const Range range{&file, offset, size};
   const bool is_small = size <= kSmallBytesMax;
   if (may_wait) {
-    const bool is_alone = traffic_->queued.load(std::memory_order_relaxed) == 0;
+    const bool is_alone = traffic_ && traffic_->queued.load(std::memory_order_relaxed) == 0;
     if ((is_small && is_alone) ||
         std::find(started_.begin(), started_.end(), range) != started_.end()) {
+      if (traffic_ == nullptr) return file.ReadAt(offset, size, to, read);
       traffic_->waiting.fetch_add(1, std::memory_order_relaxed);
       Status status = file.ReadAt(offset, size, to, read);
       traffic_->waiting.fetch_sub(1, std::memory_order_relaxed);

@@ -25,11 +25,13 @@ class StartedReads {
  public:
   // A larger read always takes two attempts, between which the caller can wait for memory.
   static constexpr size_t kSmallBytesMax = 256 << 10;
+  // A seek in a table starts the reads of a summary, of an index part and of blocks, and then ends.
+  static constexpr int kSeekAttempts = 4;
 
   class Attempt {
    public:
-    // `traffic` may be null if no read of the attempt may wait.
-    Attempt(StartedReads* reads, ReadTraffic* traffic);
+    // Without `traffic`, every read that needs the disk is started first.
+    explicit Attempt(StartedReads* reads, ReadTraffic* traffic = nullptr);
     ~Attempt();
     Attempt(const Attempt&) = delete;
     Attempt& operator=(const Attempt&) = delete;

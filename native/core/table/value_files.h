@@ -12,8 +12,11 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <unordered_map>
 #include <vector>
 
+#include "core/file/read_ahead.h"
 #include "core/table/reader.h"
 
 namespace varve {
@@ -24,6 +27,22 @@ class ValueFiles {
     const TableReader* file = nullptr;  // nullptr: no file has the value
     uint32_t block = 0;
     IndexPins pins;  // with the part of the block
+  };
+  struct Reference {
+    std::string key;
+    Sequence sequence = 0;
+  };
+  // Reads ahead in each file for one reader that takes values in the order of their keys.
+  class Ahead {
+   public:
+    explicit Ahead(bool reverse = false) : reverse_(reverse) {}
+    // Is called before the value at `place` is read.
+    void Follow(const Place& place);
+    void Clear() { files_.clear(); }
+
+   private:
+    bool reverse_;
+    std::unordered_map<uint64_t, ReadAhead> files_;  // by their numbers
   };
 
   ValueFiles() = default;
@@ -36,7 +55,11 @@ class ValueFiles {
   // Reads the value of a reference that states `size` bytes. *pin keeps *value readable.
   // kCorruption: the value is missing or damaged.
   Status Read(Slice key, Sequence sequence, size_t size, ReadTier tier, CacheFill fill,
-              BlockPin* pin, Slice* value) const;
+              BlockPin* pin, Slice* value, Ahead* ahead = nullptr) const;
+  // Brings these values into the page cache, and waits for them. It reads their files' summaries
+  // together, then the index parts, then the values, neighbours in one request. It leaves errors to
+  // Read.
+  void Fetch(const std::vector<Reference>& references) const;
 
  private:
   std::vector<std::shared_ptr<TableReader>> files_;  // sorted by their first sequences

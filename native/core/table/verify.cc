@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/file/read_ahead.h"
 #include "core/table/entry.h"
 #include "core/table/reader.h"
 #include "core/util/coding.h"
@@ -80,6 +81,8 @@ class TableVerifier {
       batch_ = AllocateBlock(size, BlockLife::kShort);
       capacity_ = size;
     }
+    ahead_.Cover(*table_.file_, batch_offset_,
+                 std::min(batch_offset_ + ReadAhead::kDistanceMax, table_.layout_.data_end()));
     VARVE_TRY(table_.ReadRange(batch_offset_, size, ReadTier::kMayBlock, batch_.get()));
     Done(size);
     return Status::Ok();
@@ -195,6 +198,7 @@ class TableVerifier {
   const std::atomic<bool>* const cancelled_;
   std::atomic<uint64_t>* const bytes_done_;
   uint64_t batch_offset_ = 0;
+  ReadAhead ahead_;
   BlockMemory batch_;
   size_t capacity_ = 0;
   TableProperties seen_;
