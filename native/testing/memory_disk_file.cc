@@ -1,5 +1,6 @@
 // Open files and locks of a MemoryFileSystem.
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <utility>
 
@@ -53,6 +54,7 @@ class MemoryFile final : public File {
     const uint64_t end = node_->image.size();
     if (offset < end) impl_->page_cache.Hint({node_->number, offset, std::min(size, end - offset)});
   }
+  void AdviseRandom() override { is_random_ = true; }
   Status CheckName() const override;
 
  private:
@@ -67,6 +69,7 @@ class MemoryFile final : public File {
   const NodePointer node_;
   const uint64_t generation_;
   const bool writable_;
+  std::atomic<bool> is_random_{false};
   int sync_error_ = 0;
 };
 
@@ -84,6 +87,7 @@ Status MemoryFile::Read(uint64_t offset, size_t size, char* to, size_t* read) co
   *read = 0;
   Status status = Begin(kRead, "cannot read");
   if (!status.ok()) return status.At(path(), offset);
+  if (!is_random_) impl_->page_cache.CountReadAhead();
   if (offset < node_->image.size()) *read = node_->image.bytes().copy(to, size, offset);
   return Status::Ok();
 }

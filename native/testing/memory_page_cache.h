@@ -23,6 +23,7 @@ enum class ReadStarts : uint8_t {
 // What was asked of the device. Adjacent missing pages of one call are one request.
 struct DiskReads {
   uint64_t requests = 0, bytes = 0;
+  uint64_t with_read_ahead = 0;  // calls without AdviseRandom, for which a system might read more
 };
 
 class MemoryPageCache {
@@ -53,6 +54,7 @@ class MemoryPageCache {
     return is_ready;
   }
   uint64_t waits() const { return now_; }
+  void CountReadAhead() { reads_.with_read_ahead += 1; }
   DiskReads reads() const { return reads_; }
 
  private:

@@ -1,5 +1,8 @@
 // What scans and jobs ask of a disk whose page cache is empty: bytes, requests and successive waits.
+#include "core/file/reopenable.h"
 #include "core/read/scan.h"
+#include "core/util/hash.h"
+#include "encryption_support.h"
 #include "jobs_support.h"
 
 namespace varve::cold_scan_test {
@@ -247,6 +250,45 @@ TEST_F(ColdJob, JobsReadValueFilesInLargeRequests) {
         CostOf([&] { ASSERT_OK(RunCompaction(inlining, &bench_.progress, &bench_.result)); })}) {
     EXPECT_LE(cost.requests, FileBytes() / (80 * kKiB));
     EXPECT_LE(cost.waits, 50u);
+  }
+}
+
+TEST(ColdGet, ABlockIsOneRequestWithoutTheSystemsReadAheadAlsoAfterAReopen) {
+  for (const bool is_encrypted : {false, true}) {
+    JobBench bench(1);
+    TestSalts salts;
+    std::shared_ptr<FileSystem> fs(&bench.fs, [](FileSystem*) {});
+    if (is_encrypted) fs = Encrypted(&bench.fs, &salts);
+    const auto memtable = std::make_shared<Memtable>(1 << 20);
+    for (int i = 0; i < 500; ++i) {
+      ASSERT_OK(memtable->Add(i + 1u, Kind::kPut, Key(i), std::string(kValueBytes, 'v'), 0));
+    }
+    FlushJob job = bench.MakeFlush({memtable}, {});
+    job.fs = fs.get();
+    job.table = TableOptions();
+    ASSERT_OK(RunFlush(job, &bench.progress, &bench.result));
+    std::unique_ptr<File> file;
+    ASSERT_OK(fs->Open(job.output.path, OpenMode::kRead, &file));
+    std::shared_ptr<TableReader> table;
+    ASSERT_OK(
+        TableReader::Open(std::make_unique<ReopenableFile>(fs, std::move(file), OpenMode::kRead), 1,
+                          job.output.id, std::make_shared<BlockCache>(4 << 20), nullptr, &table));
+    const auto get = [&](int number) {
+      const std::string key = Key(number);
+      LookupResult result;
+      ASSERT_OK(table->Get({key, Hash64(key), kSequenceMax}, ReadTier::kMayBlock, &result));
+      EXPECT_EQ(result.value.size(), kValueBytes);
+    };
+    for (const int first : {0, 250}) {
+      get(first);
+      bench.fs.DropPageCache(ReadStarts::kHints);
+      const DiskReads before = bench.fs.reads();
+      get(first + 100);
+      EXPECT_EQ(bench.fs.reads().requests, before.requests + 1);
+      EXPECT_LE(bench.fs.reads().bytes, before.bytes + 12 * kKiB);
+      EXPECT_EQ(bench.fs.reads().with_read_ahead, before.with_read_ahead);
+      ASSERT_TRUE(DescriptorPool::Of(*fs)->Relieve());
+    }
   }
 }
 

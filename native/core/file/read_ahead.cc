@@ -16,9 +16,9 @@ void ReadAhead::Cover(const File& file, uint64_t start, uint64_t end) {
   const uint64_t near = reverse_ ? end : start;
   if (near < covered_start_ || near > covered_end_) covered_start_ = covered_end_ = near;
   const uint64_t covered = reverse_ ? end - covered_start_ : covered_end_ - start;
-  if (covered > (end - start) / 2) return;
+  if (covered + std::min((end - start + 1) / 2, kRequestBytes) > end - start) return;
   uint64_t size = end - start - covered;
-  if (size > kRequestBytes) {
+  if (size >= kRequestBytes) {
     // The last request is a whole one too, and the next begins at a page.
     const uint64_t edge = (reverse_ ? 0 - covered_start_ : covered_end_) % DirectWrite::kBlockBytes;
     size -= (size + edge) % kRequestBytes;

@@ -14,13 +14,13 @@ class ReadAhead {
  public:
   // Cloud disks count a request of up to this size as one operation.
   static constexpr uint64_t kRequestBytes = 256 << 10;
-  // A reader is never further behind than this.
+  // The largest distance that readers use.
   static constexpr uint64_t kDistanceMax = 4 * kRequestBytes;
 
   explicit ReadAhead(bool reverse = false) : reverse_(reverse) {}
 
-  // The reader will need [start, end) next. Starts the rest of this range once it is half of the
-  // whole, so that the requests are large.
+  // The reader will need [start, end) next. Starts the rest of this range once that is half of it
+  // or a whole request, so that the requests are large.
   void Cover(const File& file, uint64_t start, uint64_t end);
   // For a reader that does not know how far it will go, and needs [start, end) now. Covers twice
   // the bytes that it has passed without a jump, but at most `distance_max`.
