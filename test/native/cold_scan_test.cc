@@ -69,6 +69,10 @@ class ColdScan : public testing::TestWithParam<bool> {  // true: in reverse
     return {bench_.fs.waits() - waits, after.requests - before.requests,
             after.bytes - before.bytes};
   }
+  std::shared_ptr<const View> MakeView() const {
+    return std::make_shared<View>(std::make_shared<Memtable>(1 << 16),
+                                  std::vector<std::shared_ptr<Memtable>>(), levels_);
+  }
   ScanOptions From(int key, uint64_t limit) const {
     ScanOptions options;
     options.reverse = GetParam();
@@ -80,9 +84,7 @@ class ColdScan : public testing::TestWithParam<bool> {  // true: in reverse
   // Takes entries as an iterator does: first without waiting, and then in a job. The keys must
   // begin with `key` and have no gap.
   void Take(const ScanOptions& options, int key, size_t count) {
-    Scan scan(std::make_shared<View>(std::make_shared<Memtable>(1 << 16),
-                                     std::vector<std::shared_ptr<Memtable>>(), levels_),
-              options);
+    Scan scan(MakeView(), options);
     std::string keys(1 << 10, 0), values(8 << 10, 0);
     std::vector<uint32_t> sizes(64);
     ScanPage page{keys.data(), keys.size(), values.data(), values.size(), sizes.data()};
@@ -91,6 +93,7 @@ class ColdScan : public testing::TestWithParam<bool> {  // true: in reverse
       page.entries_max = std::min(count, sizes.size() / 2);
       if (scan.Fill(ReadTier::kNoWait, &page).IsWouldBlock() && page.entries == 0) {
         ++jobs_;
+        if (before_job_) before_job_();
         ASSERT_OK(scan.Fill(ReadTier::kMayBlock, &page));
       }
       for (size_t i = 0; i < page.entries; ++i, key += GetParam() ? -1 : 1) {
@@ -126,6 +129,7 @@ class ColdScan : public testing::TestWithParam<bool> {  // true: in reverse
   Sequence sequence_ = 0;
   uint64_t files_ = 0;
   int jobs_ = 0;
+  std::function<void()> before_job_;
 };
 using ColdJob = ColdScan;
 
@@ -211,6 +215,22 @@ TEST_P(ColdScan, TheLargeValuesOfARangeAreReadTogether) {
   EXPECT_EQ(jobs_, 1);
   EXPECT_LE(cost.requests, 4u + 4);
   EXPECT_LE(cost.bytes, 20 * kLargeBytes + 4 * 16 * kKiB);
+}
+
+TEST_P(ColdScan, OneJobFetchesAllValuesEvenIfTheFirstHasArrivedBeforeIt) {
+  MakeLargeValues();
+  CacheIndexes();
+  ScanCount count;
+  ASSERT_OK(Scan(MakeView(), From(1300, 40)).Count(ReadTier::kMayBlock, 40, &count));
+  // A wait for other bytes lets the started reads end.
+  uint64_t offset = 0;
+  before_job_ = [&] {
+    char byte;
+    size_t read;
+    ASSERT_OK(levels_[1][0]->file().ReadAt(offset += 8 * kKiB, 1, &byte, &read));
+  };
+  CostOfRange(1300, 20, 20, ReadStarts::kHintsAndNoWait);
+  EXPECT_EQ(jobs_, 1);
 }
 
 TEST_P(ColdScan, ALongScanReadsAheadInEachValueFile) {

@@ -33,6 +33,7 @@ void ReadAhead::Cover(const File& file, uint64_t start, uint64_t end) {
 }
 
 void ReadAhead::Follow(const File& file, uint64_t start, uint64_t end, uint64_t distance_max) {
+  if (place_ == (reverse_ ? start : end)) return;  // the reader tries the same range again
   // A step against the direction wraps around, and so counts as a jump.
   const uint64_t skipped = reverse_ ? place_ - end : start - place_;
   passed_bytes_ = skipped <= kSkippedBytesMax ? passed_bytes_ + skipped + (end - start) : 0;

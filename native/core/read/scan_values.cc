@@ -56,8 +56,12 @@ Status ScanValues::Read(const ScanWalk& walk, size_t size, ReadTier tier, BlockP
                       is_long ? &ahead_ : nullptr);
   };
   const bool may_fetch = tier == ReadTier::kMayBlock && fetched_ == 0;
-  Status status = read(may_fetch ? ReadTier::kNoWait : tier);
-  if (may_fetch && status.IsWouldBlock()) {
+  // The read that an earlier miss has started may be over, but those of the next values are not.
+  Status status =
+      may_fetch && has_missed_ ? Status::WouldBlock() : read(may_fetch ? ReadTier::kNoWait : tier);
+  has_missed_ = has_missed_ || (fetched_ == 0 && status.IsWouldBlock());
+  if (may_fetch && has_missed_) {
+    has_missed_ = false;
     is_cold_ = true;
     const std::vector<ValueFiles::Reference> references = NextReferences(walk);
     if (references.size() > 1) files.Fetch(references);

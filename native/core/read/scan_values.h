@@ -22,8 +22,9 @@ class ScanValues {
 
  private:
   uint64_t read_ = 0;
-  size_t fetched_ = 0;    // how many of the next values the page cache should have
-  bool is_cold_ = false;  // a value has needed the disk
+  size_t fetched_ = 0;       // how many of the next values the page cache should have
+  bool is_cold_ = false;     // a value has needed the disk
+  bool has_missed_ = false;  // one has needed it since the last were fetched
   ValueFiles::Ahead ahead_;
 };
 
