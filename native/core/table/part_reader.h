@@ -82,6 +82,9 @@ class PartReader {
     if (pins->summary || pins->summary.Find(&summary_)) return Status::Ok();
     return LoadSummary(tier, fill, pins);
   }
+  // For a sequential reader: starts the read of the kGroupParts index parts that include this one.
+  static constexpr uint32_t kGroupParts = 32;
+  void StartGroup(const TableSummary& summary, uint32_t number) const;
 
   // False until the table is loaded.
   bool has_filter() const { return has_filter_.load(std::memory_order_acquire); }

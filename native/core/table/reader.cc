@@ -46,7 +46,9 @@ TableReader::TableReader(Key, std::unique_ptr<File> file, uint64_t number, const
       seed_(id),
       file_(std::move(file)),
       cache_(std::move(cache)),
-      counters_(counters ? std::move(counters) : std::make_shared<ReadCounters>()) {}
+      counters_(counters ? std::move(counters) : std::make_shared<ReadCounters>()) {
+  file_->AdviseRandom();
+}
 
 TableReader::~TableReader() {
   if (preloader_) preloader_->Remove(this);
