@@ -22,7 +22,7 @@ struct OpenTableWork {
   uint64_t pooling = kStaysOpen;
   std::shared_ptr<TableReader> reader;
 
-  Status Run(JobProgress*) {
+  Status Run(JobProgress* progress) {
     std::unique_ptr<File> file;
     VARVE_TRY(engine->fs()->Open(path, OpenMode::kRead, &file));
     if (pooling != kStaysOpen) {
@@ -33,6 +33,8 @@ struct OpenTableWork {
     VARVE_TRY(TableReader::Open(std::move(file), number, id, engine->cache(), engine->counters(),
                                 &reader));
     reader->set_preloader(engine->preloader());
+    // Once there were gets, a table that a job opens is a new one, which the next gets need.
+    if (progress != nullptr && engine->counters()->filter_checks > 0) reader->parts().Warm();
     return Status::Ok();
   }
   napi_value Result(Environment* environment) {

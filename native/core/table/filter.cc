@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "core/util/coding.h"
 
@@ -49,13 +50,17 @@ FilterBuilder::FilterBuilder(double bits_per_key)
 
 void FilterBuilder::Add(uint64_t hash) {
   if (bits_per_key_ == 0 || (!hashes_.empty() && hashes_.back() == hash)) return;
+  if (hashes_.size() == kChunkHashes) {
+    full_.push_back(std::exchange(hashes_, {}));
+    hashes_.reserve(kChunkHashes);
+  }
   hashes_.push_back(hash);
 }
 
 std::string FilterBuilder::Finish() {
   std::string section;
   if (hashes_.empty()) return section;
-  const double bits = std::ceil(static_cast<double>(hashes_.size()) * bits_per_key_);
+  const double bits = std::ceil(static_cast<double>(keys()) * bits_per_key_);
   const double lines_wanted =
       std::min(std::ceil(bits / (Filter::kLineBytes * 8)), double{UINT32_MAX});
   const auto lines = static_cast<uint32_t>(lines_wanted);
@@ -64,32 +69,39 @@ std::string FilterBuilder::Finish() {
   PutFixed32(&section, probes);
   section.resize(Filter::kHeaderBytes + size_t{lines} * Filter::kLineBytes);
   char* const first = section.data() + Filter::kHeaderBytes;
-  for (size_t i = 0; i < hashes_.size(); ++i) {
-    if (i + kAhead < hashes_.size()) {
-      __builtin_prefetch(first + LineOffset(hashes_[i + kAhead], lines), 1);
+  full_.push_back(std::exchange(hashes_, {}));
+  for (const std::vector<uint64_t>& chunk : std::exchange(full_, {})) {
+    for (size_t i = 0; i < chunk.size(); ++i) {
+      if (i + kAhead < chunk.size()) {
+        __builtin_prefetch(first + LineOffset(chunk[i + kAhead], lines), 1);
+      }
+      SetBits(first + LineOffset(chunk[i], lines), chunk[i], probes);
     }
-    SetBits(first + LineOffset(hashes_[i], lines), hashes_[i], probes);
   }
-  hashes_.clear();
   return section;
+}
+
+Status Filter::ParseHeader(Slice start, uint64_t section_bytes, uint32_t* probes) {
+  uint32_t lines;
+  if (!GetFixed32(&start, &lines) || !GetFixed32(&start, probes)) {
+    return Status::Corruption("the filter is cut short");
+  }
+  if (lines == 0 || kHeaderBytes + uint64_t{lines} * kLineBytes != section_bytes) {
+    return Status::Corruption("the filter's size does not match its header");
+  }
+  if (*probes == 0 || *probes > kProbesMax) {
+    return Status::Corruption("the filter's number of probes is impossible");
+  }
+  return Status::Ok();
 }
 
 Status Filter::Parse(Slice section, Filter* filter) {
   *filter = Filter();
   if (section.empty()) return Status::Ok();
-  uint32_t lines, probes;
-  Slice rest = section;
-  if (!GetFixed32(&rest, &lines) || !GetFixed32(&rest, &probes)) {
-    return Status::Corruption("the filter is cut short");
-  }
-  if (lines == 0 || uint64_t{lines} * kLineBytes != rest.size()) {
-    return Status::Corruption("the filter's size does not match its header");
-  }
-  if (probes == 0 || probes > kProbesMax) {
-    return Status::Corruption("the filter's number of probes is impossible");
-  }
-  filter->lines_ = rest.data();
-  filter->line_count_ = lines;
+  uint32_t probes;
+  VARVE_TRY(ParseHeader(section, section.size(), &probes));
+  filter->lines_ = section.data() + kHeaderBytes;
+  filter->line_count_ = DecodeFixed32(section.data());
   filter->probes_ = probes;
   return Status::Ok();
 }

@@ -18,13 +18,17 @@ class FilterBuilder {
   explicit FilterBuilder(double bits_per_key);
   // Consecutive equal hashes count once: they are versions of one key.
   void Add(uint64_t hash);
-  size_t keys() const { return hashes_.size(); }
+  size_t keys() const { return full_.size() * kChunkHashes + hashes_.size(); }
   // The bytes of the section; empty if there are no keys or bits_per_key is 0.
   std::string Finish();
 
  private:
+  // A single array would need twice its size while it grows.
+  static constexpr size_t kChunkHashes = 8192;
+
   double bits_per_key_;
-  std::vector<uint64_t> hashes_;
+  std::vector<std::vector<uint64_t>> full_;
+  std::vector<uint64_t> hashes_;  // the last chunk
 };
 
 // Reads a section, whose bytes must outlive it. An empty section matches every key.
@@ -42,6 +46,8 @@ class Filter {
 
   Filter() = default;
   static Status Parse(Slice section, Filter* filter);
+  // Checks the first bytes of a section that is not empty.
+  static Status ParseHeader(Slice start, uint64_t section_bytes, uint32_t* probes);
   bool MayContain(uint64_t hash) const;
   uint32_t probes() const { return probes_; }
 

@@ -94,6 +94,8 @@ inline Status PartReader::PinPart(uint32_t number, ReadTier tier, CacheFill fill
 }
 
 Status PartReader::LoadSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const {
+  // Otherwise each long scan would read the whole index again while the cache is full.
+  if (summary_at_ < 0 && fill == CacheFill::kIfRoom) fill = CacheFill::kAlways;
   // Concurrent readers share one load, unless it would not be cached.
   std::unique_lock lock(summary_mutex_, std::defer_lock);
   if (tier == ReadTier::kMayBlock && fill == CacheFill::kAlways) {
@@ -124,55 +126,78 @@ Status PartReader::LoadPart(uint32_t number, ReadTier tier, CacheFill fill, Inde
 Status PartReader::LoadAndMatch(uint64_t hash, ReadTier tier, bool* may_contain) const {
   const uint32_t line = Filter::LineOf(hash, filter_.lines);
   const uint32_t number = line >> filter_.shift;
-  const FileRange range = filter_.RangeOf(number);
-  VARVE_TRY(Allow(range.size, tier));
+  VARVE_TRY(Allow(filter_.RangeOf(number).size, tier));
   IndexPins pins;
   VARVE_TRY(PinSummary(tier, CacheFill::kAlways, &pins));
-  std::unique_ptr<FilterPart> part = FilterPart::New(range.size);
-  VARVE_TRY(Read(range, tier, part->lines()));
-  if (PartChecksum(*table_.seed, range.offset, Slice(part->lines(), range.size)) !=
-      pins.summary->filter_checksum(number)) {
-    return BadPartChecksum("filter").At(table_.file->path(), range.offset);
-  }
-  probes_.store(pins.summary->probes(), std::memory_order_relaxed);
+  PartPin<FilterPart> part;
+  VARVE_TRY(LoadFilterPart(*pins.summary, number, tier, CacheFill::kAlways, &part));
   *may_contain = Matches(*part, line, hash);
-  PartPin<FilterPart> pin;
-  OfferPart(table_.cache, &filter_slots_[number], nullptr, CacheFill::kAlways, &part, &pin);
   return Status::Ok();
 }
 
-Status PartReader::ReadWhole(ReadTier tier, LoadedSections* whole) const {
-  whole->index_section = section(index_at_);
-  if (filter_at_ >= 0) whole->filter_section = section(filter_at_);
-  VARVE_TRY(Allow(whole->index_section.size + whole->filter_section.size, tier));
-  VARVE_TRY(ReadSection(index_at_, tier, &whole->index_memory));
-  whole->index_bytes = whole->index_memory.bytes(whole->index_section.size);
-  if (filter_at_ >= 0) {
-    VARVE_TRY(ReadSection(filter_at_, tier, &whole->filter_memory));
-    whole->filter_bytes = whole->filter_memory.bytes(whole->filter_section.size);
+Status PartReader::LoadFilterPart(const TableSummary& summary, uint32_t number, ReadTier tier,
+                                  CacheFill fill, PartPin<FilterPart>* pin) const {
+  const FileRange range = filter_.RangeOf(number);
+  std::unique_ptr<FilterPart> part = FilterPart::New(range.size);
+  VARVE_TRY(Read(range, tier, part->lines()));
+  if (PartChecksum(*table_.seed, range.offset, Slice(part->lines(), range.size)) !=
+      summary.filter_checksum(number)) {
+    return BadPartChecksum("filter").At(table_.file->path(), range.offset);
   }
-  return whole->Parse(table_.layout->data_end())
-      .At(table_.file->path(), whole->index_section.offset);
+  probes_.store(summary.probes(), std::memory_order_relaxed);
+  OfferPart(table_.cache, &filter_slots_[number], nullptr, fill, &part, pin);
+  if (part) *pin = PartPin(std::move(part));
+  return Status::Ok();
+}
+
+// A table without stored parts has only one, or is not new.
+void PartReader::Warm() const {
+  constexpr ReadTier kTier = ReadTier::kMayBlock;
+  constexpr CacheFill kFill = CacheFill::kIfRoom;
+  IndexPins pins;
+  if (summary_at_ < 0 || !PinSummary(kTier, kFill, &pins).ok() || !pins.summary.is_cached()) return;
+  for (uint32_t number = 0; number < filter_.parts(); ++number) {
+    PartPin<FilterPart> part;
+    if (!LoadFilterPart(*pins.summary, number, kTier, kFill, &part).ok() || !part.is_cached()) {
+      return;
+    }
+  }
+  for (uint32_t number = 0; number < pins.summary->parts(); ++number) {
+    if (!PinPart(number, kTier, kFill, &pins).ok() || !pins.part.is_cached()) return;
+  }
+}
+
+Status PartReader::ParseSummary(Slice bytes, int from, BlockLife life,
+                                std::unique_ptr<TableSummary>* summary) const {
+  return TableSummary::Parse(bytes, blocks_, table_.layout->data_end(), filter_.parts(), life,
+                             summary)
+      .At(table_.file->path(), section(from).offset);
+}
+
+SummarySource PartReader::SourceFor(ReadTier tier) const {
+  const auto read = [this, tier](FileRange range, char* to) { return Read(range, tier, to); };
+  return {table_.seed, table_.layout, &table_.file->path(), index_at_, filter_at_, read};
+}
+
+Status PartReader::VerifySection(int number) const {
+  return VerifyStreamed(SourceFor(ReadTier::kMayBlock), number);
+}
+
+Status PartReader::ReadPlainSummary(ReadTier tier, BlockLife life,
+                                    std::unique_ptr<TableSummary>* summary) const {
+  VARVE_TRY(Allow(section(index_at_).size + (filter_at_ < 0 ? 0 : section(filter_at_).size), tier));
+  std::string derived;
+  VARVE_TRY(DeriveSummary(SourceFor(tier), &derived));
+  return ParseSummary(derived, index_at_, life, summary);
 }
 
 Status PartReader::ReadSummary(ReadTier tier, BlockLife life,
                                std::unique_ptr<TableSummary>* summary) const {
-  const auto parse = [&](Slice bytes, int from) {
-    return Status(TableSummary::Parse(bytes, blocks_, table_.layout->data_end(), filter_.parts(),
-                                      life, summary)
-                      .At(table_.file->path(), section(from).offset));
-  };
-  if (summary_at_ < 0) {
-    LoadedSections whole;
-    VARVE_TRY(ReadWhole(tier, &whole));
-    std::string derived;
-    VARVE_TRY(EncodeSummary(whole, *table_.seed, 0, nullptr, &derived));
-    return parse(derived, index_at_);
-  }
+  if (summary_at_ < 0) return ReadPlainSummary(tier, life, summary);
   AlignedBytes bytes;
   VARVE_TRY(Allow(section(summary_at_).size, tier));
   VARVE_TRY(ReadSection(summary_at_, tier, &bytes));
-  VARVE_TRY(parse(bytes.bytes(section(summary_at_).size), summary_at_));
+  VARVE_TRY(ParseSummary(bytes.bytes(section(summary_at_).size), summary_at_, life, summary));
   if ((*summary)->offset((*summary)->parts()) == section(parts_at_).size) return Status::Ok();
   return Status::Corruption("the table's summary does not fit its parts")
       .At(table_.file->path(), section(summary_at_).offset);
@@ -217,35 +242,48 @@ Status PartReader::ReadPlainPart(const IndexPart::Source& source, ReadTier tier,
   return IndexPart::DecodePlain(source, bytes, part);
 }
 
-Status PartReader::Verify(const WholeSections& whole) const {
-  if (summary_at_ < 0) return Status::Ok();
-  const auto differs = [this] {
-    return Status(Status::Corruption("the table's parts do not match its index and filter")
-                      .At(table_.file->path(), section(parts_at_).offset));
-  };
-  std::unique_ptr<TableSummary> summary;
-  VARVE_TRY(ReadSummary(ReadTier::kMayBlock, BlockLife::kShort, &summary));
-  const TableIndex& index = whole.index;
-  if (index.blocks() != blocks_ || summary->probes() != whole.filter.probes()) return differs();
-  for (uint32_t number = 0; number < summary->parts(); ++number) {
-    std::unique_ptr<IndexPart> part;
-    VARVE_TRY(ReadPart({summary.get(), number, BlockLife::kShort}, ReadTier::kMayBlock, &part));
-    for (uint32_t block = part->first(); block < part->end(); ++block) {
-      if (part->block_offset(block) != index.block_offset(block) ||
-          part->separator_key(block) != index.separator_key(block) ||
-          part->separator_trailer(block) != index.separator_trailer(block)) {
-        return differs();
+Status PartReader::Verify(const std::function<Status(const IndexPart&)>& visit) const {
+  constexpr ReadTier kTier = ReadTier::kMayBlock;
+  std::unique_ptr<TableSummary> plain, stored;
+  VARVE_TRY(ReadPlainSummary(kTier, BlockLife::kShort, &plain));
+  if (summary_at_ >= 0) {
+    VARVE_TRY(ReadSummary(kTier, BlockLife::kShort, &stored));
+    if (stored->probes() != plain->probes()) return StoredPartsDiffer();
+    for (uint32_t number = 0; number < filter_.parts(); ++number) {
+      if (stored->filter_checksum(number) != plain->filter_checksum(number)) {
+        return StoredPartsDiffer();
       }
     }
   }
-  for (uint32_t number = 0; number < filter_.parts(); ++number) {
-    const auto [offset, size] = filter_.RangeOf(number);
-    const Slice lines = whole.filter_bytes.substr(offset - whole.filter_section.offset, size);
-    if (PartChecksum(*table_.seed, offset, lines) != summary->filter_checksum(number)) {
-      return differs();
+  std::unique_ptr<IndexPart> part, stored_part;
+  for (uint32_t number = 0; number < plain->parts(); ++number) {
+    VARVE_TRY(ReadPlainPart({plain.get(), number, BlockLife::kShort}, kTier, &part)
+                  .At(table_.file->path(), section(index_at_).offset));
+    if (stored) VARVE_TRY(CompareStored(*part, *stored, &stored_part));
+    VARVE_TRY(visit(*part));
+  }
+  return Status::Ok();
+}
+
+Status PartReader::CompareStored(const IndexPart& plain, const TableSummary& stored,
+                                 std::unique_ptr<IndexPart>* part) const {
+  for (uint32_t block = plain.first(); block < plain.end(); ++block) {
+    if (!*part || !(*part)->Has(block)) {
+      VARVE_TRY(
+          ReadPart({&stored, stored.PartOf(block), BlockLife::kShort}, ReadTier::kMayBlock, part));
+    }
+    if ((*part)->block_offset(block) != plain.block_offset(block) ||
+        (*part)->separator_key(block) != plain.separator_key(block) ||
+        (*part)->separator_trailer(block) != plain.separator_trailer(block)) {
+      return StoredPartsDiffer();
     }
   }
   return Status::Ok();
+}
+
+Status PartReader::StoredPartsDiffer() const {
+  return Status::Corruption("the table's parts do not match its index and filter")
+      .At(table_.file->path(), section(parts_at_).offset);
 }
 
 Status PartReader::ReadSection(int number, ReadTier tier, AlignedBytes* bytes) const {

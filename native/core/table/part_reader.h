@@ -5,12 +5,14 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 
 #include "core/block/cache.h"
 #include "core/entry/cursor.h"
 #include "core/file/file.h"
+#include "core/table/derived_summary.h"
 #include "core/table/parts.h"
 #include "core/util/prefetch.h"
 
@@ -26,11 +28,6 @@ struct IndexPins {
 
   PartPin<TableSummary> summary;
   PartPin<IndexPart> part;
-};
-
-// WholeSections with their memory.
-struct LoadedSections : WholeSections {
-  AlignedBytes index_memory, filter_memory;
 };
 
 class PartReader {
@@ -98,12 +95,16 @@ class PartReader {
                     filter_.OffsetOf(line));
   }
 
-  // Reads, verifies and parses the sections "index" and "filter".
-  Status ReadWhole(ReadTier tier, LoadedSections* whole) const;
-  // Checks that the stored parts, as they are on disk, say the same as `whole`.
-  Status Verify(const WholeSections& whole) const;
+  // Caches the parts of a new table as far as there is free room. It gives up on an error.
+  void Warm() const;
+  // Verifies the sections "index" and "filter", and that the stored parts say the same. It takes
+  // nothing from the cache, and passes each part of the index to `visit`.
+  Status Verify(const std::function<Status(const IndexPart&)>& visit) const;
+  // Verifies the checksum of any section, without holding it whole.
+  Status VerifySection(int number) const;
 
  private:
+  SummarySource SourceFor(ReadTier tier) const;
   const TableSection& section(int number) const {
     return table_.layout->sections[static_cast<size_t>(number)];
   }
@@ -115,7 +116,17 @@ class PartReader {
   Status PinPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const;
   Status LoadSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const;
   Status LoadPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const;
+  Status LoadFilterPart(const TableSummary& summary, uint32_t number, ReadTier tier, CacheFill fill,
+                        PartPin<FilterPart>* pin) const;
   Status ReadSummary(ReadTier tier, BlockLife life, std::unique_ptr<TableSummary>* summary) const;
+  Status ReadPlainSummary(ReadTier tier, BlockLife life,
+                          std::unique_ptr<TableSummary>* summary) const;
+  Status ParseSummary(Slice bytes, int from, BlockLife life,
+                      std::unique_ptr<TableSummary>* summary) const;
+  // Compares the blocks of `plain` with those of the stored parts. *part is the last one read.
+  Status CompareStored(const IndexPart& plain, const TableSummary& stored,
+                       std::unique_ptr<IndexPart>* part) const;
+  Status StoredPartsDiffer() const;
   Status ReadPart(const IndexPart::Source& source, ReadTier tier,
                   std::unique_ptr<IndexPart>* part) const;
   Status ReadPlainPart(const IndexPart::Source& source, ReadTier tier,

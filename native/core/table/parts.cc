@@ -25,10 +25,9 @@ Status MalformedPart() { return Status::Corruption("a part of the table's index 
 uint32_t PartEnd(const TableIndex& index, uint32_t first) {
   uint32_t end = first + 1;
   size_t key_bytes = index.separator_key(first).size();
-  for (; end < index.blocks() && end - first < kPartBlocksMax; ++end) {
-    if (key_bytes >= kPartKeyBytes && end - first >= kPartBlocksMin) break;
-    // In the summary's index a part stands for one block, whose size has 32 bits.
-    if (index.block_offset(end + 1) - index.block_offset(first) > UINT32_MAX) break;
+  for (; end < index.blocks(); ++end) {
+    const uint64_t data_bytes = index.block_offset(end + 1) - index.block_offset(first);
+    if (IsPartFull(end - first, key_bytes, data_bytes)) break;
     key_bytes += index.separator_key(end).size();
   }
   return end;
@@ -65,28 +64,12 @@ std::array<FileRange, 3> RangesOf(const TableSection& index, PlainSpan all, Plai
            {separators + part.separators_start, part.separators_end - part.separators_start}}};
 }
 
-uint32_t PlainChecksum(const WholeSections& whole, const crc32c::Seed& seed, uint32_t first,
-                       uint32_t end) {
-  const auto span = [&index = whole.index](uint32_t from, uint32_t to) {
-    return PlainSpan{from, to, index.separator_offset(from), index.separator_offset(to)};
-  };
-  const auto ranges =
-      RangesOf(whole.index_section, span(0, whole.index.blocks()), span(first, end));
-  uint32_t checksum = PartChecksum(seed, ranges[0].offset, Slice());
-  for (const FileRange& range : ranges) {
-    const char* const bytes =
-        whole.index_bytes.data() + (range.offset - whole.index_section.offset);
-    checksum = crc32c::Extend(checksum, bytes, range.size);
-  }
-  return checksum;
-}
-
-void PutFilterChecksums(const WholeSections& whole, const crc32c::Seed& seed, std::string* to) {
+void PutFilterChecksums(const WholeSections& whole, const crc32c::Seed& seed, SummaryBuilder* to) {
   const FilterShape shape(whole.filter_section);
   for (uint32_t part = 0; part < shape.parts(); ++part) {
     const auto [offset, size] = shape.RangeOf(part);
     const Slice lines = whole.filter_bytes.substr(offset - whole.filter_section.offset, size);
-    PutFixed32(to, PartChecksum(seed, offset, lines));
+    to->AddFilterPart(PartChecksum(seed, offset, lines));
   }
 }
 
@@ -126,6 +109,40 @@ Status WholeSections::Parse(uint64_t data_end) {
   return Filter::Parse(filter_bytes, &filter);
 }
 
+bool IsPartFull(uint32_t blocks, size_t key_bytes, uint64_t data_bytes) {
+  // In the summary's index a part stands for one block, whose size has 32 bits.
+  return blocks == kPartBlocksMax || (key_bytes >= kPartKeyBytes && blocks >= kPartBlocksMin) ||
+         data_bytes > UINT32_MAX;
+}
+
+SummaryBuilder::SummaryBuilder() : bytes_(kSummaryHeaderBytes, '\0') {}
+
+void SummaryBuilder::AddPlace(PartPlace place) {
+  PutFixed64(&bytes_, place.offset);
+  PutFixed32(&bytes_, place.first_block);
+  PutFixed32(&bytes_, place.checksum);
+}
+
+void SummaryBuilder::AddPart(PartPlace place, uint64_t block_offset, Slice key, uint64_t trailer) {
+  AddPlace(place);
+  index_.Add(block_offset, key, trailer);
+  ++parts_;
+}
+
+void SummaryBuilder::EndParts(uint64_t offset, uint32_t blocks) { AddPlace({offset, blocks, 0}); }
+
+void SummaryBuilder::AddFilterPart(uint32_t checksum) { PutFixed32(&bytes_, checksum); }
+
+Status SummaryBuilder::Finish(uint32_t probes, uint64_t data_end, std::string* summary) {
+  EncodeFixed32(bytes_.data(), parts_);
+  EncodeFixed32(bytes_.data() + 4, probes);
+  bytes_.resize(ToWords(bytes_.size()));
+  std::string section;
+  VARVE_TRY(index_.Finish(data_end, &section));
+  *summary = std::move(bytes_.append(section));
+  return Status::Ok();
+}
+
 bool HasSeveralParts(const TableIndex& index) {
   return index.blocks() > 0 && PartEnd(index, 0) < index.blocks();
 }
@@ -133,36 +150,18 @@ bool HasSeveralParts(const TableIndex& index) {
 Status EncodeSummary(const WholeSections& whole, const crc32c::Seed& seed, uint64_t parts_offset,
                      std::string* parts, std::string* summary) {
   const TableIndex& index = whole.index;
-  TableIndexBuilder top;
-  summary->assign(kSummaryHeaderBytes, '\0');
-  const auto begin_place = [&](uint32_t block) {
-    PutFixed64(summary, parts != nullptr ? parts->size() : index.separator_offset(block));
-    PutFixed32(summary, block);
-  };
-  uint32_t count = 0;
-  for (uint32_t first = 0, end = 0; first < index.blocks(); first = end, ++count) {
+  SummaryBuilder builder;
+  for (uint32_t first = 0, end = 0; first < index.blocks(); first = end) {
     end = PartEnd(index, first);
-    top.Add(index.block_offset(first), index.separator_key(end - 1),
-            index.separator_trailer(end - 1));
-    begin_place(first);
-    if (parts == nullptr) {
-      PutFixed32(summary, PlainChecksum(whole, seed, first, end));
-      continue;
-    }
     const size_t start = parts->size();
     EncodePart(index, first, end, parts);
-    PutFixed32(summary, PartChecksum(seed, parts_offset + start, Slice(*parts).substr(start)));
+    const uint32_t checksum = PartChecksum(seed, parts_offset + start, Slice(*parts).substr(start));
+    builder.AddPart({start, first, checksum}, index.block_offset(first),
+                    index.separator_key(end - 1), index.separator_trailer(end - 1));
   }
-  begin_place(index.blocks());
-  PutFixed32(summary, 0);
-  EncodeFixed32(summary->data(), count);
-  EncodeFixed32(summary->data() + 4, whole.filter.probes());
-  PutFilterChecksums(whole, seed, summary);
-  summary->resize(ToWords(summary->size()));
-  std::string section;
-  VARVE_TRY(top.Finish(index.block_offset(index.blocks()), &section));
-  summary->append(section);
-  return Status::Ok();
+  builder.EndParts(parts->size(), index.blocks());
+  PutFilterChecksums(whole, seed, &builder);
+  return builder.Finish(whole.filter.probes(), index.block_offset(index.blocks()), summary);
 }
 
 Status TableSummary::Parse(Slice bytes, uint32_t blocks, uint64_t data_end, uint32_t filter_parts,

@@ -15,8 +15,9 @@
 // parts, that number of lines is doubled as often as necessary. The checksum of a part has the kind
 // kPart and the part's offset in the file.
 //
-// For a table without these sections, the same summary is derived in memory. Its offsets then count
-// from the first separator of the section "index", and a checksum covers the part's PlainRanges.
+// For a table without these sections, the same summary is derived (table/derived_summary.h). Its
+// offsets then count from the first separator of the section "index", and a checksum covers the
+// part's PlainRanges.
 //
 // Thread safety: a part never changes after it was made; any thread may use it.
 #pragma once
@@ -60,16 +61,42 @@ uint32_t PartChecksum(const crc32c::Seed& seed, uint64_t offset, Slice bytes);
 struct WholeSections {
   Status Parse(uint64_t data_end);
 
-  TableSection index_section, filter_section;  // without a filter, its size is 0
-  Slice index_bytes, filter_bytes;             // index_bytes is aligned to 8 bytes
+  TableSection filter_section;      // without a filter, its size is 0
+  Slice index_bytes, filter_bytes;  // index_bytes is aligned to 8 bytes
   TableIndex index;
   Filter filter;
 };
 
+// Whether a part with so many blocks and bytes of keys ends before the next block. `data_bytes`: the
+// size of its blocks and of that one.
+bool IsPartFull(uint32_t blocks, size_t key_bytes, uint64_t data_bytes);
+
+struct PartPlace {
+  uint64_t offset;
+  uint32_t first_block, checksum;
+};
+
+// Encodes a summary. The calls come in the order of the methods.
+class SummaryBuilder {
+ public:
+  SummaryBuilder();
+  // With the offset of the part's first block, and its last separator.
+  void AddPart(PartPlace place, uint64_t block_offset, Slice key, uint64_t trailer);
+  void EndParts(uint64_t offset, uint32_t blocks);
+  void AddFilterPart(uint32_t checksum);
+  Status Finish(uint32_t probes, uint64_t data_end, std::string* summary);
+
+ private:
+  void AddPlace(PartPlace place);
+
+  std::string bytes_;
+  TableIndexBuilder index_;
+  uint32_t parts_ = 0;
+};
+
 // Whether the index has several parts. Only then does a table store "parts" and "summary".
 bool HasSeveralParts(const TableIndex& index);
-// Sets *parts to the section "parts", which is to be written at `parts_offset`. If `parts` is null,
-// the summary refers to the section "index" instead.
+// Sets *parts to the section "parts", which is to be written at `parts_offset`.
 Status EncodeSummary(const WholeSections& whole, const crc32c::Seed& seed, uint64_t parts_offset,
                      std::string* parts, std::string* summary);
 
@@ -100,10 +127,7 @@ class TableSummary final : public CachedPart {
   PartSlot* slot(uint32_t part) const { return slots_.get() + part; }
 
  private:
-  struct Place {
-    uint64_t offset;
-    uint32_t first_block, checksum;
-  };
+  using Place = PartPlace;
 
   TableIndex index_;
   const Place* places_ = nullptr;

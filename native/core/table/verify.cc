@@ -18,13 +18,7 @@ class TableVerifier {
   Status Run() {
     VARVE_TRY(CheckOuter());
     VARVE_TRY(CheckSections());
-    for (uint32_t first = 0; first < index_.blocks();) {
-      uint32_t end = first;
-      VARVE_TRY(ReadBatch(first, &end));
-      for (; first < end; ++first) {
-        VARVE_TRY(CheckBlock(first).At(table_.path_, index_.block_offset(first)));
-      }
-    }
+    VARVE_TRY(table_.parts_.Verify([this](const IndexPart& part) { return CheckPart(part); }));
     CountRanges();
     return CheckProperties().InFile(table_.path_);
   }
@@ -51,31 +45,45 @@ class TableVerifier {
     return Status::Ok();
   }
 
-  // Nothing is taken from the cache.
+  // Only the filter stays in memory. PartReader::Verify checks the index, part by part.
   Status CheckSections() {
-    if (IsCancelled()) return Status::Aborted();
-    VARVE_TRY(table_.parts_.ReadWhole(ReadTier::kMayBlock, &whole_));
     for (size_t i = 0; i < table_.layout_.sections.size(); ++i) {
       if (IsCancelled()) return Status::Aborted();
       const TableSection& section = table_.layout_.sections[i];
-      if (section.name != "index" && section.name != "filter") {
-        AlignedBytes bytes;
+      if (section.name == "filter") {
         VARVE_TRY(ReadTableSection(*table_.file_, table_.seed_, table_.layout_, static_cast<int>(i),
-                                   &bytes));
+                                   &filter_bytes_));
+        VARVE_TRY(Filter::Parse(filter_bytes_.bytes(section.size), &filter_)
+                      .At(table_.path_, section.offset));
+      } else if (section.name != "index") {
+        VARVE_TRY(table_.parts_.VerifySection(static_cast<int>(i)));
       }
       Done(section.size + kTableChecksumBytes);
     }
-    return table_.parts_.Verify(whole_);
+    return Status::Ok();
   }
 
-  Status ReadBatch(uint32_t first, uint32_t* end) {
+  Status CheckPart(const IndexPart& index) {
+    for (uint32_t first = index.first(); first < index.end();) {
+      uint32_t end = first;
+      VARVE_TRY(ReadBatch(index, first, &end));
+      for (; first < end; ++first) {
+        VARVE_TRY(CheckBlock(index, first).At(table_.path_, index.block_offset(first)));
+        separator_key_.assign(index.separator_key(first));
+        separator_trailer_ = index.separator_trailer(first);
+      }
+    }
+    return Status::Ok();
+  }
+
+  Status ReadBatch(const IndexPart& index, uint32_t first, uint32_t* end) {
     if (IsCancelled()) return Status::Aborted();
-    batch_offset_ = index_.block_offset(first);
+    batch_offset_ = index.block_offset(first);
     *end = first + 1;
-    while (*end < index_.blocks() && index_.block_offset(*end + 1) - batch_offset_ <= kBatchBytes) {
+    while (*end < index.end() && index.block_offset(*end + 1) - batch_offset_ <= kBatchBytes) {
       ++*end;
     }
-    const size_t size = index_.block_offset(*end) - batch_offset_;
+    const size_t size = index.block_offset(*end) - batch_offset_;
     if (size > capacity_) {
       batch_ = AllocateBlock(size, BlockLife::kShort);
       capacity_ = size;
@@ -85,9 +93,9 @@ class TableVerifier {
     return Status::Ok();
   }
 
-  Status CheckBlock(uint32_t number) {
-    const size_t size = index_.block_bytes(number);
-    const uint64_t offset = index_.block_offset(number);
+  Status CheckBlock(const IndexPart& index, uint32_t number) {
+    const size_t size = index.block_bytes(number);
+    const uint64_t offset = index.block_offset(number);
     const Slice bytes(batch_.get() + (offset - batch_offset_), size);
     if (bytes[size - kBlockTrailerBytes] != 0) ++seen_.compressed_blocks;
     // A block that fills the buffer takes it over, so that a long value is not in memory twice.
@@ -104,8 +112,7 @@ class TableVerifier {
     bool first = true;
     for (walker.SeekToFirst(); walker.valid(); walker.Next()) {
       if (first && number > 0 &&
-          CompareEntries(index_.separator_key(number - 1), index_.separator_trailer(number - 1),
-                         walker.key(), walker.trailer()) >= 0) {
+          CompareEntries(separator_key_, separator_trailer_, walker.key(), walker.trailer()) >= 0) {
         return Status::Corruption("a block's first entry is not above the separator");
       }
       first = false;
@@ -113,8 +120,8 @@ class TableVerifier {
       VARVE_TRY(CheckHashIndex(block, walker));
     }
     if (walker.damaged() || first) return table_.DamagedBlock(offset);
-    const int order = CompareEntries(last_key_, last_trailer_, index_.separator_key(number),
-                                     index_.separator_trailer(number));
+    const int order = CompareEntries(last_key_, last_trailer_, index.separator_key(number),
+                                     index.separator_trailer(number));
     if (order > 0) return Status::Corruption("a block's last entry is above its separator");
     if (seen_.values > 0 && (order != 0 || seen_.entries != number + 1)) {
       return Status::Corruption("the index of a value file does not list a value");
@@ -131,7 +138,7 @@ class TableVerifier {
     if (!IsTableKind(kind)) {
       return Status::Corruption("an entry is of no known kind");
     }
-    if (!whole_.filter.MayContain(Hash64(entry.key()))) {
+    if (!filter_.MayContain(Hash64(entry.key()))) {
       return Status::Corruption("the filter lacks a key of the table");
     }
     if (!IsWellFormed(kind, entry.value())) {
@@ -182,7 +189,7 @@ class TableVerifier {
     seen_.index_bytes = bytes_of("index");
     seen_.filter_bytes = bytes_of("filter");
     seen_.file_bytes = table_.layout_.file_bytes;
-    seen_.blocks = index_.blocks();
+    seen_.blocks = table_.parts_.blocks();
     if (EncodeProperties(seen_) == EncodeProperties(kept)) return Status::Ok();
     const int section = table_.layout_.Find("props");
     return Status::Corruption("the table's properties do not match its entries")
@@ -190,8 +197,8 @@ class TableVerifier {
   }
 
   const TableReader& table_;
-  LoadedSections whole_;
-  const TableIndex& index_ = whole_.index;
+  AlignedBytes filter_bytes_;
+  Filter filter_;
   const std::atomic<bool>* const cancelled_;
   std::atomic<uint64_t>* const bytes_done_;
   uint64_t batch_offset_ = 0;
@@ -200,6 +207,8 @@ class TableVerifier {
   TableProperties seen_;
   std::string last_key_;
   uint64_t last_trailer_ = 0;
+  std::string separator_key_;  // of the block before
+  uint64_t separator_trailer_ = 0;
 };
 
 Status TableReader::Verify(const std::atomic<bool>* cancelled,
