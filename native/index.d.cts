@@ -201,7 +201,8 @@ declare namespace native {
   function createCache(bytes: number): Cache
   /** Without `cache`, the engine gets a block cache of its own with the capacity `cacheBytes`. */
   function createEngine(executor: Executor, fs: FileSystem, cacheBytes: number, cache?: Cache): Engine
-  function setCacheBytes(engine: Engine, bytes: number): void
+  /** The room beyond `blockBytes` is only for parts of indexes and filters. */
+  function setCacheBytes(engine: Engine, bytes: number, blockBytes?: number): void
   type EngineStats = structures.EngineStats
   function engineStats(engine: Engine): EngineStats
 

@@ -5,8 +5,8 @@ import { nearest } from './nearest.ts'
 
 /**
  * Whether the database accepts writes: 'ok'; 'slowed' while writes resolve later, because flushes and compactions do
- * not keep up; 'stopped' while puts are refused for lack of disk space or file descriptors; 'poisoned' if the files
- * could not be written.
+ * not keep up, or while `memoryBytes` is too small to be kept; 'stopped' while puts are refused for lack of disk space
+ * or file descriptors; 'poisoned' if the files could not be written.
  */
 export type HealthState = 'ok' | 'slowed' | 'stopped' | 'poisoned'
 

@@ -224,6 +224,7 @@ export class Components {
       reserveBytes: settings.limits.diskReserveBytes,
       reserveBytesMax: limits.diskReserveBytes,
       segmentBytes: recovered.segmentBytes,
+      isOverBudget: () => this.cacheSize.isOverBudget(),
       resumeAfterFullDisk: async () => {
         await this.log.resumeAfterFullDisk()
         await this.installer.resumeAfterFullDisk()

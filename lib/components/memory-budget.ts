@@ -8,7 +8,7 @@ import native from '#native'
 import { checkOptions } from '../base/known-options.ts'
 import type { Disk } from '../disk/fs.ts'
 import { Alarm } from '../engine/tree/alarm.ts'
-import { type CacheSizing, capacityBytesMin } from '../engine/tree/cache-size.ts'
+import { type CacheSizing, capacityBytesMin, setCapacity } from '../engine/tree/cache-size.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import { memtableEntryBytes } from '../engine/tree/memtable-size.ts'
 import {
@@ -45,14 +45,17 @@ export class SharedBudget implements MemoryBudget {
   readonly cache: native.Cache
   readonly #users = new Set<BudgetUser>()
   readonly #alarm = new Alarm(() => this.#check())
+  readonly #cacheBytesMax: number
   #capacityBytes: number
+  #pinnedBytes = 0
   #writtenBytes = 0
   #frozenBytes = 0
 
-  constructor({ memoryBytes, blockCacheBytes }: Pick<Settings, 'memoryBytes' | 'blockCacheBytes'>) {
+  constructor({ memoryBytes, blockCacheBytes, cacheBytesMax }: Settings) {
     this.memoryBytes = memoryBytes
     this.blockCacheBytes = blockCacheBytes
-    this.#capacityBytes = this.#capacityFor(0)
+    this.#cacheBytesMax = cacheBytesMax
+    this.#capacityBytes = Math.max(capacityBytesMin, Math.min(blockCacheBytes, this.#capacityFor(0)))
     this.cache = native.createCache(this.#capacityBytes)
     caches.register(this, this.cache)
   }
@@ -60,7 +63,12 @@ export class SharedBudget implements MemoryBudget {
   /** Counts a database until `end` of the result is called. */
   join(user: BudgetUser): CacheSizing {
     this.#users.add(user)
-    return { update: () => this.#alarm.set(checkMs), end: () => void this.#users.delete(user) }
+    return {
+      update: () => this.#alarm.set(checkMs),
+      end: () => void this.#users.delete(user),
+      // Memtables are flushed and the cache shrinks, but nothing frees what open tables keep.
+      isOverBudget: () => this.#pinnedBytes > this.memoryBytes * (1 - share.memtables)
+    }
   }
 
   noteWritten(payloadBytes: number, operations: number): void {
@@ -79,16 +87,16 @@ export class SharedBudget implements MemoryBudget {
     this.#writtenBytes = 0
     const active = [...this.#users].map((user) => ({ user, bytes: usedBytesOf(user.tree.memtable) }))
     let activeBytes = active.reduce((sum, { bytes }) => sum + bytes, 0)
-    let pinnedBytes = 0
+    this.#pinnedBytes = 0
     this.#frozenBytes = 0
     for (const { tree } of this.#users) {
-      pinnedBytes += tree.pinnedBytes()
+      this.#pinnedBytes += tree.pinnedBytes()
       for (const { memtable } of tree.frozen) this.#frozenBytes += usedBytesOf(memtable)
     }
-    const capacityBytes = this.#capacityFor(activeBytes + this.#frozenBytes + pinnedBytes)
+    const capacityBytes = this.#capacityFor(activeBytes + this.#frozenBytes + this.#pinnedBytes)
     const [any] = this.#users
     if (any !== undefined && capacityBytes !== this.#capacityBytes) {
-      native.setCacheBytes(any.engine, capacityBytes)
+      setCapacity(any.engine, capacityBytes, this.blockCacheBytes)
       this.#capacityBytes = capacityBytes
     }
     for (const { user, bytes } of active.sort((a, b) => b.bytes - a.bytes)) {
@@ -102,7 +110,7 @@ export class SharedBudget implements MemoryBudget {
   #capacityFor(takenBytes: number): number {
     const stepBytes = Math.ceil(this.memoryBytes * share.step)
     const roomBytes = this.memoryBytes - Math.ceil(takenBytes / stepBytes) * stepBytes
-    return Math.max(capacityBytesMin, Math.min(this.blockCacheBytes, roomBytes))
+    return Math.max(capacityBytesMin, Math.min(this.#cacheBytesMax, roomBytes))
   }
 }
 

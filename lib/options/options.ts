@@ -4,7 +4,6 @@ import native from '#native'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventListeners } from '../base/events.ts'
 import { suggestion } from '../base/known-options.ts'
-import { availableMemoryBytes } from '../base/memory.ts'
 import {
   type CallEncodings,
   defaultEncodings,
@@ -14,6 +13,7 @@ import {
   type ValueEncoding
 } from '../bytes/encodings.ts'
 import { type ArchiveOptions, type ArchiveSettings, archiveSettingsOf } from './archive.ts'
+import { type MemorySizes, memorySizesOf } from './memory-sizes.ts'
 import { bytesOption, type EncryptionKey, flag, keyOf } from './values.ts'
 
 /** When a write resolves. The option `durability` of `open` explains the values. */
@@ -101,8 +101,9 @@ export interface OpenOptions<
   readonly syncIntervalMs?: number
   /**
    * Memory budget in bytes for the memtables and the block cache, which also holds the indexes and filters of tables.
-   * The block cache shrinks if the memtables need more. Default: `blockCacheBytes` plus five times `memtableBytes`, at
-   * least 256 MiB.
+   * The block cache shrinks if the memtables need more. Default: five times `memtableBytes` and the block cache, at
+   * least 256 MiB, and as much again as the block cache for indexes and filters. That is limited to half of the memory
+   * of the machine or container, unless the sizes that are given need more.
    */
   readonly memoryBytes?: number
   /**
@@ -112,13 +113,14 @@ export interface OpenOptions<
   readonly memoryBudget?: MemoryBudget
   /**
    * Size in bytes at which a memtable (the latest writes, in memory) is flushed to a table file. Default: 16 MiB, and up
-   * to 64 MiB while compactions do not keep up, if memory and disk space allow it.
+   * to 64 MiB while compactions do not keep up, if disk space allows it; but at most a sixteenth of `memoryBytes`.
    */
   readonly memtableBytes?: number
   /**
    * Maximum size in bytes of the block cache, which also holds the indexes and filters of tables, and grows as data is
-   * read. Default: an eighth of the memory of the machine or container, but at least 64 MiB and at most 4 GiB. If the
-   * files take more than half of that memory, a cache of the default size grows only while few reads need the disk.
+   * read. By default, data takes up to an eighth of the memory of the machine or container, but at least 64 MiB and at
+   * most 4 GiB, and indexes and filters also take what `memoryBytes` leaves. If the files take more than half of that
+   * memory, the room for data then grows only while few reads need the disk.
    */
   readonly blockCacheBytes?: number
   /** Size in bytes at which a compaction completes a table file and starts the next one. Default 32 MiB. */
@@ -189,17 +191,10 @@ export interface OpenOptions<
 }
 
 /** @internal */
-export interface Settings extends Encodings {
+export interface Settings extends Encodings, MemorySizes {
   readonly durability: Durability
   readonly syncIntervalMs: number
-  readonly memoryBytes: number
   readonly memoryBudget: MemoryBudget | undefined
-  readonly memtableBytes: number
-  /** The size to which memtables may grow (engine/tree/memtable-size.ts). */
-  readonly memtableBytesMax: number
-  readonly blockCacheBytes: number
-  /** Beside files of more than this size, the block cache leaves memory to the page cache. */
-  readonly scarceFromBytes: number
   readonly tableBytes: number
   readonly compression: CompressionName
   readonly largeValueBytes: number
@@ -342,22 +337,13 @@ export function settingsOf(options: OpenOptions = {}): Settings {
       'shared cannot be combined with readOnly or attach. Threads pass only shared, and readers only readOnly.'
     )
   }
-  const memtableBytes = bytesOption('memtableBytes', options.memtableBytes, 16 * MiB, 16 * KiB, 1024 * MiB)
   const memoryBudget = checkedBudget(options)
-  const memory = memoryBudget ?? options
-  const blockCacheBytes = bytesOption('blockCacheBytes', memory.blockCacheBytes, cacheBytesByDefault(), 0, 2 ** 40)
-  const memoryByDefault = Math.max(256 * MiB, blockCacheBytes + memtableBytes * 5)
-  const memoryBytes = bytesOption('memoryBytes', memory.memoryBytes, memoryByDefault, MiB, 2 ** 42)
   const encryptionKey = keyOf(options)
   return Object.freeze({
     durability: choice('durability', options.durability, ['interval', 'sync', 'os'] as const, 'interval'),
     syncIntervalMs: bytesOption('syncIntervalMs', options.syncIntervalMs, 10, 1, 60_000),
-    memoryBytes,
+    ...memorySizesOf(options, memoryBudget),
     memoryBudget,
-    memtableBytes,
-    memtableBytesMax: options.memtableBytes ?? Math.max(memtableBytes, Math.min(64 * MiB, memoryBytes / 16)),
-    blockCacheBytes,
-    scarceFromBytes: options.blockCacheBytes === undefined ? availableMemoryBytes() / 2 : Number.POSITIVE_INFINITY,
     tableBytes: bytesOption('tableBytes', options.tableBytes, 32 * MiB, 32 * KiB, 1024 * MiB),
     compression: compressionOf(options.compression),
     largeValueBytes: bytesOption('largeValueBytes', options.largeValueBytes, 4 * KiB, 0, 1024 * MiB),
@@ -393,12 +379,6 @@ function checkedBudget({ memoryBudget, memoryBytes, blockCacheBytes }: OpenOptio
     throw invalid('memoryBudget replaces memoryBytes and blockCacheBytes. Pass these to createMemoryBudget.')
   }
   return memoryBudget
-}
-
-/** An eighth of the memory that this process may use. */
-function cacheBytesByDefault(): number {
-  const share = Math.floor(availableMemoryBytes() / 8)
-  return Math.min(Math.max(share, 64 * MiB), 4096 * MiB)
 }
 
 function eventsOf(given: EventListeners = {}): EventListeners {

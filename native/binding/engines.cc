@@ -31,10 +31,12 @@ napi_value CreateEngine(napi_env env, napi_callback_info info) {
 }
 
 napi_value SetCacheBytes(napi_env env, napi_callback_info info) {
-  Arguments<2> arguments(env, info);
+  Arguments<3> arguments(env, info);
   Engine* engine = arguments.Handle<Engine>(0, "engine");
   const uint64_t bytes = arguments.Integer(1, "bytes", kCacheBytesMax);
-  if (!arguments.failed()) engine->cache()->SetCapacity(bytes);
+  const uint64_t block_bytes =
+      arguments.IsUndefined(2) ? bytes : arguments.Integer(2, "blockBytes", kCacheBytesMax);
+  if (!arguments.failed()) engine->cache()->SetCapacity(bytes, block_bytes);
   return nullptr;
 }
 

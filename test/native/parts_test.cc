@@ -1,6 +1,7 @@
 // Indexes and filters in parts: the bound of memory, the number of reads, tiers, damage and threads.
 #include "core/table/parts.h"
 
+#include <numeric>
 #include <thread>
 
 #include "core/table/probes.h"
@@ -255,6 +256,89 @@ TEST_P(PartsTest, ThreadsEvictEachOthersParts) {
   for (std::thread& thread : threads) thread.join();
   cache_->SetCapacity(0);
   EXPECT_EQ(cache_->Stats().used_bytes, 0u);
+}
+
+TEST_P(PartsTest, ALargeIndexIsReadOnceAndInSmallPieces) {
+  Make(30000, 32, 64);
+  const int index_at = layout_.Find("index"), filter_at = layout_.Find("filter");
+  const TableSection& index = layout_.sections[static_cast<size_t>(index_at)];
+  const uint64_t bytes = index.size + layout_.sections[static_cast<size_t>(filter_at)].size;
+  ASSERT_GT(index.size, 1u << 20);
+  std::string file = Contents(fs_, kTablePath), summary;
+  const std::string path = kTablePath;
+  const crc32c::Seed seed(TestId());
+  uint64_t largest = 0, sum = 0;
+  const auto read = [&](FileRange range, char* to) {
+    largest = std::max(largest, range.size);
+    sum += file.copy(to, range.size, range.offset);
+    return Status::Ok();
+  };
+  const SummarySource source{&seed, &layout_, &path, index_at, filter_at, read};
+  ASSERT_OK(DeriveSummary(source, &summary));
+  EXPECT_LE(largest, 128u << 10);
+  EXPECT_LT(sum, bytes * 101 / 100);
+  EXPECT_LT(summary.size(), index.size / 32);
+  for (uint64_t at = index.offset; at < index.offset + bytes; at += bytes / 20) {
+    file[at] ^= 1;
+    const Status status = DeriveSummary(source, &summary);
+    EXPECT_NE(status.ToString().find("bad checksum of section"), std::string::npos) << at;
+    file[at] ^= 1;
+  }
+  ASSERT_OK(Reopen(64 << 10));
+  for (size_t i = 0; i < entries_.size(); i += 499) ASSERT_OK(Get(i));
+  EXPECT_LE(cache_->Stats().used_bytes, 64u << 10);
+}
+
+TEST_P(PartsTest, PartsTakeTheRoomBeyondTheBlocksAndDoNotAgeThere) {
+  Make(8000, 512);
+  ASSERT_OK(Reopen(0));
+  cache_->SetCapacity(1 << 20, 8 << 10);
+  for (size_t i = 0; i < entries_.size(); ++i) ASSERT_OK(Get(i));
+  const uint64_t all = cache_->Stats().part_bytes;
+  EXPECT_GT(all, 32u << 10);
+  SeededRandom random(1);
+  for (int i = 0; i < 8000; ++i) ASSERT_OK(Get(random.Below(entries_.size() / 4)));
+  EXPECT_EQ(cache_->Stats().part_bytes, all);
+  EXPECT_EQ(cache_->Stats().capacity_bytes, all + (8 << 10));
+  EXPECT_LE(cache_->Stats().used_bytes, all + (8 << 10));
+}
+
+// Decodes a part whose checksum would match. `order` has the numbers of its blocks' separators; the
+// summary agrees with their count and with the last one.
+Status DecodeCrafted(const std::vector<int>& order) {
+  constexpr uint32_t kBlockBytes = 100;
+  std::string bytes, key, encoded;
+  for (const int number : order) {
+    key = std::to_string(1000 + number);
+    PutVarint32(&bytes, 0);
+    PutLengthPrefixed(&bytes, key);
+    PutVarint64(&bytes, kTrailerLast);
+    PutVarint32(&bytes, kBlockBytes);
+  }
+  const auto blocks = static_cast<uint32_t>(order.size());
+  const uint64_t data_end = kTableHeaderBytes + blocks * kBlockBytes;
+  SummaryBuilder builder;
+  builder.AddPart({0, 0, 0}, kTableHeaderBytes, key, kTrailerLast);
+  builder.EndParts(bytes.size(), blocks);
+  EXPECT_TRUE(builder.Finish(0, data_end, &encoded).ok());
+  std::unique_ptr<TableSummary> summary;
+  EXPECT_TRUE(TableSummary::Parse(encoded, blocks, data_end, 0, BlockLife::kShort, &summary).ok());
+  std::unique_ptr<IndexPart> part;
+  return IndexPart::Decode({summary.get(), 0, BlockLife::kShort}, bytes, &part);
+}
+
+TEST(IndexPart, RefusesMoreThan128Blocks) {
+  std::vector<int> order(128);
+  std::iota(order.begin(), order.end(), 0);
+  ASSERT_OK(DecodeCrafted(order));
+  order.push_back(128);
+  EXPECT_TRUE(DecodeCrafted(order).IsCorruption());
+}
+
+TEST(IndexPart, RefusesSeparatorsThatDoNotAscend) {
+  ASSERT_OK(DecodeCrafted({1, 2, 3}));
+  EXPECT_TRUE(DecodeCrafted({2, 1, 3}).IsCorruption());
+  EXPECT_TRUE(DecodeCrafted({1, 1, 3}).IsCorruption());
 }
 
 TEST(FilterShape, HasAtMost256PartsThatCoverAllLines) {

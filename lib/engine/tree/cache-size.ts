@@ -11,10 +11,10 @@ import { quietPauseMs } from '../../base/rest.ts'
 import type { Settings } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
 
-type CacheSettings = Pick<Settings, 'blockCacheBytes' | 'memoryBytes' | 'scarceFromBytes'>
+type CacheSettings = Pick<Settings, 'blockCacheBytes' | 'cacheBytesMax' | 'memoryBytes' | 'scarceFromBytes' | 'logger'>
 
 /** Is told about each change of the memtables and tables, and about the end of the database. */
-export type CacheSizing = Pick<CacheSize, 'update' | 'end'>
+export type CacheSizing = Pick<CacheSize, 'update' | 'end' | 'isOverBudget'>
 
 export const capacityBytesMin: number = 1 << 20
 const checkMs = { first: 250, most: 10_000 } as const
@@ -23,12 +23,18 @@ const share = { start: 1 / 8, step: 1 / 64 } as const
 /** A read from the disk takes as long as about 64 from the page cache. At this rate, the disk adds a sixteenth. */
 const readsPerDiskRead = 1024
 
+/** Sets the capacity of the whole cache, and the share of it that blocks may take. */
+export function setCapacity(engine: native.Engine, bytes: number, blockBytes: number): void {
+  native.setCacheBytes(engine, Math.max(capacityBytesMin, bytes), Math.max(capacityBytesMin, blockBytes))
+}
+
 export class CacheSize {
   readonly #engine: native.Engine
   readonly #settings: CacheSettings
   readonly #alarm = new Alarm(() => this.#check())
   /** What `memoryBytes` leaves for the cache. */
   #roomBytes = 0
+  #hasWarned = false
   /** For how long the cache has had no miss. */
   #quietMs = 0
   /** The size to which the cache may grow, and the counters at the last check; undefined while the files are small. */
@@ -42,12 +48,28 @@ export class CacheSize {
   /** `takenBytes`: the memory of memtables and open tables. `fileBytes`: the size of all tables and value files. */
   update(takenBytes: number, fileBytes: number): void {
     this.#roomBytes = this.#settings.memoryBytes - takenBytes
+    if (this.isOverBudget()) this.#warn(takenBytes)
     if (fileBytes <= this.#settings.scarceFromBytes) this.#growth = undefined
     else if (this.#growth === undefined) {
       const stats = native.engineStats(this.#engine)
       this.#growth = { limitBytes: Math.max(this.#bytesOf('start'), stats.cacheBytes - stats.cachePartBytes), stats }
     }
     this.#apply()
+  }
+
+  /** Whether memtables and open tables alone take more than `memoryBytes`. */
+  isOverBudget(): boolean {
+    return this.#roomBytes < 0
+  }
+
+  #warn(takenBytes: number): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const { logger, memoryBytes } = this.#settings
+    logger?.warn(
+      `varve: memtables and open tables take ${takenBytes} bytes, more than memoryBytes (${memoryBytes}), so the ` +
+        'block cache has no room. Raise memoryBytes, or lower memtableBytes.'
+    )
   }
 
   end(): void {
@@ -69,17 +91,10 @@ export class CacheSize {
   }
 
   #apply(): void {
-    const { blockCacheBytes } = this.#settings
-    const grownBytes = this.#growth === undefined ? blockCacheBytes : this.#growth.limitBytes + this.#partBytes()
-    const limitBytes = Math.min(blockCacheBytes, grownBytes)
-    native.setCacheBytes(this.#engine, Math.max(capacityBytesMin, Math.min(limitBytes, this.#roomBytes)))
-    if (limitBytes < blockCacheBytes) this.#alarm.set(this.#pauseMs)
-  }
-
-  /** The parts of indexes and filters in the cache, in whole steps. */
-  #partBytes(): number {
-    const { cachePartBytes } = native.engineStats(this.#engine)
-    return cachePartBytes - (cachePartBytes % Math.max(1, this.#bytesOf('step')))
+    const { blockCacheBytes, cacheBytesMax } = this.#settings
+    const blockBytes = Math.min(blockCacheBytes, this.#growth?.limitBytes ?? blockCacheBytes)
+    setCapacity(this.#engine, Math.min(cacheBytesMax, this.#roomBytes), blockBytes)
+    if (blockBytes < blockCacheBytes) this.#alarm.set(this.#pauseMs)
   }
 
   get #pauseMs(): number {

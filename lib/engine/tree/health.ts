@@ -1,7 +1,8 @@
 // Health: decides whether the database accepts writes, and watches the free disk space and the lock of the directory.
 //
 //   ok        all writes are accepted
-//   slowed    flush and compaction do not keep up, so the promises of writers are delayed
+//   slowed    flush and compaction do not keep up, so the promises of writers are delayed. Or memtables and open
+//             tables take more than `memoryBytes`, so reads have no cache
 //   stopped   the disk is full or nearly full: puts are refused; deletes, flushes and compactions use the reserve, and
 //             reads work as usual. Or writers would wait for a flush or compaction that gets no descriptor: all writes
 //             are refused until it succeeds
@@ -42,6 +43,8 @@ export interface HealthContext {
   readonly reserveBytes: number | undefined
   readonly reserveBytesMax: number
   readonly segmentBytes: number
+  /** Whether the bound of memory cannot be kept. */
+  readonly isOverBudget: () => boolean
   /** Makes the log and the manifest writable again after a full disk. Rejects if there is still no space. */
   readonly resumeAfterFullDisk: () => Promise<void>
   /** The directory was removed, or another process has taken it. */
@@ -90,7 +93,8 @@ export class Health {
   get state(): HealthState {
     if (this.#poison !== undefined) return 'poisoned'
     if (this.refusal !== undefined) return 'stopped'
-    return this.#context.tree.pressure() > 0 ? 'slowed' : 'ok'
+    const { tree, isOverBudget } = this.#context
+    return tree.pressure() > 0 || isOverBudget() ? 'slowed' : 'ok'
   }
 
   /** The error for puts while they are refused. */

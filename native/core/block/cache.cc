@@ -121,13 +121,15 @@ BlockCache::Shard* BlockCache::ShardOf(uint64_t table_hash, uint32_t block) cons
   return &shards_[((table_hash >> 32) + block) % shard_count_];
 }
 
-void BlockCache::SetCapacity(size_t bytes) {
+void BlockCache::SetCapacity(size_t bytes, size_t block_bytes_max) {
   PartQueue::Removed removed;
   const std::lock_guard lock(mutex_);
+  const size_t block_bytes = std::min(bytes, block_bytes_max);
   capacity_.store(bytes, std::memory_order_relaxed);
+  block_bytes_max_.store(block_bytes, std::memory_order_relaxed);
   parts_.Shrink(PartBytesMax(), &removed);
   DivideCapacity(true);
-  for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].ResizeGhosts(bytes / shard_count_);
+  for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].ResizeGhosts(block_bytes / shard_count_);
 }
 
 size_t BlockCache::PartBytesMax() const {
@@ -143,7 +145,8 @@ void BlockCache::DivideCapacity(bool has_changed) {
   const size_t step = std::clamp<size_t>(capacity / kReserveSteps, 1, kReserveStepBytesMax);
   if (has_changed || used > reserved_bytes_ || used + 2 * step < reserved_bytes_) {
     reserved_bytes_ = (used + step - 1) / step * step;
-    const size_t left = capacity - std::min(capacity, reserved_bytes_);
+    const size_t left = std::min<size_t>(capacity - std::min(capacity, reserved_bytes_),
+                                         block_bytes_max_.load(std::memory_order_relaxed));
     for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].SetCapacity(left / shard_count_);
   }
   part_bytes_.store(used, std::memory_order_relaxed);
@@ -173,6 +176,7 @@ bool BlockCache::InsertPart(PartSlot* slot, PartSlot* parent, CacheFill fill,
 
 void BlockCache::AgeParts() {
   if (displacements_.fetch_add(1, std::memory_order_relaxed) % kDisplacementsPerVisit != 0) return;
+  if (part_bytes_ + block_bytes_max_ <= capacity_) return;  // the blocks would gain nothing
   PartQueue::Removed removed;
   const std::lock_guard lock(mutex_);
   parts_.Age(&removed);
@@ -191,8 +195,8 @@ void BlockCache::DropParts(PartSlot* first, size_t count) {
 
 CacheStats BlockCache::Stats() const {
   CacheStats stats;
-  stats.capacity_bytes = capacity_.load(std::memory_order_relaxed);
   stats.used_bytes = stats.part_bytes = part_bytes_.load(std::memory_order_relaxed);
+  stats.capacity_bytes = std::min<uint64_t>(capacity_, block_bytes_max_ + stats.part_bytes);
   for (uint32_t i = 0; i < shard_count_; ++i) shards_[i].AddTo(&stats);
   return stats;
 }

@@ -101,7 +101,8 @@ class BlockSlots {
 };
 
 struct CacheStats {
-  uint64_t capacity_bytes = 0, used_bytes = 0, blocks = 0, hits = 0, misses = 0, evictions = 0;
+  uint64_t capacity_bytes = 0;  // without the room that only parts may take and do not
+  uint64_t used_bytes = 0, blocks = 0, hits = 0, misses = 0, evictions = 0;
   uint64_t part_bytes = 0;  // used_bytes includes them; the counts are those of blocks only
 };
 
@@ -115,8 +116,9 @@ class BlockCache {
   BlockCache& operator=(const BlockCache&) = delete;
   ~BlockCache();
   // Evicts at once if necessary, except for pinned parts. All shards have an equal share, and a
-  // block that is larger than this share is not cached.
-  void SetCapacity(size_t bytes);
+  // block that is larger than this share is not cached. The room beyond `block_bytes_max` is only
+  // for parts.
+  void SetCapacity(size_t bytes, size_t block_bytes_max = SIZE_MAX);
   CacheStats Stats() const;
 
   // Offers a part that was just read. Returns true if the slot is filled, with this part or by
@@ -142,6 +144,7 @@ class BlockCache {
 
   std::mutex mutex_;  // for changes of the capacity and the parts; it is locked before a shard's
   std::atomic<uint64_t> capacity_;
+  std::atomic<uint64_t> block_bytes_max_{0};  // at most capacity_
   PartQueue parts_;
   std::atomic<uint64_t> part_bytes_{0};  // of parts_
   std::atomic<uint32_t> displacements_{0};

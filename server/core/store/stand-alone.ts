@@ -56,14 +56,10 @@ export interface DatabaseStoreOptions {
   readonly readThreads?: number
 }
 
-// The engine's default memory budget without its block cache: memtables and open tables.
-const memoryBesideCacheBytes = 192 * 2 ** 20
-
 /** The options of `open`, without the encodings. */
 export function openOptionsOf(options: DatabaseStoreOptions): Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> {
   const { cacheBytes, diskReserveBytes, openFilesMax, ...others } = options
-  const memory =
-    cacheBytes === undefined ? {} : { blockCacheBytes: cacheBytes, memoryBytes: cacheBytes + memoryBesideCacheBytes }
+  const memory = cacheBytes === undefined ? {} : { blockCacheBytes: cacheBytes }
   const limits = {
     ...(diskReserveBytes === undefined ? {} : { diskReserveBytes }),
     ...(openFilesMax === undefined ? {} : { openFilesMax })

@@ -1,7 +1,7 @@
 // Tests how the block cache grows beside files that take more than half of the memory.
 import { afterEach, beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
-import type { OpenOptions } from '../../../lib/options/options.ts'
+import { type OpenOptions, settingsOf } from '../../../lib/options/options.ts'
 import { Machine, machineTime, useMachineTime } from '../../lib/support/machine.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
@@ -14,7 +14,7 @@ const MiB = 2 ** 20
 async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 2000) {
   vi.spyOn(process, 'constrainedMemory').mockReturnValue(memoryBytes)
   const machine = new Machine(1)
-  const db = await machine.run(machine.open({ compression: 'none', ...options }))
+  const db = await machine.run(machine.open({ compression: 'none', memoryBytes: 256 * MiB, ...options }))
   for (let i = 0; i < entries; i++) void db.put(`${i}`, 'v'.repeat(10_000))
   await machine.run(db.flush())
   const { below } = drawsOf(randomOf(1))
@@ -22,9 +22,11 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
     native.memoryCold(machine.fs, isCold)
     await machine.run(db.getMany(Array.from({ length: entries }, () => `${below(entries)}`)))
   }
+  /** The room for data. */
   const capacityAfter = (ms: number) => {
     machineTime().pass(ms)
-    return db.stats().reads.cacheCapacityBytes / MiB
+    const { cacheCapacityBytes, cachePartBytes } = db.stats().reads
+    return (cacheCapacityBytes - cachePartBytes) / MiB
   }
   const close = async () => {
     await machine.run(db.close())
@@ -70,6 +72,36 @@ test.each([
 ])('the cache has its full size from the start if %s', async (_, memoryBytes, options) => {
   await using db = await filled(memoryBytes, options)
   expect(db.capacityAfter(0)).toBe(64)
+})
+
+test.each([
+  [128, { memoryBytes: 64, memtableBytesMax: 4, cacheBytesMax: 36 }],
+  [256, { memoryBytes: 128, memtableBytesMax: 8, cacheBytesMax: 72 }],
+  [512, { memoryBytes: 256, memtableBytesMax: 16, cacheBytesMax: 144 }],
+  [2048, { memoryBytes: 592, memtableBytesMax: 21, cacheBytesMax: 423 }]
+])('the defaults fit a container of %i MiB', (containerMiB, sizes) => {
+  vi.spyOn(process, 'constrainedMemory').mockReturnValue(containerMiB * MiB)
+  const inBytes = Object.entries(sizes).map(([name, size]) => [name, size * MiB])
+  expect(settingsOf()).toMatchObject(Object.fromEntries(inBytes))
+})
+
+test('a cache size that is given has room beside the memtables, and bounds indexes too', () => {
+  vi.spyOn(process, 'constrainedMemory').mockReturnValue(256 * MiB)
+  const settings = settingsOf({ blockCacheBytes: 100 * MiB })
+  expect(settings).toMatchObject({ memoryBytes: 140 * MiB, cacheBytesMax: 100 * MiB })
+})
+
+test('indexes take more than the room for data, also while no timer runs', async () => {
+  vi.spyOn(process, 'constrainedMemory').mockReturnValue(32 * MiB)
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open({ memoryBytes: 256 * MiB, compression: 'none' }))
+  const keys = Array.from({ length: 3000 }, (_, i) => `${i}`.padEnd(4000, 'k'))
+  for (const key of keys) void db.put(key, 'v'.repeat(4096))
+  await machine.run(db.flush())
+  for (const key of keys) db.getSync(key)
+  expect(db.stats().reads.cachePartBytes).toBeGreaterThan(3000 * 4000)
+  await machine.run(db.close())
+  machine.release()
 })
 
 test('a closed database leaves no timer behind', async () => {

@@ -19,7 +19,8 @@ import { unpack } from '../log/unpack.ts'
 import { checkUndated } from './periods.ts'
 import type { Moment, Route } from './spans.ts'
 
-const memtableBytes = 64 << 20
+/** The memtable has the size of so many default ones, which follow the memory of the container. */
+const memtables = 4
 
 export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
   if (before === undefined || link.previous === before.checksum) return
@@ -62,6 +63,7 @@ export async function replay(context: ReplayContext, listed: readonly ListedObje
 class ReplayedState {
   readonly #context: ReplayContext
   readonly #engine: native.Engine
+  readonly #memtableBytes = memtables * settingsOf().memtableBytes
   #memtable: native.Memtable
   /** Its position includes the memtable. */
   #version: Version
@@ -73,7 +75,7 @@ class ReplayedState {
     this.#version = versionOf(context.route.base)
     this.#lastNumber = Math.max(0, ...this.#version.levels.flat().map(({ number }) => number))
     this.#engine = native.createEngine(disk.executor, disk.fs, 0)
-    this.#memtable = native.createMemtable(this.#engine, memtableBytes)
+    this.#memtable = native.createMemtable(this.#engine, this.#memtableBytes)
   }
 
   /** Resolves to true if the moment is reached. */
@@ -102,7 +104,7 @@ class ReplayedState {
       lineage,
       dataFormat: laterFormat(this.#version.dataFormat, link.dataFormat)
     }
-    if (native.memtableStats(this.#memtable).bytes >= memtableBytes) await this.flush()
+    if (native.memtableStats(this.#memtable).bytes >= this.#memtableBytes) await this.flush()
     return isAtLimit || last.sequence === moment.sequence
   }
 
@@ -119,7 +121,7 @@ class ReplayedState {
     const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
     this.#version = applyEdit(this.#version, { add, remove: [] })
     const full = this.#memtable
-    this.#memtable = native.createMemtable(this.#engine, memtableBytes)
+    this.#memtable = native.createMemtable(this.#engine, this.#memtableBytes)
     native.release(full)
     return this.#version
   }

@@ -30,7 +30,7 @@ test('memtables double while merges are behind, and halve afterwards', () => {
 test.each([
   { limit: 'a size that is given', options: { memtableBytes: 16 * MiB }, free: 100 * GiB, most: 16 },
   { limit: 'little memory', options: { memoryBytes: 768 * MiB }, free: 100 * GiB, most: 32 },
-  { limit: 'very little memory', options: { memoryBytes: 32 * MiB }, free: 100 * GiB, most: 16 },
+  { limit: 'very little memory', options: { memoryBytes: 32 * MiB }, free: 100 * GiB, most: 2 },
   { limit: 'little disk space', options: {}, free: 5 * GiB, most: 32 },
   { limit: 'a full disk', options: {}, free: 0, most: 16 },
   { limit: 'unknown disk space', options: {}, free: undefined, most: 16 }

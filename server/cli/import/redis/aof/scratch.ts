@@ -51,7 +51,7 @@ export interface ScratchResult {
   readonly hasMarks: boolean
 }
 
-const common = { clock: () => scratchTimeMs, memoryBytes: 32 * 2 ** 20 } as const
+const common = { clock: () => scratchTimeMs, memoryBytes: 32 * 2 ** 20, memtableBytes: 16 * 2 ** 20 } as const
 const asBytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 /** For the result, of which each block is read once. */
 const blockCacheBytes = 4 * 2 ** 20
