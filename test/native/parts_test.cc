@@ -4,6 +4,7 @@
 #include <numeric>
 #include <thread>
 
+#include "core/compaction/garbage_sample.h"
 #include "core/table/probes.h"
 #include "table_support.h"
 #include "testing/seeded_random.h"
@@ -12,27 +13,27 @@ namespace varve::parts_test {
 namespace {
 
 // The table as an earlier release writes it: without the sections "parts" and "summary".
-std::string WithoutParts(MemoryFileSystem* fs) {
+std::string WithoutParts(MemoryFileSystem* fs, bool states_data_bytes = true) {
   const std::string bytes = Contents(*fs, kTablePath);
   const crc32c::Seed seed(TestId());
   TableLayout old, layout;
   EXPECT_TRUE(ReadTableLayout(*Open(fs, kTablePath), TestId(), &old).ok());
   EXPECT_GE(old.Find("summary"), 0);
-  const uint64_t removed = old.sections[static_cast<size_t>(old.Find("parts"))].size +
-                           old.sections[static_cast<size_t>(old.Find("summary"))].size +
-                           2 * kTableChecksumBytes;
   std::erase_if(old.sections,
                 [](auto& one) { return one.name == "parts" || one.name == "summary"; });
-  const uint64_t file_bytes =
-      old.file_bytes - removed - old.directory_size + EncodeTableDirectory(old.sections).size();
   std::string plain = bytes.substr(0, old.data_end());
   for (const TableSection& section : old.sections) {
     std::string contents = bytes.substr(section.offset, section.size);
     if (section.name == "props") {
       TableProperties properties;
       EXPECT_TRUE(DecodeProperties(contents, &properties).ok());
-      properties.file_bytes = file_bytes;
-      contents = EncodeProperties(properties);
+      if (!states_data_bytes) properties.data_bytes = 0;
+      const uint64_t around = plain.size() + EncodeTableDirectory(old.sections).size() +
+                              2 * kTableChecksumBytes + kTableFooterBytes;
+      do {
+        layout.file_bytes = properties.file_bytes = around + contents.size();
+        contents = EncodeProperties(properties);
+      } while (layout.file_bytes != around + contents.size());
     }
     const auto kind = static_cast<uint8_t>(KindOf(TablePart::kSection) + layout.sections.size());
     layout.sections.push_back({section.name, section.flags, plain.size(), contents.size()});
@@ -42,7 +43,6 @@ std::string WithoutParts(MemoryFileSystem* fs) {
   std::string directory = EncodeTableDirectory(layout.sections);
   layout.directory_offset = plain.size();
   layout.directory_size = directory.size();
-  layout.file_bytes = file_bytes;
   PutTableChecksum(seed, KindOf(TablePart::kDirectory), plain.size(), &directory);
   return plain + directory + EncodeTableFooter(layout, TestId());
 }
@@ -339,6 +339,20 @@ TEST(IndexPart, RefusesSeparatorsThatDoNotAscend) {
   ASSERT_OK(DecodeCrafted({1, 2, 3}));
   EXPECT_TRUE(DecodeCrafted({2, 1, 3}).IsCorruption());
   EXPECT_TRUE(DecodeCrafted({1, 1, 3}).IsCorruption());
+}
+
+TEST(GarbageSample, SurvivesATableThatStatesNoDataBytes) {
+  MemoryFileSystem fs;
+  TableOptions options;
+  options.block_bytes = 32;
+  ASSERT_OK(WriteTable(&fs, options, MakeEntries(300, 12)));
+  ASSERT_OK(fs.Overwrite(kTablePath, WithoutParts(&fs, false)));
+  std::shared_ptr<TableReader> table;
+  ASSERT_OK(OpenTable(&fs, nullptr, &table));
+  const View view(std::make_shared<Memtable>(1 << 16), {}, {{table}});
+  double share = 1;
+  ASSERT_OK(SampleGarbage(view, 1, 0, std::atomic<bool>(false), &share));
+  EXPECT_EQ(share, 0);
 }
 
 TEST(FilterShape, HasAtMost256PartsThatCoverAllLines) {

@@ -62,8 +62,6 @@ class TableIndex {
     return Slice(separators_ + start, ends_[block + 1] - start - sizeof(uint64_t));
   }
   uint64_t separator_trailer(uint32_t block) const;
-  // The offset of the separator among all separators. For blocks() it is their size.
-  uint32_t separator_offset(uint32_t block) const { return ends_[block]; }
   // The first block whose separator is >= (key, trailer), or blocks() if there is none.
   uint32_t Find(Slice key, uint64_t trailer) const { return Find(Approach(key), key, trailer); }
   // Find for an index whose prefixes are in the processor's cache.
