@@ -26,6 +26,9 @@ import { limits } from '../options/options.ts'
 import { pointOf } from './point-reads.ts'
 import type { CountOptions } from './space-options.ts'
 
+/** A bound lies in one table of each level, but it may lie in each of thousands of value files. */
+const filesWaitedForMax = 32
+
 export class RangeReads {
   readonly #components: Components
   readonly #space: KnownSpace
@@ -152,9 +155,13 @@ export class RangeReads {
     const { tree } = this.#components
     const { first, last } = this.storedSpan(range)
     let bytes = 0
-    for (const file of tree.openFiles()) {
-      const { handle } = tree.table(file.number)
-      bytes += native.tableOffset(handle, last, waits) - native.tableOffset(handle, first, waits)
+    let waitsLeft = waits ? filesWaitedForMax : 0
+    for (const { number, keyFirst, keyLast } of tree.openFiles()) {
+      const { handle } = tree.table(number)
+      const isInside = (key: Buffer): boolean => keyFirst.compare(key) < 0 && key.compare(keyLast) <= 0
+      const mayWait = waitsLeft > 0 && (isInside(first) || isInside(last))
+      if (mayWait) waitsLeft--
+      bytes += native.tableOffset(handle, last, mayWait) - native.tableOffset(handle, first, mayWait)
     }
     return Math.max(0, bytes)
   }

@@ -40,8 +40,8 @@ export function mayBypassLog({ recovered, settings, log, writer, health, isClose
   return isWritable && settings.archive === undefined && !log.hasReaders && !writer.observers.wantsPuts
 }
 
-/** The most memory that the merge may need. With default options, a load reaches it at about 7 GB. */
-const mergeBytesMax = 32 << 20
+/** The most memory that the merge may need. With memtables of 16 MiB, a load reaches 32 MiB at about 7 GB. */
+const mergeBytesMaxOf = (memoryBytes: number): number => Math.min(32 << 20, memoryBytes / 8)
 /** The free space that a load leaves on the disk besides that for its tables, as a number of runs. */
 const spareRuns = 8
 
@@ -83,13 +83,13 @@ export class TableLoad {
   }
 
   async #endRun(): Promise<void> {
-    const { recovered, directory, health } = this.#context
+    const { recovered, directory, health, settings } = this.#context
     const { added, runBytes, sizes } = this.#runs
     const freeBytes = await recovered.disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
     // Short entries take more space in a table than in a batch.
     const roomBytes = freeBytes - health.reserveBytes - 2 * added.bytes - spareRuns * runBytes
     this.#lacksDisk = roomBytes < 0
-    this.isFull = roomBytes < spareRuns * runBytes || sizes.memoryBytes > mergeBytesMax
+    this.isFull = roomBytes < spareRuns * runBytes || sizes.memoryBytes > mergeBytesMaxOf(settings.memoryBytes)
     if (!this.isFull) await this.#runs.sortRun()
   }
 

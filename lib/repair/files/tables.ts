@@ -7,7 +7,14 @@ import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../../engine/tree/new-files.ts'
-import { emptyVersion, isValueFile, type Levels, type TableFile, tableFileOf } from '../../engine/tree/version.ts'
+import {
+  emptyVersion,
+  isValueFile,
+  type Levels,
+  overlaps,
+  type TableFile,
+  tableFileOf
+} from '../../engine/tree/version.ts'
 import { compressions, limits, tableOptions } from '../../options/options.ts'
 import { type DamagedFile, lostKeysOf } from './lost.ts'
 import { damageOf, type FoundState, twice } from './state.ts'
@@ -141,11 +148,25 @@ export async function mergeTables(context: RepairContext, files: readonly TableF
     if (handles.length === 0) return []
     const outputs = Array.from({ length: outputsNeeded(tables, outputBytesMax) }, () => newTable(context))
     const facts = { snapshots: [], expiredMs: 0, bottommost: true, deeper: [] }
-    const runs = handles.map((handle) => [handle])
+    const runs = disjointRuns(tables).map((run) => run.map((at) => handles[at] as native.Table))
     const request = { runs, outputs, outputBytesMax, cutAfter: [], table: optionsFor(tables), facts }
     return writtenTables(outputs, await outcome(native.compactJob(context.engine, request), context.signal))
   })
   return [...emptyVersion.levels.slice(0, limits.levels - 1), run, files.filter(isValueFile)]
+}
+
+/** Divides the positions of the tables into the fewest runs. A merge holds buffers for only one table of each run. */
+export function disjointRuns(tables: readonly TableFile[]): number[][] {
+  const runs: { last: TableFile; readonly positions: number[] }[] = []
+  for (const [at, table] of [...tables.entries()].sort(([, a], [, b]) => a.keyFirst.compare(b.keyFirst))) {
+    const run = runs.find(({ last }) => !overlaps(last, table.keyFirst, table.keyLast))
+    if (run === undefined) runs.push({ last: table, positions: [at] })
+    else {
+      run.last = table
+      run.positions.push(at)
+    }
+  }
+  return runs.map(({ positions }) => positions)
 }
 
 // Compressed entries stay compressed, because they might not fit on the disk otherwise.

@@ -1,4 +1,6 @@
 // RunCompaction: merges runs of tables into new tables. jobs.h describes the job.
+#include <algorithm>
+
 #include "core/compaction/jobs.h"
 #include "core/compaction/merge_job.h"
 #include "core/entry/merging.h"
@@ -8,6 +10,8 @@ namespace varve {
 namespace {
 
 constexpr size_t kCompactionReadaheadBytes = 256 << 10;
+// For all runs together. After a restore from an archive, level 0 can have hundreds of tables.
+constexpr size_t kCompactionBuffersBytes = 12 << 20;
 
 }  // namespace
 
@@ -15,7 +19,8 @@ Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult*
   TableReader::CursorOptions reading;
   reading.tier = ReadTier::kMayBlock;
   reading.fill_cache = false;
-  reading.readahead_bytes = kCompactionReadaheadBytes;
+  reading.readahead_bytes =
+      std::min(kCompactionReadaheadBytes, kCompactionBuffersBytes / (job.runs.size() + 1));
   MergeInput input;
   std::vector<std::unique_ptr<Cursor>> cursors;
   for (const auto& run : job.runs) {

@@ -2,7 +2,9 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import native from '#native'
+import type { TableFile } from '../../../../lib/engine/tree/version.ts'
 import type { Database } from '../../../../lib/index.ts'
+import { disjointRuns } from '../../../../lib/repair/files/tables.ts'
 import { openMemory, withTinyCache } from '../../support/databases.ts'
 
 const MiB = 2 ** 20
@@ -84,4 +86,27 @@ test.each([true, false])('a new table has its index and filter cached if there w
   const before = db.stats().reads.cachePartBytes
   for (const key of keys) db.getSync(key)
   expect(db.stats().reads.cachePartBytes === before).toBe(hasGets)
+})
+
+test('approximateSize waits for only some of many value files, and catches up', async () => {
+  const fs = native.memoryFileSystem()
+  const [options, range] = [{ memtableBytes: 64 << 10, compression: 'none' }, { lt: '8' }] as const
+  const writer = await openMemory(fs, options)
+  for (let i = 0; i < 1500; i++) await writer.put(keyOf(i, 16), 'v'.repeat(5000))
+  await writer.compact()
+  const bytes = writer.approximateSize(range)
+  expect(writer.stats().values.files).toBeGreaterThan(64)
+  await writer.close()
+  native.memoryCold(fs, true)
+  await using db = await openMemory(fs, { ...options, readOnly: true })
+  expect(db.approximateSize(range)).not.toBe(bytes)
+  await expect.poll(() => db.approximateSize(range)).toBe(bytes)
+})
+
+test('repair merges tables without a manifest in as few runs as their overlaps allow', () => {
+  const tables = ['mp', 'az', 'ac', 'df', 'fk'].map((keys) => ({
+    keyFirst: Buffer.from(keys.slice(0, 1)),
+    keyLast: Buffer.from(keys.slice(1))
+  }))
+  expect(disjointRuns(tables as unknown as TableFile[])).toEqual([[1], [2, 3, 0], [4]])
 })
