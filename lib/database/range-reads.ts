@@ -21,13 +21,17 @@ import { type CollectionsOption, EntryIterator, type IteratorOptions } from '../
 import type { Shape } from '../engine/read/page.ts'
 import { diskNeeded, tiers } from '../engine/read/reader.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
+import { bytesOf, isValueFile, type TableFile } from '../engine/tree/version.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { limits } from '../options/options.ts'
 import { pointOf } from './point-reads.ts'
 import type { CountOptions } from './space-options.ts'
 
-/** A bound lies in one table of each level, but it may lie in each of thousands of value files. */
-const filesWaitedForMax = 32
+/**
+ * A bound lies in one table of each level, but it may lie in each of thousands of value files. Each of those has the
+ * values of another time, so a sample stands for all of them.
+ */
+const sampledFilesMax = 64
 
 export class RangeReads {
   readonly #components: Components
@@ -154,15 +158,20 @@ export class RangeReads {
     this.#checkReadable()
     const { tree } = this.#components
     const { first, last } = this.storedSpan(range)
-    let bytes = 0
-    let waitsLeft = waits ? filesWaitedForMax : 0
-    for (const { number, keyFirst, keyLast } of tree.openFiles()) {
-      const { handle } = tree.table(number)
-      const isInside = (key: Buffer): boolean => keyFirst.compare(key) < 0 && key.compare(keyLast) <= 0
-      const mayWait = waitsLeft > 0 && (isInside(first) || isInside(last))
-      if (mayWait) waitsLeft--
-      bytes += native.tableOffset(handle, last, mayWait) - native.tableOffset(handle, first, mayWait)
+    const bytesIn = (files: readonly TableFile[]): number =>
+      files.reduce((sum, { number }) => {
+        const { handle } = tree.table(number)
+        return sum + native.tableOffset(handle, last, waits) - native.tableOffset(handle, first, waits)
+      }, 0)
+    const [cut, others]: [TableFile[], TableFile[]] = [[], []]
+    for (const file of tree.openFiles()) {
+      const isInside = (key: Buffer): boolean => file.keyFirst.compare(key) < 0 && key.compare(file.keyLast) <= 0
+      if (isValueFile(file) && (isInside(first) || isInside(last))) cut.push(file)
+      else others.push(file)
     }
+    const step = Math.ceil(cut.length / sampledFilesMax)
+    const sample = cut.filter((_, at) => at % step === step >>> 1)
+    const bytes = bytesIn(others) + Math.round(bytesIn(sample) * (bytesOf(cut) / Math.max(1, bytesOf(sample))))
     return Math.max(0, bytes)
   }
 

@@ -344,7 +344,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /**
    * Returns the approximate number of bytes that the entries of the range take in table files. It may read
-   * parts of the indexes of up to 32 files from the disk.
+   * parts of their indexes from the disk. Of more than 64 value files it measures a sample.
    */
   approximateSize(range: RangeOptions<RangeKey<Key>> = {}, ...further: []): number {
     readSelection(ofSpace.approximateSize, range, further)

@@ -88,19 +88,24 @@ test.each([true, false])('a new table has its index and filter cached if there w
   expect(db.stats().reads.cachePartBytes === before).toBe(hasGets)
 })
 
-test('approximateSize waits for only some of many value files, and catches up', async () => {
+test('approximateSize reads the indexes of only some of many value files', async () => {
   const fs = native.memoryFileSystem()
-  const [options, range] = [{ memtableBytes: 64 << 10, compression: 'none' }, { lt: '8' }] as const
-  const writer = await openMemory(fs, options)
-  for (let i = 0; i < 1500; i++) await writer.put(keyOf(i, 16), 'v'.repeat(5000))
-  await writer.compact()
-  const bytes = writer.approximateSize(range)
-  expect(writer.stats().values.files).toBeGreaterThan(64)
-  await writer.close()
-  native.memoryCold(fs, true)
+  const options = { memtableBytes: 64 << 10, compression: 'none' } as const
+  {
+    await using writer = await openMemory(fs, options)
+    for (let i = 0; i < 1600; i++) {
+      void writer.put(keyOf(i, 16), 'v'.repeat(5000))
+      if (i % 8 === 7) await writer.flush()
+    }
+    await writer.compact()
+  }
   await using db = await openMemory(fs, { ...options, readOnly: true })
-  expect(db.approximateSize(range)).not.toBe(bytes)
-  await expect.poll(() => db.approximateSize(range)).toBe(bytes)
+  expect(db.stats().values.files).toBe(200)
+  const before = db.stats().reads.cachePartBytes
+  expect(db.approximateSize({ lt: '8' }) / db.approximateSize()).toBeCloseTo(0.5, 1)
+  const sampledBytes = db.stats().reads.cachePartBytes - before
+  for (let i = 0; i < 1600; i++) db.getSync(keyOf(i, 16))
+  expect(sampledBytes).toBeLessThan(db.stats().reads.cachePartBytes / 2)
 })
 
 test('repair merges tables without a manifest in as few runs as their overlaps allow', () => {
