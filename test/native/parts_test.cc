@@ -1,8 +1,10 @@
 // Indexes and filters in parts: the bound of memory, the number of reads, tiers, damage and threads.
 #include "core/table/parts.h"
 
+#include <numeric>
 #include <thread>
 
+#include "core/compaction/garbage_sample.h"
 #include "core/table/probes.h"
 #include "table_support.h"
 #include "testing/seeded_random.h"
@@ -11,27 +13,27 @@ namespace varve::parts_test {
 namespace {
 
 // The table as an earlier release writes it: without the sections "parts" and "summary".
-std::string WithoutParts(MemoryFileSystem* fs) {
+std::string WithoutParts(MemoryFileSystem* fs, bool states_data_bytes = true) {
   const std::string bytes = Contents(*fs, kTablePath);
   const crc32c::Seed seed(TestId());
   TableLayout old, layout;
   EXPECT_TRUE(ReadTableLayout(*Open(fs, kTablePath), TestId(), &old).ok());
   EXPECT_GE(old.Find("summary"), 0);
-  const uint64_t removed = old.sections[static_cast<size_t>(old.Find("parts"))].size +
-                           old.sections[static_cast<size_t>(old.Find("summary"))].size +
-                           2 * kTableChecksumBytes;
   std::erase_if(old.sections,
                 [](auto& one) { return one.name == "parts" || one.name == "summary"; });
-  const uint64_t file_bytes =
-      old.file_bytes - removed - old.directory_size + EncodeTableDirectory(old.sections).size();
   std::string plain = bytes.substr(0, old.data_end());
   for (const TableSection& section : old.sections) {
     std::string contents = bytes.substr(section.offset, section.size);
     if (section.name == "props") {
       TableProperties properties;
       EXPECT_TRUE(DecodeProperties(contents, &properties).ok());
-      properties.file_bytes = file_bytes;
-      contents = EncodeProperties(properties);
+      if (!states_data_bytes) properties.data_bytes = 0;
+      const uint64_t around = plain.size() + EncodeTableDirectory(old.sections).size() +
+                              2 * kTableChecksumBytes + kTableFooterBytes;
+      do {
+        layout.file_bytes = properties.file_bytes = around + contents.size();
+        contents = EncodeProperties(properties);
+      } while (layout.file_bytes != around + contents.size());
     }
     const auto kind = static_cast<uint8_t>(KindOf(TablePart::kSection) + layout.sections.size());
     layout.sections.push_back({section.name, section.flags, plain.size(), contents.size()});
@@ -41,7 +43,6 @@ std::string WithoutParts(MemoryFileSystem* fs) {
   std::string directory = EncodeTableDirectory(layout.sections);
   layout.directory_offset = plain.size();
   layout.directory_size = directory.size();
-  layout.file_bytes = file_bytes;
   PutTableChecksum(seed, KindOf(TablePart::kDirectory), plain.size(), &directory);
   return plain + directory + EncodeTableFooter(layout, TestId());
 }
@@ -255,6 +256,103 @@ TEST_P(PartsTest, ThreadsEvictEachOthersParts) {
   for (std::thread& thread : threads) thread.join();
   cache_->SetCapacity(0);
   EXPECT_EQ(cache_->Stats().used_bytes, 0u);
+}
+
+TEST_P(PartsTest, ALargeIndexIsReadOnceAndInSmallPieces) {
+  Make(30000, 32, 64);
+  const int index_at = layout_.Find("index"), filter_at = layout_.Find("filter");
+  const TableSection& index = layout_.sections[static_cast<size_t>(index_at)];
+  const uint64_t bytes = index.size + layout_.sections[static_cast<size_t>(filter_at)].size;
+  ASSERT_GT(index.size, 1u << 20);
+  std::string file = Contents(fs_, kTablePath), summary;
+  const std::string path = kTablePath;
+  const crc32c::Seed seed(TestId());
+  uint64_t largest = 0, sum = 0;
+  const auto read = [&](FileRange range, char* to) {
+    largest = std::max(largest, range.size);
+    sum += file.copy(to, range.size, range.offset);
+    return Status::Ok();
+  };
+  const SummarySource source{&seed, &layout_, &path, index_at, filter_at, read};
+  ASSERT_OK(DeriveSummary(source, &summary));
+  EXPECT_LE(largest, 128u << 10);
+  EXPECT_LT(sum, bytes * 101 / 100);
+  EXPECT_LT(summary.size(), index.size / 32);
+  for (uint64_t at = index.offset; at < index.offset + bytes; at += bytes / 20) {
+    file[at] ^= 1;
+    const Status status = DeriveSummary(source, &summary);
+    EXPECT_NE(status.ToString().find("bad checksum of section"), std::string::npos) << at;
+    file[at] ^= 1;
+  }
+  ASSERT_OK(Reopen(64 << 10));
+  for (size_t i = 0; i < entries_.size(); i += 499) ASSERT_OK(Get(i));
+  EXPECT_LE(cache_->Stats().used_bytes, 64u << 10);
+}
+
+TEST_P(PartsTest, PartsTakeTheRoomBeyondTheBlocksAndDoNotAgeThere) {
+  Make(8000, 512);
+  ASSERT_OK(Reopen(0));
+  cache_->SetCapacity(1 << 20, 8 << 10);
+  for (size_t i = 0; i < entries_.size(); ++i) ASSERT_OK(Get(i));
+  const uint64_t all = cache_->Stats().part_bytes;
+  EXPECT_GT(all, 32u << 10);
+  SeededRandom random(1);
+  for (int i = 0; i < 8000; ++i) ASSERT_OK(Get(random.Below(entries_.size() / 4)));
+  EXPECT_EQ(cache_->Stats().part_bytes, all);
+  EXPECT_EQ(cache_->Stats().capacity_bytes, all + (8 << 10));
+  EXPECT_LE(cache_->Stats().used_bytes, all + (8 << 10));
+}
+
+// Decodes a part whose checksum would match. `order` has the numbers of its blocks' separators; the
+// summary agrees with their count and with the last one.
+Status DecodeCrafted(const std::vector<int>& order) {
+  constexpr uint32_t kBlockBytes = 100;
+  std::string bytes, key, encoded;
+  for (const int number : order) {
+    key = std::to_string(1000 + number);
+    PutVarint32(&bytes, 0);
+    PutLengthPrefixed(&bytes, key);
+    PutVarint64(&bytes, kTrailerLast);
+    PutVarint32(&bytes, kBlockBytes);
+  }
+  const auto blocks = static_cast<uint32_t>(order.size());
+  const uint64_t data_end = kTableHeaderBytes + blocks * kBlockBytes;
+  SummaryBuilder builder;
+  builder.AddPart({0, 0, 0}, kTableHeaderBytes, key, kTrailerLast);
+  builder.EndParts(bytes.size(), blocks);
+  EXPECT_TRUE(builder.Finish(0, data_end, &encoded).ok());
+  std::unique_ptr<TableSummary> summary;
+  EXPECT_TRUE(TableSummary::Parse(encoded, blocks, data_end, 0, BlockLife::kShort, &summary).ok());
+  std::unique_ptr<IndexPart> part;
+  return IndexPart::Decode({summary.get(), 0, BlockLife::kShort}, bytes, &part);
+}
+
+TEST(IndexPart, RefusesMoreThan128Blocks) {
+  std::vector<int> order(128);
+  std::iota(order.begin(), order.end(), 0);
+  ASSERT_OK(DecodeCrafted(order));
+  order.push_back(128);
+  EXPECT_TRUE(DecodeCrafted(order).IsCorruption());
+}
+
+TEST(IndexPart, RefusesSeparatorsThatDoNotAscend) {
+  ASSERT_OK(DecodeCrafted({1, 2, 3}));
+  EXPECT_TRUE(DecodeCrafted({2, 1, 3}).IsCorruption());
+  EXPECT_TRUE(DecodeCrafted({1, 1, 3}).IsCorruption());
+}
+
+TEST(GarbageSample, SurvivesATableThatStatesNoDataBytes) {
+  MemoryFileSystem fs;
+  TableOptions options;
+  options.block_bytes = 32;
+  ASSERT_OK(WriteTable(&fs, options, MakeEntries(300, 12)));
+  ASSERT_OK(fs.Overwrite(kTablePath, WithoutParts(&fs, false)));
+  std::shared_ptr<TableReader> table;
+  ASSERT_OK(OpenTable(&fs, nullptr, &table));
+  const View view(std::make_shared<Memtable>(1 << 16), {}, {{table}});
+  double share = 1;
+  ASSERT_OK(SampleGarbage(view, 1, 0, std::atomic<bool>(false), &share));
+  EXPECT_EQ(share, 0);
 }
 
 TEST(FilterShape, HasAtMost256PartsThatCoverAllLines) {
