@@ -236,12 +236,14 @@ declare namespace native {
   /**
    * Sets the memtables and tables that reads and writes use. `frozen` and level 0 are sorted from newest to oldest.
    * The value files are a further level. With a new `memtable`, blocks until all earlier writeJobs have ended.
+   * `kept` has two numbers for each level: how many tables of the engine's present view precede and follow the given ones.
    */
   function setView(
     engine: Engine,
     memtable: Memtable,
     frozen: readonly Memtable[],
-    levels: readonly (readonly Table[])[]
+    levels: readonly (readonly Table[])[],
+    kept?: readonly number[]
   ): void
   /** Gives a read-only engine the log and the visible sequence of another one. */
   function adoptWal(engine: Engine, other: Engine): void

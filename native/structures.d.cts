@@ -163,11 +163,13 @@ declare namespace structures {
     /** The files for the new tables, which are used in order. */
     outputs: readonly OutputFile[]
     outputBytesMax: number
+    /** Default: no limit. */
+    outputEntriesMax?: number
     /** The last keys of the tables in the next level, where outputs should end; see CompactionJob in jobs.h. */
     cutAfter: readonly Uint8Array[]
     table: TableOptions
     facts: MergeFacts
-    /** All value files. */
+    /** All value files. Default: those of the engine's view. */
     values?: readonly native.Table[]
     /** true: replaces references by their values. */
     inlinesValues?: boolean
@@ -193,7 +195,10 @@ declare namespace structures {
   /** See ValueGcJob in jobs.h. */
   interface ValueGcRequest {
     files: readonly native.Table[]
-    runs: CompactionRequest['runs']
+    /** The tables that are searched for references. Default: those of the engine's view. */
+    runs?: CompactionRequest['runs'] | undefined
+    /** true: copies all values, and searches no table. */
+    keepsAll?: boolean
     output: OutputFile
     table: TableOptions
   }

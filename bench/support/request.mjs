@@ -54,6 +54,7 @@ export const suites = {
   level: { file: './level.mjs', names: ['level'], entries: 500_000 },
   raft: { file: './raft.mjs', names: ['raft'], entries: 200_000 },
   range_deletes: { file: './range-deletes.mjs', names: ['range_deletes'], entries: 500_000 },
+  terabyte: { file: './terabyte.mjs', names: ['terabyte'] },
   server: { file: './server.mjs', names: ['server'], entries: 400_000 },
   cluster: { file: './cluster.mjs', names: ['cluster'], entries: 300_000 },
   elections: { file: './elections.mjs', names: ['elections'] },

@@ -155,7 +155,7 @@ export class Components {
         recovered.memtable,
         recovered.damaged
       )
-    this.#picker = new LeveledPicker({ memtableBytes, tableBytes })
+    this.#picker = new LeveledPicker({ memtableBytes, tableBytes, memoryBytes: settings.memoryBytes })
     // It is not known yet whether the other members of a cluster read format 2.
     this.layout = new Layout(settings, recovered.role === 'standalone', options?.spaces)
     this.health = this.#makeHealth()
@@ -259,12 +259,11 @@ export class Components {
   }
 
   #makeScheduler(): Scheduler {
-    const { engine, directory, tree, log, installer, health, settings, environment, emit } = this
+    const { engine, directory, tree, log, installer, health, environment, emit } = this
     return new Scheduler({
       engine,
       directory,
       tree,
-      tableBytes: settings.tableBytes,
       layout: this.layout,
       nextNumber: this.nextNumber,
       random: environment.random,

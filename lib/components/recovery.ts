@@ -27,13 +27,14 @@ import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
 import { checkKeyNameIsFree, findKey, renewKeyCopies } from '../disk/key-files.ts'
 import { refuseOtherStore } from '../disk/other-stores.ts'
+import { inTurns } from '../disk/steps.ts'
 import { firstReservedBytes } from '../engine/log/log.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
 import { Retention } from '../engine/log/retention.ts'
 import { withNewLineage, withSession } from '../engine/tree/lineage.ts'
 import { type OpenedTable, poolingOf } from '../engine/tree/lsm-tree.ts'
-import { currentManifest, Manifest, readManifest } from '../engine/tree/manifest.ts'
+import { currentManifest, Manifest, manifestSteps } from '../engine/tree/manifest.ts'
 import { emptyVersion, type TableFile, type Version } from '../engine/tree/version.ts'
 import type { Environment, Settings } from '../options/options.ts'
 import { optionsAtOpen, settingsWith } from '../options/stored-options.ts'
@@ -353,7 +354,7 @@ export async function loadState(
       offset: 0
     })
   }
-  const { version, nextNumber } = readManifest(path, await disk.readFile(path))
+  const { version, nextNumber } = await inTurns(manifestSteps(path, await disk.readFile(path)))
   const present = new Set(names)
   for (const { number } of version.levels.flat()) {
     if (present.has(tableName(number)) || (version.member !== undefined && role !== 'standalone')) continue

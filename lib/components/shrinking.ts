@@ -9,7 +9,7 @@ import type { Scheduler } from '../engine/compaction/scheduler.ts'
 import type { Log } from '../engine/log/log.ts'
 import type { FileGc } from '../engine/tree/file-gc.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
-import { bytesOf, type FlushedState } from '../engine/tree/version.ts'
+import { type FlushedState, fileBytesOf } from '../engine/tree/version.ts'
 import type { Writer } from '../engine/write/writer.ts'
 
 export interface ShrinkingContext {
@@ -35,14 +35,14 @@ const quickBytes = 4 << 20
  */
 const closeFlushBytes = 3 << 20
 
-const fileBytesOf = ({ tree }: ShrinkingContext): number => bytesOf(tree.version.levels.flat())
+const sizeOf = ({ tree }: ShrinkingContext): number => fileBytesOf(tree.version.levels)
 
 /** Whether `open` and `close` wait for the compactions that are due. */
-export const hasQuickCompactions = (components: ShrinkingContext): boolean => fileBytesOf(components) <= quickBytes
+export const hasQuickCompactions = (components: ShrinkingContext): boolean => sizeOf(components) <= quickBytes
 
 function isLogLong(components: ShrinkingContext, bytesMin: number): boolean {
   const { log } = components
-  return !log.isKeptForOthers && log.usedBytes > Math.max(bytesMin, fileBytesOf(components) * longShare)
+  return !log.isKeptForOthers && log.usedBytes > Math.max(bytesMin, sizeOf(components) * longShare)
 }
 
 // Returns whether there was something to flush.

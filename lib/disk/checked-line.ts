@@ -3,7 +3,9 @@
 
 import native from '#native'
 
-const checksum = (content: Buffer): string => (native.crc32c(content) >>> 0).toString(16).padStart(8, '0')
+export const checksumText = (crc: number): string => (crc >>> 0).toString(16).padStart(8, '0')
+
+const checksum = (content: Buffer): string => checksumText(native.crc32c(content))
 
 /** Returns the line for this content, with its newline. */
 export function checkedLine(content: Buffer): Buffer {

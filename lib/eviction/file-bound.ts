@@ -10,7 +10,7 @@ import { LeveledPicker, pickLevel0Split } from '../engine/compaction/leveled.ts'
 import { type Compaction, outputBytesOf } from '../engine/compaction/picker.ts'
 import type { SpaceLimit } from '../engine/compaction/scheduler.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
-import { bytesOf, keyLevelsOf, overlaps, type TableFile, type Version } from '../engine/tree/version.ts'
+import { bytesOf, fileBytesOf, keyLevelsOf, overlaps, type TableFile, type Version } from '../engine/tree/version.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { limits } from '../options/options.ts'
 import type { EvictionContext } from './types.ts'
@@ -101,7 +101,7 @@ export class FileBound implements SpaceLimit {
   }
 
   pick(timeMs: number, oldestSnapshot: number, spaceBytes: number): Compaction | undefined {
-    const { tree, settings } = this.#context
+    const { tree } = this.#context
     const sizes = this.#measure()
     // When the microtask runs, the scheduler has started the picked compaction, and the next write measures again.
     void Promise.resolve().then(() => {
@@ -126,7 +126,10 @@ export class FileBound implements SpaceLimit {
     const cut = this.#cuts < cutsMax ? halved(picked, tree, most.overlap * scale) : undefined
     this.#cuts = cut === undefined ? 0 : this.#cuts + 1
     const shaped = cut ?? aligned(picked, tree.version)
-    const outputBytesMax = Math.min(shaped.outputBytesMax ?? settings.tableBytes, Math.ceil(most.table * scale))
+    const outputBytesMax = Math.min(
+      this.#picker.outputLimitsOf(shaped, tree.version, spaceBytes).bytes,
+      Math.ceil(most.table * scale)
+    )
     return { ...shaped, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
   }
 
@@ -147,11 +150,11 @@ export class FileBound implements SpaceLimit {
   #ownBytes({ bytes, spaces, hasCollections }: BoundedData): number {
     const { tree } = this.#context
     const spans = [...spaces].map((id) => storedKey(id, noBytes)).map((start) => ({ start, end: spaceEnd(start) }))
-    const keyBytes = fileBytesOf(tree, spans)
+    const keyBytes = bytesInSpans(tree, spans)
     if (!hasCollections) return keyBytes
     const span = { start: storedKey(systemSpace, allSubEntries.gte), end: storedKey(systemSpace, allSubEntries.lt) }
     const plausible = Math.min(bytes + this.#putBytes, most.files * Math.max(scaleBytesMin, bytes))
-    return keyBytes + Math.min(fileBytesOf(tree, [span]), plausible)
+    return keyBytes + Math.min(bytesInSpans(tree, [span]), plausible)
   }
 
   #measure(): Sizes | undefined {
@@ -160,8 +163,8 @@ export class FileBound implements SpaceLimit {
     this.#viewNumber = tree.viewNumber
     this.#roomBytes = Number.POSITIVE_INFINITY
     if (data === undefined) return undefined
-    const [all, own] = [bytesOf(tree.version.levels.flat()), this.#ownBytes(data)]
-    const upper = bytesOf(keyLevelsOf(tree.version).slice(0, -1).flat())
+    const [all, own] = [fileBytesOf(tree.version.levels), this.#ownBytes(data)]
+    const upper = fileBytesOf(keyLevelsOf(tree.version).slice(0, -1))
     if (own < this.#irreducibleBytes) this.#irreducibleBytes = 0
     const needed = Math.max(data.bytes, this.#irreducibleBytes)
     const scale = Math.max(scaleBytesMin, needed) + all - own
@@ -185,7 +188,7 @@ function shareOf({ keyFirst, keyLast }: TableFile, handle: native.Table, start: 
   return Math.max(0, native.tableOffset(handle, end) - native.tableOffset(handle, start)) / Math.max(1, blockBytes)
 }
 
-function fileBytesOf(tree: LsmTree, spans: readonly { start: Buffer; end: Buffer }[]): number {
+function bytesInSpans(tree: LsmTree, spans: readonly { start: Buffer; end: Buffer }[]): number {
   let bytes = 0
   for (const file of tree.openFiles()) {
     const { handle } = tree.table(file.number)

@@ -2,7 +2,9 @@
 
 import native from '#native'
 import type { Components } from '../components/components.ts'
+import { totalsOf } from '../engine/tree/totals.ts'
 import type { FlushedState, Version } from '../engine/tree/version.ts'
+import { filesOf } from '../engine/tree/version.ts'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -38,7 +40,9 @@ export class ExpiryBound {
     this.#position = undefined
     this.#tablesMs = never
     this.#outdatedMs = never
-    for (const { expiring, expiresFirstMs, expiresLastMs } of version.levels.flat()) {
+    for (const { expiring, expiresFirstMs, expiresLastMs } of filesOf(
+      version.levels.filter((tables) => totalsOf(tables).expiring > 0)
+    )) {
       if (expiring === 0 || expiresLastMs <= nowMs) continue
       this.#tablesMs = Math.min(this.#tablesMs, expiresFirstMs)
       this.#outdatedMs = Math.min(this.#outdatedMs, expiresLastMs)

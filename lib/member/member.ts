@@ -28,10 +28,11 @@ import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
 import { openComponents } from '../database/open.ts'
 import { join, tableName } from '../disk/files.ts'
+import { inTurns } from '../disk/steps.ts'
 import { bodyOf, type EntryBody } from '../engine/log/entry.ts'
 import { EntryLog } from '../engine/log/entry-log.ts'
 import type { PinnedVersion } from '../engine/tree/lsm-tree.ts'
-import { encodeState, readManifest } from '../engine/tree/manifest.ts'
+import { encodeStateSteps, manifestSteps } from '../engine/tree/manifest.ts'
 import type { FlushedState, MemberIdentity, TableFile, Version } from '../engine/tree/version.ts'
 import type { Applicable, Applier } from '../engine/write/applier.ts'
 import { formatOfRecords } from '../indexes/model/logged-format.ts'
@@ -402,10 +403,11 @@ export class Member {
   }
 }
 
-export const encodeVersion = (version: Version): Buffer => encodeState(version, 1)
+export const encodeVersion = (version: Version): Promise<Buffer> => inTurns(encodeStateSteps(version, 1))
 
 /** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */
-export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapshot', bytes).version
+export const decodeVersion = async (bytes: Buffer): Promise<Version> =>
+  (await inTurns(manifestSteps('a snapshot', bytes))).version
 
 /** The entry may be appended only after `prepareFormat` with this format. A caller that knows it to have no record of an index saves a search. */
 export const formatOfEntry = ({ kind, payload }: EntryBody, mayHaveRecords = true): DataFormat =>

@@ -101,8 +101,35 @@ bool ReadLevels(Environment* environment, napi_value array, std::vector<View::Ta
   return true;
 }
 
+// Puts the tables that stay from the start and from the end of each level around the given ones.
+bool AddKept(napi_env env, napi_value array, const View* view, std::vector<View::Tables>* levels) {
+  std::vector<napi_value> counts;
+  if (!ToElements(env, array, "kept", &counts)) return false;
+  if (view == nullptr || counts.size() != 2 * levels->size()) {
+    ThrowInvalid(env, "kept", "needs an earlier view, and two numbers for each level");
+    return false;
+  }
+  for (size_t level = 0; level < levels->size(); ++level) {
+    const View::Tables& before =
+        level < view->levels().size() ? view->levels()[level] : view->values().files();
+    uint64_t front = 0, back = 0;
+    if (!ToInteger(env, counts[2 * level], "kept", before.size(), &front) ||
+        !ToInteger(env, counts[2 * level + 1], "kept", before.size() - front, &back)) {
+      return false;
+    }
+    View::Tables& given = (*levels)[level];
+    View::Tables tables;
+    tables.reserve(front + given.size() + back);
+    tables.insert(tables.end(), before.begin(), before.begin() + static_cast<ptrdiff_t>(front));
+    tables.insert(tables.end(), given.begin(), given.end());
+    tables.insert(tables.end(), before.end() - static_cast<ptrdiff_t>(back), before.end());
+    given = std::move(tables);
+  }
+  return true;
+}
+
 napi_value SetView(napi_env env, napi_callback_info info) {
-  Arguments<4> arguments(env, info);
+  Arguments<5> arguments(env, info);
   Environment* environment = &arguments.environment();
   const auto engine = arguments.Share<Engine>(0, "engine");
   auto memtable = arguments.Share<Memtable>(1, "memtable");
@@ -112,8 +139,10 @@ napi_value SetView(napi_env env, napi_callback_info info) {
       !ReadLevels(environment, arguments[3], &levels)) {
     return nullptr;
   }
-  engine->SetView(
-      std::make_shared<const View>(std::move(memtable), std::move(frozen), std::move(levels)));
+  const View* earlier = engine->view().get();
+  if (!arguments.IsUndefined(4) && !AddKept(env, arguments[4], earlier, &levels)) return nullptr;
+  engine->SetView(std::make_shared<const View>(std::move(memtable), std::move(frozen),
+                                               std::move(levels), earlier));
   return nullptr;
 }
 

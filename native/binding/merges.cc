@@ -151,6 +151,18 @@ std::vector<View::Tables> ReadRuns(ObjectReader* request) {
   return runs;
 }
 
+std::vector<View::Tables> RunsOf(const View& view) {
+  std::vector<View::Tables> runs;
+  for (const View::Tables& tables : view.levels()) {
+    if (&tables == &view.levels().front()) {
+      for (const auto& table : tables) runs.push_back({table});
+    } else if (!tables.empty()) {
+      runs.push_back(tables);
+    }
+  }
+  return runs;
+}
+
 napi_value Compact(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   MergeWork<CompactionJob, RunCompaction> work;
@@ -160,12 +172,17 @@ napi_value Compact(napi_env env, napi_callback_info info) {
   work.request.runs = ReadRuns(&request);
   if (request.Has("values")) {
     work.request.values = ValueFiles(ReadTables(&request, request.Get("values"), "values"));
+  } else if (work.engine->view()) {
+    work.request.values = work.engine->view()->values();
   }
   work.request.inlines_values = request.Has("inlinesValues") && request.Boolean("inlinesValues");
   for (const napi_value output : request.Elements("outputs")) {
     work.request.outputs.push_back(ReadOutput(&request, output));
   }
   work.request.output_bytes_max = request.Integer("outputBytesMax");
+  if (request.Has("outputEntriesMax")) {
+    work.request.output_entries_max = request.Integer("outputEntriesMax");
+  }
   const napi_value cut_after = request.Get("cutAfter");
   if (cut_after && !ReadKeys(env, cut_after, "cutAfter", &work.request.cut_after)) request.Fail();
   work.request.facts = ReadFacts(&request);
@@ -179,7 +196,9 @@ napi_value ValueGc(napi_env env, napi_callback_info info) {
   if (arguments.failed()) return nullptr;
   ObjectReader request(&arguments.environment(), arguments[1], "request");
   work.request.files = ReadTables(&request, request.Get("files"), "files");
-  work.request.runs = ReadRuns(&request);
+  work.request.keeps_all = request.Has("keepsAll") && request.Boolean("keepsAll");
+  const View* view = work.engine->view().get();
+  work.request.runs = request.Has("runs") || view == nullptr ? ReadRuns(&request) : RunsOf(*view);
   work.request.output = ReadOutput(&request, request.Get("output"));
   return Start(&request, Lane::kCompact, std::move(work));
 }

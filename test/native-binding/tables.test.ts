@@ -50,6 +50,24 @@ describe('tables', () => {
     expect((await rejection(native.openTable(database.engine, path, 10, idOf(99)))).code).toBe('CORRUPTION')
   })
 
+  test('a compaction ends a table at the limit of its entries', async () => {
+    const { database, table } = await flushed()
+    const outputs = [20, 21, 22].map((number) => ({ path: database.path(`${number}.sst`), id: idOf(number) }))
+    const limits = { outputBytesMax: 1 << 30, outputEntriesMax: 400, cutAfter: [] }
+    const request = { runs: [[table]], outputs, ...limits, table: tableOptions, facts }
+    const result = await done(native.compactJob(database.engine, request))
+    expect(result.outputs.map(({ properties }) => properties.entries)).toEqual([400, 400, 200])
+  })
+
+  test('a view cannot keep more tables than the view before it has', async () => {
+    const { database, table } = await flushed()
+    const memtable = native.createMemtable(database.engine, 1 << 16)
+    for (const kept of [[2, 0], [1, 1], [1]])
+      expect(() => native.setView(database.engine, memtable, [], [[]], kept)).toThrow('kept')
+    native.setView(database.engine, memtable, [], [[]], [0, 1])
+    expect(native.tableUses(table)).toBe(1)
+  })
+
   test('a cancelled compaction leaves no files', async () => {
     const database = await memory()
     // Enough entries for the job to be still running when it is cancelled.

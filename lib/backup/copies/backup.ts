@@ -6,7 +6,7 @@
 
 import { invalid, VarveError } from '../../base/errors.ts'
 import { readIdentity } from '../../disk/identity.ts'
-import { bytesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { bytesOf, fileBytesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
@@ -147,7 +147,7 @@ class BackupRun {
   }
 
   async #copyTables(version: Version, known: Known): Promise<CataloguedTable[]> {
-    const progress = new Progress(bytesOf(version.levels.flat()), this.#options)
+    const progress = new Progress(fileBytesOf(version.levels), this.#options)
     const faultOf = await this.#repository.tableFaults()
     const catalogued: CataloguedTable[] = []
     for (const [level, tables] of version.levels.entries()) {

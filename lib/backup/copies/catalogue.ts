@@ -14,9 +14,11 @@ import native from '#native'
 import { dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { features, newestFormat } from '../../base/features.ts'
-import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
+import { checkedLine } from '../../disk/checked-line.ts'
 import { type DataKey, type KeyFields, keyFieldsOf, wrappedIn } from '../../disk/data-key.ts'
-import { formatOf, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
+import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
+import { atOnce, inTurns, type Steps } from '../../disk/steps.ts'
+import { formatOf, hasKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
 import {
   applyEdit,
   emptyVersion,
@@ -66,8 +68,8 @@ interface CatalogueLine extends Omit<Catalogue, 'tables' | 'dataFormat'> {
 
 const associatedOf = (outline: object): Buffer => Buffer.from(`varve catalogue${JSON.stringify(outline)}`)
 
-export function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Buffer {
-  const plain = encodePlain(catalogue)
+export async function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Promise<Buffer> {
+  const plain = await inTurns(encodePlain(catalogue))
   if (dataKey === undefined) return plain
   const { id, createdMs, database, location, timeline, flushed, lineage } = catalogue
   const tables = catalogue.tables.map((one) => {
@@ -79,28 +81,36 @@ export function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Buffer {
   return checkedLine(Buffer.from(JSON.stringify({ ...keyFieldsOf(dataKey.wrapped), outline, sealed })))
 }
 
-function encodePlain({ tables, dataFormat, ...rest }: Catalogue): Buffer {
+function encodePlain({ tables, dataFormat, ...rest }: Catalogue): Steps<Buffer> {
   const line: CatalogueLine = {
     format: formatOf(
       tables.map(({ table }) => table),
       dataFormat
     ),
     ...rest,
-    tables: tables.map(({ checksum, ...placed }) => ({ ...lineOfTable(placed), checksum }))
+    tables: []
   }
-  return checkedLine(Buffer.from(JSON.stringify(line)))
+  return encodeListLine(line, 'tables', tables, (one) => Object.assign(lineOfTable(one), { checksum: one.checksum }))
 }
 
 const damagedCatalogue = (file: string): VarveError =>
   new VarveError('VARVE_CORRUPTION', `The catalogue of a backup is damaged (${file} at 0).`, { file, offset: 0 })
 
 /** Decodes the bytes of a catalogue, or only its outline if it is encrypted. `path` is named in errors. */
-export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
-  const content = contentOfFile(bytes)
-  if (content === undefined) throw damagedCatalogue(path)
-  const parsed = JSON.parse(content.toString('utf8')) as CatalogueLine | SealedLine
+export const decodeCatalogue = (path: string, bytes: Buffer): Promise<Catalogue> => inTurns(catalogueSteps(path, bytes))
+
+const tableOf = ({ checksum, ...line }: CatalogueLine['tables'][number]): CataloguedTable => ({
+  ...tableOfLine(line),
+  checksum
+})
+
+function* catalogueSteps(path: string, bytes: Buffer): Steps<Catalogue> {
+  const decoded =
+    bytes.at(-1) === 10 ? yield* decodeListLine(bytes.subarray(0, -1), 'tables', tableOf, hasKnownFormat) : undefined
+  if (decoded === undefined) throw damagedCatalogue(path)
+  const parsed = decoded.object as CatalogueLine | SealedLine
   if (parsed.format === 'encrypted') return outlineOf(path, parsed)
-  const { format, tables, ...rest } = parsed
+  const { format, tables: _, ...rest } = parsed
   if (!isKnownFormat(format)) {
     throw new VarveError(
       'VARVE_UNSUPPORTED',
@@ -114,7 +124,7 @@ export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
   return {
     ...rest,
     ...(format >= features.collections.format && { dataFormat: dataFormatOf(format) }),
-    tables: tables.map(({ checksum, ...line }) => ({ ...tableOfLine(line), checksum }))
+    tables: decoded.items
   }
 }
 
@@ -136,7 +146,7 @@ export function openCatalogue(catalogue: Catalogue, keyring: Keyring, place: str
   const dataKey = keyring.unwrap(wrapped) as DataKey
   const plain = native.unseal(dataKey.secret, associatedOf(line.outline), Buffer.from(line.sealed, 'base64url'))
   if (plain === undefined) throw damagedCatalogue(path)
-  const whole = decodeCatalogue(path, plain)
+  const whole = atOnce(catalogueSteps(path, plain))
   return { ...whole, dataKey, tables: whole.tables.map((one, at) => ({ ...one, stored: catalogue.tables[at]?.table })) }
 }
 

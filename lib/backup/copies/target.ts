@@ -28,9 +28,10 @@ import type { Disk } from '../../disk/fs.ts'
 import { writeIdentity } from '../../disk/identity.ts'
 import { renewKeyCopies } from '../../disk/key-files.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
+import { inTurns } from '../../disk/steps.ts'
 import { lineageOfCopy } from '../../engine/tree/lineage.ts'
-import { encodeState, putInForce } from '../../engine/tree/manifest.ts'
-import { type TableFile, type Version, withoutMembership } from '../../engine/tree/version.ts'
+import { encodeStateSteps, putInForce } from '../../engine/tree/manifest.ts'
+import { lastNumberOf, type TableFile, type Version, withoutMembership } from '../../engine/tree/version.ts'
 
 /**
  * The version of a checkpoint or backup. A copy is an independent database, even that of a member. It has no log, so no
@@ -49,14 +50,14 @@ export function versionOfCopy(version: Version): Version {
   }
 }
 
-const manifestNumberOf = ({ levels }: Version): number => 1 + Math.max(0, ...levels.flat().map(({ number }) => number))
+const manifestNumberOf = ({ levels }: Version): number => 1 + lastNumberOf(levels)
 
 /** Makes a locked directory with the tables of this version a database. */
 export async function finishCopy(disk: Disk, directory: string, version: Version, identity: Uint8Array): Promise<void> {
   const number = manifestNumberOf(version)
   if (disk.key !== undefined) await renewKeyCopies(disk, directory)
   await writeIdentity(disk, directory, identity)
-  await disk.writeFile(join(directory, manifestName(number)), encodeState(version, number + 1))
+  await disk.writeFile(join(directory, manifestName(number)), await inTurns(encodeStateSteps(version, number + 1)))
   await putInForce(disk, directory, manifestName(number))
 }
 

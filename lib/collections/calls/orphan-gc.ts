@@ -1,11 +1,13 @@
 // OrphanGc: starts and ends the background passes of a stand-alone database (local-passes.ts). Among the threads and
 // processes that share a database, only the owner runs them.
+
 import { sleep } from '../../base/clock.ts'
 import { toVarveError } from '../../base/errors.ts'
 import { features } from '../../base/features.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
+import { totalsOf } from '../../engine/tree/totals.ts'
 import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
@@ -76,7 +78,7 @@ export class OrphanGc {
   readonly size = (): DatabaseSize => {
     const { tree, writer } = this.#context
     let dataBytes = tree.unflushedBytes()
-    for (const level of tree.version.levels) for (const table of level) dataBytes += table.plainBytes ?? table.fileBytes
+    for (const level of tree.version.levels) dataBytes += totalsOf(level).plainBytes
     return { dataBytes, hasCache: writer.observers.meter !== undefined }
   }
 

@@ -15,7 +15,7 @@ import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
-import { bytesOf, type TableFile, type Version, valueSizesOf, weightOf } from '../tree/version.ts'
+import { fileBytesOf, filesOf, type TableFile, type Version, valueSizesOf, weightOf } from '../tree/version.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
 import type { Scheduler } from './scheduler.ts'
 
@@ -315,7 +315,7 @@ export class IdleMaintenance {
     const memtable = native.memtableStats(tree.memtable)
     const inMemory = memtable.entries + memtable.rangeTombstones > 0
     const deepen = (): Compaction | undefined => picker.deepen(tree.version, tree.busy, health.spaceBytes)
-    const bytes = tree.version.levels.reduce((sum, tables) => sum + bytesOf(tables), 0)
+    const bytes = fileBytesOf(tree.version.levels)
     if (bytes < this.#worthBytes || this.#isEstimated(bytes, memtable) || (!inMemory && deepen() === undefined))
       return false
     if (pinned().sequence < position().sequence) {
@@ -340,7 +340,7 @@ export class IdleMaintenance {
     if (last?.version !== tree.version || last.ranges !== rangeTombstones) return false
     // A write hides an average entry. When the writes have ended, the worst case counts: a value that fills its file.
     const entryBytesOf = (file: TableFile): number => file.fileBytes / (this.#isStill ? 1 : Math.max(1, file.entries))
-    const hiddenBytes = tree.version.levels.flat().reduce((most, file) => Math.max(most, entryBytesOf(file)), 0)
+    const hiddenBytes = filesOf(tree.version.levels).reduce((most, file) => Math.max(most, entryBytesOf(file)), 0)
     return (position().sequence - last.sequence) * hiddenBytes < fileBytes * worthEstimating
   }
 

@@ -7,19 +7,23 @@
 
 import { limits } from '../../options/options.ts'
 import { garbageBacklogOf, garbageMax } from '../tree/garbage.ts'
+import { totalsOf } from '../tree/totals.ts'
 import {
   bytesOf,
+  filesOf,
   keyLevelsOf,
+  overlapOf,
   overlaps,
-  referredBytesOf,
   spanOf,
   type TableFile,
   type Version,
   valueLevel,
   weightOf
 } from '../tree/version.ts'
-import { type Compaction, outputBytesOf, type Picker, type PickerOptions, valueFileBytesOf } from './picker.ts'
+import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn } from './file-sizes.ts'
+import { type Compaction, type OutputLimits, outputBytesOf, type Picker, type PickerOptions } from './picker.ts'
 import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
+import { pickSmallFiles } from './small-files.ts'
 import { pickValueGc } from './value-gc.ts'
 
 const lastLevel = limits.levels - 1
@@ -49,7 +53,11 @@ export function targetsOf(version: Version, options: PickerOptions): Targets {
   const baseBytes = options.memtableBytes * baseMemtables
   const bytes = new Array<number>(limits.levels).fill(Number.POSITIVE_INFINITY)
   let base = lastLevel
-  let target = Math.max(...keyLevelsOf(version).slice(1).map(weightOf))
+  let target = Math.max(
+    ...keyLevelsOf(version)
+      .slice(1)
+      .map((tables) => totalsOf(tables).bytes + totalsOf(tables).referredBytes)
+  )
   while (target > baseBytes && base > 1) {
     target /= limits.levelFactor
     base--
@@ -63,7 +71,7 @@ export function targetsOf(version: Version, options: PickerOptions): Targets {
 
 const overlapping = (tables: readonly TableFile[], inputs: readonly TableFile[]): readonly TableFile[] => {
   const span = spanOf(inputs)
-  return span === undefined ? [] : tables.filter((table) => overlaps(table, span.first, span.last))
+  return span === undefined ? [] : tables.slice(...overlapOf(tables, span.first, span.last))
 }
 
 /** The tables that overlap the inputs, and the small ones directly before and after them. */
@@ -74,10 +82,7 @@ function withSmallNeighbours(
 ): readonly TableFile[] {
   const span = spanOf(inputs)
   if (span === undefined) return []
-  const isBefore = (table: TableFile): boolean =>
-    table.keyFirst.compare(span.first) < 0 && !overlaps(table, span.first, span.last)
-  const start = tables.filter(isBefore).length
-  const end = start + overlapping(tables, inputs).length
+  const [start, end] = overlapOf(tables, span.first, span.last)
   const smallAt = (at: number): number => Number(tables[at] !== undefined && isSmall(tables[at]))
   return tables.slice(start - smallAt(start - 1), end + smallAt(end))
 }
@@ -159,12 +164,20 @@ function pickLevel0Within(
   return ways.find((way) => fits(way, spaceBytes))
 }
 
+/** Of a level with more tables, an evenly spaced sample is compared. */
+const candidatesMax = 256
+
+/** Picks the table that overlaps the least of the next level, in proportion to its size. */
 function pickTable(version: Version, busy: ReadonlySet<number>, level: number): Compaction | undefined {
   const next = version.levels[level + 1] ?? []
   let best: { table: TableFile; below: readonly TableFile[]; ratio: number } | undefined
-  for (const table of version.levels[level] ?? []) {
+  const tables = version.levels[level] ?? []
+  const stride = Math.ceil(tables.length / candidatesMax)
+  // The size of the level differs at each pick, so each table gets its turn.
+  for (let at = totalsOf(tables).bytes % stride; at < tables.length; at += stride) {
+    const table = tables[at] as TableFile
     if (busy.has(table.number)) continue
-    const below = overlapping(next, [table])
+    const below = next.slice(...overlapOf(next, table.keyFirst, table.keyLast))
     if (below.some((one) => busy.has(one.number))) continue
     const ratio = bytesOf(below) / Math.max(1, weightOf([table]))
     if (best === undefined || ratio < best.ratio) best = { table, below, ratio }
@@ -181,7 +194,7 @@ function pickTable(version: Version, busy: ReadonlySet<number>, level: number): 
 
 // References are cheap to merge, and each one that waits may hide a large value below it. So their values count several
 // times towards the limit of their level.
-const heldBy = (tables: readonly TableFile[]): number => bytesOf(tables) + 3 * referredBytesOf(tables)
+const heldBy = (tables: readonly TableFile[]): number => totalsOf(tables).bytes + 3 * totalsOf(tables).referredBytes
 
 export class LeveledPicker implements Picker {
   readonly #options: PickerOptions
@@ -236,7 +249,26 @@ export class LeveledPicker implements Picker {
     garbage: number,
     spaceBytes: number
   ): Compaction | undefined {
-    return pickValueGc(version, busy, { garbage, outputBytes: valueFileBytesOf(this.#options), spaceBytes })
+    const outputBytes = leastBytesOn(valueLevel, this.#options)
+    const grownBytes = fileBytesOn(valueLevel, version, this.#options, spaceBytes)
+    return pickValueGc(version, busy, { garbage, outputBytes, grownBytes, spaceBytes })
+  }
+
+  join(version: Version, busy: ReadonlySet<number>, spaceBytes: number, bytesMax: number): Compaction | undefined {
+    return pickSmallFiles(version, busy, this.#options, spaceBytes, bytesMax)
+  }
+
+  outputLimitsOf(
+    { inputs, outputLevel, outputBytesMax }: Compaction,
+    version: Version,
+    spaceBytes: number
+  ): OutputLimits {
+    const entries = version.options?.tableBytes === undefined ? entriesMaxOf(this.#options) : Number.MAX_SAFE_INTEGER
+    if (outputBytesMax !== undefined) return { bytes: outputBytesMax, entries }
+    const grown = fileBytesOn(outputLevel, version, this.#options, spaceBytes)
+    const tables = filesOf(inputs.map((input) => input.tables))
+    const most = tables.reduce((bytes, table) => Math.min(bytes, bytesMaxForKeysOf(table)), grown)
+    return { bytes: Math.max(this.#options.tableBytes, most), entries }
   }
 
   reclaim(

@@ -2,9 +2,10 @@
 
 import type { FileGc } from '../tree/file-gc.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
-import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf } from '../tree/version.ts'
+import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
+import { leastBytesOn } from './file-sizes.ts'
 import { pickManual } from './leveled.ts'
-import { type PickerOptions, valueFileBytesOf } from './picker.ts'
+import type { PickerOptions } from './picker.ts'
 import { hasExpired } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
 import { pickWanted } from './value-gc.ts'
@@ -59,7 +60,7 @@ export async function compactSpan(
   )
   while (wanted.size > 0) {
     await scheduler.runExclusive(() => {
-      const picked = pickWanted(tree.version, wanted, valueFileBytesOf(settings))
+      const picked = pickWanted(tree.version, wanted, leastBytesOn(valueLevel, settings))
       if (picked === undefined) wanted.clear()
       for (const { number } of picked?.inputs[0]?.tables ?? []) wanted.delete(number)
       return picked

@@ -4,7 +4,7 @@
 import { bytesOf, liveBytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
 
 export interface Compaction {
-  readonly reason: 'level0' | 'size' | 'manual' | 'kept' | 'expired' | 'tombstones' | 'garbage' | 'values'
+  readonly reason: 'level0' | 'size' | 'manual' | 'kept' | 'expired' | 'tombstones' | 'garbage' | 'values' | 'small'
   readonly inputs: readonly { readonly level: number; readonly tables: readonly TableFile[] }[]
   readonly outputLevel: number
   /** The tables only move to another level. This needs an edit, but no merge. */
@@ -20,11 +20,15 @@ export interface Compaction {
 export interface PickerOptions {
   readonly memtableBytes: number
   readonly tableBytes: number
+  /** The memory budget, of which the writer of a file may take about an eighth. Default: no limit. */
+  readonly memoryBytes?: number
 }
 
-/** The size up to which value files are merged. Puts leave room on the disk for a copy of the largest one. */
-export const valueFileBytesOf = ({ memtableBytes, tableBytes }: PickerOptions): number =>
-  Math.min(memtableBytes, tableBytes)
+/** The limits at which a merge starts its next output table. */
+export interface OutputLimits {
+  readonly bytes: number
+  readonly entries: number
+}
 
 export interface Picker {
   /**
@@ -54,6 +58,9 @@ export interface Picker {
    * level, or if there is not enough disk space.
    */
   deepen(version: Version, busy: ReadonlySet<number>, spaceBytes: number): Compaction | undefined
+  /** Returns a compaction that joins small files of a large database, and reads at most `bytesMax`. */
+  join(version: Version, busy: ReadonlySet<number>, spaceBytes: number, bytesMax: number): Compaction | undefined
+  outputLimitsOf(compaction: Compaction, version: Version, spaceBytes: number): OutputLimits
 }
 
 /**

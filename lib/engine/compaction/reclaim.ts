@@ -9,11 +9,12 @@
 // merge: a rewrite on their level replaces them by tombstones.
 
 import { limits } from '../../options/options.ts'
+import { mayBeReclaimed, totalsOf } from '../tree/totals.ts'
 import {
   bytesOf,
   expiryParts,
   keyLevelsOf,
-  overlaps,
+  overlapOf,
   referredBytesOf,
   type TableFile,
   type Version,
@@ -24,6 +25,8 @@ import type { Compaction } from './picker.ts'
 const lastLevel = limits.levels - 1
 /** An output of a split table overlaps about this many tables of the next level. */
 const tablesPerOutput = 8
+/** A grown table counts as several of this size. */
+const usualTableBytes = 32 << 20
 /** A table of a few blocks might not get smaller when it is cut, and would be selected for ever. */
 const outputBytesMin = 32 << 10
 
@@ -46,8 +49,11 @@ const hasUnknownExpired = (table: TableFile, timeMs: number): boolean =>
   table.expiryPartsMs === undefined && hasExpired(table, timeMs)
 
 /** The share of the table's weight that has expired, rounded down to whole parts. */
-const expiredShareOf = ({ expiryPartsMs = [] }: TableFile, timeMs: number): number =>
-  expiryPartsMs.filter((partMs) => partMs <= timeMs).length / expiryParts
+function expiredShareOf({ expiryPartsMs }: TableFile, timeMs: number): number {
+  let parts = 0
+  while ((expiryPartsMs?.[parts] ?? Number.POSITIVE_INFINITY) <= timeMs) parts++
+  return parts / expiryParts
+}
 
 /** The entries that count as expired: all expiring ones, from the time of the last, or of the first if nothing else is known. */
 function expiredEntriesOf(table: TableFile, timeMs: number): number {
@@ -86,6 +92,14 @@ function isWorth(table: TableFile, below: readonly TableFile[], timeMs: number, 
   return hasEnoughGarbage([table], below, timeMs, garbage)
 }
 
+/** A quick test that most tables fail. Every table that `pickGarbage` selects passes it. */
+function mayBeWorth(table: TableFile, timeMs: number, { oneIn, withTombstones, withUnknown }: Garbage): boolean {
+  if (hasExpired(table, timeMs)) return true
+  if (withUnknown && (table.rangeTombstones + table.snapshotSequenceLast > 0 || table.referredBytes !== undefined))
+    return mayBeReclaimed(table)
+  return withTombstones && 2 * table.tombstones * oneIn >= table.entries
+}
+
 /** Returns a compaction for the first table below level 0 that has enough garbage. */
 export function pickGarbage(
   version: Version,
@@ -95,17 +109,17 @@ export function pickGarbage(
   garbage: Garbage
 ): Compaction | undefined {
   for (let level = lastLevel; level > 0; level--) {
+    if (totalsOf(version.levels[level]).reclaimable === 0) continue
     for (const table of version.levels[level] ?? []) {
-      if (busy.has(table.number) || table.sequenceLast > oldestSnapshot) continue
+      if (!mayBeWorth(table, timeMs, garbage) || busy.has(table.number) || table.sequenceLast > oldestSnapshot) continue
       if (garbage.withUnknown && table.snapshotSequenceLast > 0) return inPlace(table, level, 'kept')
       if (garbage.withUnknown && hasUnknownExpired(table, timeMs)) return inPlace(table, level, 'expired')
       if (!isWorth(table, [], timeMs, garbage)) continue
       const reason = hasExpired(table, timeMs) ? 'expired' : 'tombstones'
-      const touches = (other: TableFile): boolean =>
-        overlaps(other, table.keyFirst, table.keyLast, table.boundIsRangeEnd)
-      const deeper = keyLevelsOf(version).slice(level + 1)
-      if (!deeper.some((tables) => tables.some(touches))) return inPlace(table, level, reason)
-      const below = (version.levels[level + 1] ?? []).filter(touches)
+      const [below = [], ...further] = keyLevelsOf(version)
+        .slice(level + 1)
+        .map((tables) => tables.slice(...overlapOf(tables, table.keyFirst, table.keyLast, table.boundIsRangeEnd)))
+      if (below.length === 0 && further.every((tables) => tables.length === 0)) return inPlace(table, level, reason)
       if (below.some(({ number }) => busy.has(number)) || !isWorth(table, below, timeMs, garbage)) {
         if (expiredShareOf(table, timeMs) * garbage.oneIn >= 1) return inPlace(table, level, 'expired')
         continue
@@ -132,9 +146,12 @@ function inPlace(table: TableFile, level: number, reason: Compaction['reason']):
 export function inShortSteps(picked: Compaction): Compaction {
   const [upper, lower] = picked.inputs
   const table = upper?.tables[0]
-  if (upper === undefined || table === undefined || (lower?.tables.length ?? 0) <= 2 * tablesPerOutput) return picked
+  const below = lower?.tables ?? []
+  const tables = Math.max(below.length, bytesOf(below) / usualTableBytes)
+  if (upper === undefined || table === undefined || tables <= 2 * tablesPerOutput) return picked
   const outputs = Math.min(
-    Math.ceil((lower?.tables.length ?? 0) / tablesPerOutput),
+    Math.ceil(tables / tablesPerOutput),
+    Math.floor(below.length / 2),
     Math.floor(table.fileBytes / outputBytesMin)
   )
   if (outputs < 2) return picked
@@ -152,10 +169,16 @@ export function isLevel0Worth(version: Version, timeMs: number, oldestSnapshot: 
 /** The first time after `timeMs` at which the expired entries of a table may make a merge worthwhile; Infinity if never. */
 export function nextExpiryMs(version: Version, timeMs: number, { oneIn }: Garbage): number {
   let next = Number.POSITIVE_INFINITY
-  for (const { entries, expiring, expiresFirstMs, expiresLastMs, expiryPartsMs } of keyLevelsOf(version).flat()) {
-    if (expiring === 0) continue
-    const moments = [...(expiryPartsMs ?? [expiresFirstMs]), ...(expiring * oneIn >= entries ? [expiresLastMs] : [])]
-    for (const moment of moments) if (moment > timeMs) next = Math.min(next, moment)
+  const note = (moment: number): void => {
+    if (moment > timeMs && moment < next) next = moment
+  }
+  for (const tables of keyLevelsOf(version)) {
+    if (totalsOf(tables).expiring === 0) continue
+    for (const table of tables) {
+      if (table.expiring === 0 || table.expiresFirstMs >= next) continue
+      for (const moment of table.expiryPartsMs ?? [table.expiresFirstMs]) note(moment)
+      if (table.expiring * oneIn >= table.entries) note(table.expiresLastMs)
+    }
   }
   return next
 }

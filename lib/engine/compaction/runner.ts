@@ -13,16 +13,25 @@ import type { Installer } from '../tree/installer.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
 import type { Pacing } from '../tree/pacing.ts'
-import { bytesOf, keyLevelsOf, referredBytesOf, type VersionEdit, valueLevel } from '../tree/version.ts'
+import { totalsOf } from '../tree/totals.ts'
+import {
+  bytesOf,
+  keyLevelsOf,
+  overlapOf,
+  referredBytesOf,
+  spanOf,
+  type TableFile,
+  type VersionEdit,
+  valueLevel
+} from '../tree/version.ts'
 import type { Layout } from './layout.ts'
-import type { Compaction } from './picker.ts'
+import type { Compaction, OutputLimits } from './picker.ts'
 import { searchedBy } from './value-gc.ts'
 
 export interface CompactionRunnerContext {
   readonly engine: native.Engine
   readonly directory: string
   readonly tree: LsmTree
-  readonly tableBytes: number
   readonly layout: Layout
   readonly nextNumber: () => number
   readonly random: (bytes: number) => Uint8Array
@@ -43,7 +52,7 @@ export class CompactionRunner {
     this.#pacing = pacing
   }
 
-  *run(compaction: Compaction): Task<void> {
+  *run(compaction: Compaction, limits: OutputLimits): Task<void> {
     const { tree, installer } = this.#context
     const inputs = compaction.inputs.flatMap(({ tables }) => tables)
     for (const table of inputs) tree.busy.add(table.number)
@@ -51,7 +60,7 @@ export class CompactionRunner {
       if (compaction.isMove) {
         yield installer.install(moveEdit(compaction), [], [])
         this.counts.moves += inputs.length
-      } else yield* this.#merge(compaction)
+      } else yield* this.#merge(compaction, limits)
     } catch (error) {
       this.#setAside(error)
       throw error
@@ -61,17 +70,21 @@ export class CompactionRunner {
     }
   }
 
-  *#merge(compaction: Compaction): Task<void> {
+  *#merge(compaction: Compaction, limits: OutputLimits): Task<void> {
     const options = this.#context.layout.lastingOptions()
     if (options.compression !== undefined) yield* this.#context.installer.requireFormat2()
     if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
     const isValueGc = compaction.outputLevel === valueLevel
-    const { job, files } = (isValueGc ? startValueGc : startMerge)(compaction, options, this.#context)
+    const { job, files } = isValueGc
+      ? startValueGc(compaction, options, this.#context)
+      : startMerge(compaction, options, limits, this.#context)
     const done = outcome(job)
     this.#pacing.begin(job, compaction.isUrgent)
     const result = yield* resultOf(done)
     const { garbage, bytesIn } = result
-    const tables = writtenTables(files, result)
+    const tables = writtenTables(files, result).map((file) =>
+      keepsValues(compaction) ? joined(file, compaction) : file
+    )
     const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
     const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
     const bytesRead = isValueGc ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
@@ -106,7 +119,8 @@ export class CompactionRunner {
   damageIn(compaction: Compaction): VarveError | undefined {
     const { tree } = this.#context
     if (tree.aside.size === 0) return undefined
-    const searched = compaction.outputLevel === valueLevel ? searchedBy(compaction, tree) : []
+    const searched =
+      compaction.outputLevel === valueLevel && !keepsValues(compaction) ? searchedBy(compaction, tree) : []
     const tables = [...compaction.inputs, ...searched].flatMap((input) => input.tables)
     return tables.map(({ number }) => tree.aside.get(number)).find((error) => error !== undefined)
   }
@@ -128,13 +142,40 @@ function runsOf(inputs: Compaction['inputs'], tree: LsmTree): native.Table[][] {
   })
 }
 
-function factsOf(compaction: Compaction, context: CompactionRunnerContext): native.MergeFacts {
-  const inputs = new Set(compaction.inputs.flatMap(({ tables }) => tables.map(({ number }) => number)))
-  const deeper = keyLevelsOf(context.tree.version)
-    .slice(compaction.outputLevel)
-    .map((tables) => tables.filter(({ number }) => !inputs.has(number)))
+const keepsValues = ({ reason, outputLevel }: Compaction): boolean => reason === 'small' && outputLevel === valueLevel
+
+/** A join of value files copies their garbage too. Another compression may have changed its size. */
+function joined(file: TableFile, { inputs }: Compaction): TableFile {
+  const { garbageFileBytes, bytes } = totalsOf(inputs[0]?.tables)
+  const garbageBytes = Math.round((garbageFileBytes / bytes) * (file.valueBytes ?? 0))
+  return garbageBytes > 0 ? { ...file, garbageBytes } : file
+}
+
+function overlappedBy(inputs: readonly TableFile[], level: readonly TableFile[]): readonly TableFile[] {
+  const span = spanOf(inputs)
+  return span === undefined ? [] : level.slice(...overlapOf(level, span.first, span.last))
+}
+
+const spansMax = 512
+
+/** The bounds of the tables of a level. If they are many, neighbours share a span, which keeps a few more tombstones. */
+function spansOf(tables: readonly TableFile[]): [first: Buffer, last: Buffer][] {
+  const stride = Math.max(1, Math.ceil(tables.length / spansMax))
+  return Array.from({ length: Math.ceil(tables.length / stride) }, (_, at) => [
+    (tables[at * stride] as TableFile).keyFirst,
+    (tables[Math.min((at + 1) * stride, tables.length) - 1] as TableFile).keyLast
+  ])
+}
+
+function factsOf({ inputs, outputLevel }: Compaction, context: CompactionRunnerContext): native.MergeFacts {
+  const merged = inputs.flatMap(({ tables }) => tables)
+  const numbers = new Set(merged.map(({ number }) => number))
+  const [own = [], ...below] = keyLevelsOf(context.tree.version)
+    .slice(outputLevel)
+    .map((tables) => overlappedBy(merged, tables))
+  const deeper = [own.filter(({ number }) => !numbers.has(number)), ...below]
     .filter((tables) => tables.length > 0)
-    .map((tables) => tables.flatMap(({ keyFirst, keyLast }) => [keyFirst, keyLast]))
+    .map((tables) => spansOf(tables).flat())
   return { snapshots: context.snapshots(), expiredMs: context.expiredMs(), bottommost: deeper.length === 0, deeper }
 }
 
@@ -143,22 +184,26 @@ interface Started {
   readonly files: readonly NewFile[]
 }
 
-function startMerge(compaction: Compaction, table: native.TableOptions, context: CompactionRunnerContext): Started {
+function startMerge(
+  compaction: Compaction,
+  table: native.TableOptions,
+  limits: OutputLimits,
+  context: CompactionRunnerContext
+): Started {
   const { engine, tree, layout } = context
   const inputs = compaction.inputs.flatMap(({ tables }) => tables)
   const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
-  const outputBytesMax = compaction.outputBytesMax ?? context.tableBytes
-  const most = outputsNeeded(inputs, outputBytesMax, inlinesValues ? referredBytesOf(inputs) : 0)
+  const most = outputsNeeded(inputs, limits.bytes, inlinesValues ? referredBytesOf(inputs) : 0, limits.entries)
   const files = Array.from({ length: most }, () => newFile(context))
-  const below = keyLevelsOf(tree.version)[compaction.outputLevel + 1] ?? []
+  const below = overlappedBy(inputs, keyLevelsOf(tree.version)[compaction.outputLevel + 1] ?? [])
   const job = native.compactJob(engine, {
     runs: runsOf(compaction.inputs, tree),
     outputs: files,
-    outputBytesMax,
-    cutAfter: compaction.cutAfter ?? below.map(({ keyLast }) => keyLast),
+    outputBytesMax: limits.bytes,
+    outputEntriesMax: limits.entries,
+    cutAfter: compaction.cutAfter ?? spansOf(below).map(([, last]) => last),
     table,
     facts: factsOf(compaction, context),
-    values: tree.valueHandles(),
     inlinesValues
   })
   return { job, files }
@@ -169,7 +214,8 @@ function startValueGc(valueGc: Compaction, table: native.TableOptions, context: 
   const output = newFile(context)
   const job = native.valueGcJob(engine, {
     files: runsOf(valueGc.inputs, tree).flat(),
-    runs: runsOf(searchedBy(valueGc, tree), tree),
+    runs: keepsValues(valueGc) ? [] : tree.aside.size === 0 ? undefined : runsOf(searchedBy(valueGc, tree), tree),
+    keepsAll: keepsValues(valueGc),
     output,
     table
   })

@@ -22,6 +22,7 @@ import { bytesOf } from '../tree/version.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
+import { joinCreditAfter } from './small-files.ts'
 
 export interface SchedulerContext extends CompactionRunnerContext, FlusherContext {
   readonly picker: Picker
@@ -78,6 +79,8 @@ export class Scheduler {
   #shortages = 0
   /** Number of failed attempts of all flushes and compactions. */
   #failures = 0
+  /** What joins of small files may still read, and the bytes of the flushes that this includes. */
+  readonly #joins = { creditBytes: 0, flushBytes: 0 }
   #flushWaiters: ((error: Error) => void)[] = []
 
   constructor(context: SchedulerContext) {
@@ -136,12 +139,11 @@ export class Scheduler {
 
   #wakeCompaction(): void {
     if (this.#closing || this.#paused > 0 || this.#compacting !== undefined || this.#failure !== undefined) return
-    const picked = this.#pick(this.#context.health.spaceBytes, this.spaceLimits)
+    const due = this.#pick(this.#context.health.spaceBytes, this.spaceLimits)
     this.#isShort = false
-    if (picked === undefined) {
-      this.#checkShortage()
-      return
-    }
+    if (due === undefined) this.#checkShortage()
+    const picked = due ?? this.#pickJoin()
+    if (picked === undefined) return
     const compact = (): Promise<void> => startTask(this.#compactPicked(picked))
     this.#compacting = afterwards(startTask(this.#retrying('compaction', compact, 1)), () => {
       this.#compacting = undefined
@@ -156,6 +158,22 @@ export class Scheduler {
     const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, spaceBytes))
     const wished = wishes.find((wish) => wish?.isUrgent) ?? wishes.find((wish) => wish !== undefined)
     return wished ?? picker.pick(tree.version, tree.busy, expiredMs(), oldest, spaceBytes)
+  }
+
+  /** A bulk load has added files without a flush. */
+  noteLoaded(bytes: number): void {
+    this.#joins.creditBytes = joinCreditAfter(this.#joins.creditBytes, bytes)
+  }
+
+  #pickJoin(): Compaction | undefined {
+    const { tree, picker, health } = this.#context
+    const [joins, { flushBytes }] = [this.#joins, this.#flusher.counts]
+    joins.creditBytes = joinCreditAfter(joins.creditBytes, flushBytes - joins.flushBytes)
+    joins.flushBytes = flushBytes
+    if (joins.creditBytes === 0 || this.#ending || this.#isShort || health.refusal !== undefined) return undefined
+    const picked = picker.join(tree.version, tree.busy, health.spaceBytes, joins.creditBytes)
+    joins.creditBytes -= bytesOf(picked?.inputs[0]?.tables ?? [])
+    return picked
   }
 
   // If a compaction is due but does not fit on the disk, writers are refused before they would wait for it in vain.
@@ -190,7 +208,8 @@ export class Scheduler {
   }
 
   *#compact(compaction: Compaction): Task<void> {
-    yield* this.#compactions.run(compaction)
+    const { tree, picker, health } = this.#context
+    yield* this.#compactions.run(compaction, picker.outputLimitsOf(compaction, tree.version, health.spaceBytes))
     this.#shortages = 0
   }
 

@@ -6,7 +6,9 @@
 
 import { garbageShareOf, shareOf } from '../tree/garbage.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
+import { totalsOf } from '../tree/totals.ts'
 import {
+  filesOf,
   keyLevelsOf,
   liveBytesOf,
   overlaps,
@@ -15,6 +17,7 @@ import {
   valueFilesOf,
   valueLevel
 } from '../tree/version.ts'
+import { valuesMax } from './file-sizes.ts'
 import type { Compaction } from './picker.ts'
 
 /** A file with this share of garbage is so cheap to collect that the other files do not matter. */
@@ -28,6 +31,8 @@ export interface ValueGcLimits {
   readonly garbage: number
   /** Neighbours are merged up to this size. */
   readonly outputBytes: number
+  /** In a large database, neighbours with much garbage are merged up to this size. */
+  readonly grownBytes?: number
   /** The output must fit into this space. */
   readonly spaceBytes: number
 }
@@ -47,6 +52,21 @@ export function searchedBy({ inputs }: Compaction, { version, aside }: LsmTree):
   return keyLevelsOf(version).map((tables, level) => ({ level, tables: tables.filter(isSearched) }))
 }
 
+function worstOf(
+  files: readonly TableFile[],
+  isFree: (file: TableFile) => boolean
+): { worst: number; worstAt: number } {
+  let [worst, worstAt] = [0, 0]
+  if (totalsOf(files).garbageBytes === 0) return { worst, worstAt }
+  for (let at = 0; at < files.length; at++) {
+    const file = files[at] as TableFile
+    if (shareOf(file) <= worst || !isFree(file)) continue
+    worst = shareOf(file)
+    worstAt = at
+  }
+  return { worst, worstAt }
+}
+
 /** Returns undefined if no value GC is due. `busy` has the files that are set aside as damaged. */
 export function pickValueGc(
   version: Version,
@@ -55,23 +75,23 @@ export function pickValueGc(
 ): Compaction | undefined {
   const files = valueFilesOf(version)
   if (files.length === 0) return undefined
-  const damaged = keyLevelsOf(version).flatMap((tables) => tables.filter(({ number }) => busy.has(number)))
+  const damaged = busy.size === 0 ? [] : filesOf(keyLevelsOf(version)).filter(({ number }) => busy.has(number))
   const isCollectable = (file: TableFile): boolean =>
-    !busy.has(file.number) && !damaged.some((table) => mayReferTo(table, file))
+    busy.size === 0 || (!busy.has(file.number) && !damaged.some((table) => mayReferTo(table, file)))
   // Garbage that has to stay does not count, or the other files would be rewritten for the least garbage.
-  const collectable = { ...version, levels: version.levels.with(valueLevel, files.filter(isCollectable)) }
+  const collectable =
+    busy.size === 0 ? version : { ...version, levels: version.levels.with(valueLevel, files.filter(isCollectable)) }
   const outputBytes = Math.min(limits.outputBytes, limits.spaceBytes)
   const isFree = (file: TableFile): boolean => isCollectable(file) && liveBytesOf(file) <= limits.spaceBytes
-  const isSmall = (file: TableFile): boolean => isFree(file) && liveBytesOf(file) * smallFiles <= outputBytes
-  const shares = files.map((file) => (isFree(file) ? shareOf(file) : 0))
-  const worst = shares.reduce((most, share) => Math.max(most, share), 0)
+  const isSmall = (file: TableFile): boolean => liveBytesOf(file) * smallFiles <= outputBytes && isFree(file)
+  const { worst, worstAt } = worstOf(files, isFree)
   if (worst >= cheapShare || (worst > 0 && garbageShareOf(collectable) > limits.garbage)) {
     const joins = (file: TableFile): boolean => isSmall(file) || (isFree(file) && shareOf(file) >= 0.8 * worst)
-    return withNeighbours(files, shares.indexOf(worst), outputBytes, joins)
+    return withNeighbours(files, worstAt, outputBytes, joins, Math.min(limits.grownBytes ?? 0, limits.spaceBytes))
   }
   let inRow = 0
-  for (const [at, file] of files.entries()) {
-    inRow = isSmall(file) ? inRow + 1 : 0
+  for (let at = 0; at < files.length; at++) {
+    inRow = isSmall(files[at] as TableFile) ? inRow + 1 : 0
     if (inRow === smallFiles) return withNeighbours(files, at, outputBytes, isSmall)
   }
   return undefined
@@ -90,14 +110,18 @@ function withNeighbours(
   files: readonly TableFile[],
   at: number,
   outputBytes: number,
-  joins: (file: TableFile) => boolean
+  joins: (file: TableFile) => boolean,
+  grownBytes = outputBytes
 ): Compaction {
   let [start, end] = [at, at + 1]
   let bytes = liveBytesOf(files[at] as TableFile)
+  let { entries } = files[at] as TableFile
   const takes = (file: TableFile | undefined): boolean => {
-    if (file === undefined || end - start >= filesMax || !joins(file) || bytes + liveBytesOf(file) > outputBytes)
-      return false
+    if (file === undefined || end - start >= filesMax || !joins(file)) return false
+    const mayGrow = grownBytes > outputBytes && entries + file.entries <= valuesMax
+    if (bytes + liveBytesOf(file) > (mayGrow ? grownBytes : outputBytes)) return false
     bytes += liveBytesOf(file)
+    entries += file.entries
     return true
   }
   while (takes(files[start - 1])) start--

@@ -18,6 +18,7 @@ import type { Health } from '../tree/health.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import {
+  bytesOf,
   isValueFile,
   keyLevelsOf,
   overlaps,
@@ -106,6 +107,7 @@ export async function installTables(
     await tables.open()
     for (let left = attemptsMax; left > 0 && !tables.isInstalled && isAllowed(); left--)
       await attemptInstall(context, tables, isAllowed)
+    if (tables.isInstalled) scheduler.noteLoaded(bytesOf(tables.files))
   })
   if (tables.isInstalled) await log.dropAll(tree.version.flushed.index)
 }

@@ -25,8 +25,9 @@ export class FileGc {
   }
 
   *#collectOnce(): Task<void> {
-    for (const [number, { opened }] of this.#tree.obsolete) {
-      if (this.#tree.isPinned(number) || native.tableUses(opened.handle) > 0) continue
+    for (const [number, table] of this.#tree.obsolete) {
+      const { opened } = table
+      if (this.#tree.isPinned(table) || native.tableUses(opened.handle) > 0) continue
       this.#tree.obsolete.delete(number)
       native.release(opened.handle)
       // A file that cannot be removed here is removed at the next open.

@@ -1,7 +1,8 @@
 // How much garbage the value files hold, and how much they may hold.
 
 import { limits } from '../../options/options.ts'
-import { bytesOf, type TableFile, type Version, valueFilesOf } from './version.ts'
+import { totalsOf } from './totals.ts'
+import { fileBytesOf, type TableFile, type Version, valueFilesOf } from './version.ts'
 
 /**
  * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
@@ -16,8 +17,8 @@ export const shareOf = ({ garbageBytes = 0, valueBytes = 1 }: TableFile): number
   Math.min(1, garbageBytes / valueBytes)
 
 function sizesOf(version: Version): { garbage: number; rest: number } {
-  const garbage = valueFilesOf(version).reduce((sum, file) => sum + shareOf(file) * file.fileBytes, 0)
-  return { garbage, rest: Math.max(1, bytesOf(version.levels.flat()) - garbage) }
+  const garbage = totalsOf(valueFilesOf(version)).garbageFileBytes
+  return { garbage, rest: Math.max(1, fileBytesOf(version.levels) - garbage) }
 }
 
 /** The garbage of the value files, as a share of the rest of the database. */

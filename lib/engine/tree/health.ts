@@ -14,7 +14,8 @@
 //   - the reserve,
 //   - the size of the unflushed memtables,
 //   - two log segments: the next one, and the data that may be written until the next check,
-//   - the size of level 0 after these memtables are flushed, so that level 0 can be merged.
+//   - the size of level 0 after these memtables are flushed, so that level 0 can be merged; or the room to rewrite the
+//     largest files, if that is more.
 //
 // While puts are refused, the space is checked again after growing delays. Puts are accepted again when there is
 // somewhat more than the required space, and the log and the manifest can be written.
@@ -27,7 +28,8 @@ import { type Disk, isPermanent } from '../../disk/fs.ts'
 import { afterwards, finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
 import { Alarm } from './alarm.ts'
 import type { LsmTree } from './lsm-tree.ts'
-import { bytesOf, liveBytesOf, valueFilesOf } from './version.ts'
+import { totalsOf } from './totals.ts'
+import { bytesOf, fileBytesOf, keyLevelsOf, valueFilesOf } from './version.ts'
 
 export interface HealthContext {
   readonly disk: Disk
@@ -65,6 +67,8 @@ const checkBackoff: Backoff = { firstMs: 50, mostMs: 5_000 }
 /** Share of the disk space that the database uses or that is free. */
 const reserveShare = 1 / 8
 const slackShare = 1 / 8
+/** The room for the largest tables is at most this share of the database, which is that of two grown ones. */
+const tablesShare = 1 / 128
 
 export class Health {
   readonly #context: HealthContext
@@ -124,12 +128,11 @@ export class Health {
     if (this.reserveBytes === 0) return 0
     const { tree } = this.#context
     const level0 = bytesOf(tree.version.levels[0] ?? []) + tree.unflushedBytes()
-    // Likewise, a value file has to be copied before its garbage is freed. A single value needs no copy.
-    const valueFile = valueFilesOf(tree.version).reduce(
-      (most, file) => Math.max(most, liveBytesOf(file) * (1 - 1 / file.entries)),
-      0
-    )
-    return this.reserveBytes * (1 + slack) + this.#upcomingBytes() + Math.max(level0, valueFile)
+    // Likewise, a file has to be copied before its garbage is freed. The reserve suffices for tables that have not grown.
+    const valueFile = totalsOf(valueFilesOf(tree.version)).copiedBytesMax
+    const largest = totalsOf(keyLevelsOf(tree.version).at(-1)).fileBytesMax
+    const tables = Math.min(2 * largest, fileBytesOf(tree.version.levels) * tablesShare) - this.reserveBytes
+    return this.reserveBytes * (1 + slack) + this.#upcomingBytes() + Math.max(level0, valueFile, tables)
   }
 
   get reserveBytes(): number {
@@ -208,7 +211,7 @@ export class Health {
   // The basis is the space that is used by the database or free. So the reserve is the same at each open, however full
   // the database is.
   #reserveOf(free: number): number {
-    const own = this.#context.tree.version.levels.reduce((sum, tables) => sum + bytesOf(tables), 0)
+    const own = fileBytesOf(this.#context.tree.version.levels)
     return Math.min(this.#context.reserveBytesMax, Math.floor((free + own) * reserveShare))
   }
 

@@ -18,12 +18,15 @@ import { limits } from '../../options/options.ts'
 import type { CacheSizing } from './cache-size.ts'
 import { garbageBacklogOf } from './garbage.ts'
 import type { MemtableSize } from './memtable-size.ts'
+import { totalsOf } from './totals.ts'
 import {
   applyEdit,
-  bytesOf,
   type FlushedState,
+  fileBytesOf,
+  filesOf,
+  keptOf,
   keyLevelsOf,
-  referredBytesOf,
+  type Levels,
   type TableFile,
   type Version,
   type VersionEdit,
@@ -41,6 +44,12 @@ export interface FrozenMemtable {
 export interface OpenedTable {
   readonly handle: native.Table
   readonly pinnedBytes: number
+}
+
+interface ObsoleteTable {
+  readonly opened: OpenedTable
+  /** The numbers of the first view that has the table, and of the first later one that lacks it. */
+  readonly views: readonly [start: number, end: number]
 }
 
 /** A version whose table files are kept, even if newer versions are installed. */
@@ -70,13 +79,17 @@ export class LsmTree {
   readonly #options: LsmTreeOptions
   readonly #tables = new Map<number, OpenedTable>()
   /** Tables that are no longer part of the version. The file GC removes their files when no view uses them. */
-  readonly obsolete = new Map<number, { readonly file: TableFile; readonly opened: OpenedTable }>()
+  readonly obsolete = new Map<number, ObsoleteTable>()
   /** Inputs of running compactions. No other compaction takes them, so the edit can be applied to any later version. */
   readonly busy = new Set<number>()
   /** Tables that a compaction could not read, with the error. They also stay in `busy`. */
   readonly aside = new Map<number, VarveError>()
-  /** The number of pinned versions that contain each table. */
-  readonly #pins = new Map<number, number>()
+  readonly #pins = new Set<{ readonly viewNumber: number }>()
+  /** The number of the first view of each table that an edit has added. */
+  readonly #firstViews = new Map<number, number>()
+  #pinnedBytes = 0
+  /** The levels of the engine's view; undefined if that may have other tables for them. */
+  #shown: Levels | undefined
   #version: Version
   #memtable: native.Memtable
   #frozen: readonly FrozenMemtable[] = []
@@ -95,7 +108,7 @@ export class LsmTree {
     this.#options = options
     this.#version = version
     this.#memtable = memtable
-    for (const [number, table] of tables) this.#tables.set(number, table)
+    for (const [number, table] of tables) this.#setTable(number, table)
     for (const [number, error] of damaged) {
       this.aside.set(number, error)
       this.busy.add(number)
@@ -132,16 +145,12 @@ export class LsmTree {
 
   /** The tables of the version that are open, without the value files. */
   openTables(): readonly TableFile[] {
-    return this.#openOf(keyLevelsOf(this.#version).flat())
-  }
-
-  valueHandles(): native.Table[] {
-    return this.#openOf(valueFilesOf(this.#version)).map(({ number }) => this.table(number).handle)
+    return this.#openOf(filesOf(keyLevelsOf(this.#version)))
   }
 
   /** The tables and value files of the version that are open. */
   openFiles(): readonly TableFile[] {
-    return this.#openOf(this.#version.levels.flat())
+    return this.#openOf(filesOf(this.#version.levels))
   }
 
   #openOf(files: readonly TableFile[]): readonly TableFile[] {
@@ -150,24 +159,15 @@ export class LsmTree {
 
   /** Pins the current version. The files of its tables are kept until it is unpinned. */
   pin(): PinnedVersion {
-    const version = this.#version
-    const numbers = version.levels.flat().map(({ number }) => number)
-    for (const number of numbers) this.#pins.set(number, (this.#pins.get(number) ?? 0) + 1)
-    let isPinned = true
-    const unpin = (): void => {
-      if (!isPinned) return
-      isPinned = false
-      for (const number of numbers) {
-        const left = (this.#pins.get(number) ?? 1) - 1
-        if (left === 0) this.#pins.delete(number)
-        else this.#pins.set(number, left)
-      }
-    }
-    return { version, unpin }
+    const pin = { viewNumber: this.#viewNumber }
+    this.#pins.add(pin)
+    return { version: this.#version, unpin: () => void this.#pins.delete(pin) }
   }
 
-  isPinned(number: number): boolean {
-    return this.#pins.has(number)
+  /** Whether a pinned version has the table. */
+  isPinned({ views: [start, end] }: ObsoleteTable): boolean {
+    for (const { viewNumber } of this.#pins) if (viewNumber >= start && viewNumber < end) return true
+    return false
   }
 
   /** Opens a new table in advance, so that `install` is synchronous. */
@@ -180,15 +180,21 @@ export class LsmTree {
     const path = join(directory, tableName(file.number))
     const job = native.openTable(engine, path, file.number, file.id, poolingOf(file, tableBytes))
     const { table, pinnedBytes } = yield* resultOf(outcome(job))
-    this.#tables.set(file.number, { handle: table, pinnedBytes })
+    this.#setTable(file.number, { handle: table, pinnedBytes })
   }
 
   /** Closes an opened table that will not be installed. */
   forget(number: number): void {
     const opened = this.#tables.get(number)
     if (opened === undefined) return
-    this.#tables.delete(number)
+    this.#setTable(number, undefined)
     native.release(opened.handle)
+  }
+
+  #setTable(number: number, table: OpenedTable | undefined): void {
+    this.#pinnedBytes += (table?.pinnedBytes ?? 0) - (this.#tables.get(number)?.pinnedBytes ?? 0)
+    if (table === undefined) this.#tables.delete(number)
+    else this.#tables.set(number, table)
   }
 
   /** Freezes the memtable and replaces it by an empty one. */
@@ -211,19 +217,23 @@ export class LsmTree {
 
   /** Applies an edit that is in the manifest. `flushed` are the frozen memtables that its tables contain. */
   install(edit: VersionEdit, flushed: readonly FrozenMemtable[]): void {
-    const removed = new Map(this.#version.levels.flat().map((file) => [file.number, file]))
     this.#version = applyEdit(this.#version, edit)
-    for (const file of this.#version.levels.flat()) removed.delete(file.number)
+    const viewNumber = this.#viewNumber + 1
+    const removed = new Set(edit.remove.map(({ number }) => number))
+    // A table that moves to another level is removed and added.
+    for (const { table } of edit.add) if (!removed.delete(table.number)) this.#firstViews.set(table.number, viewNumber)
     const gone = this.#frozen.filter((one) => flushed.includes(one))
     this.#frozen = this.#frozen.filter((one) => !flushed.includes(one))
     this.#publish()
     for (const one of gone) native.release(one.memtable)
-    for (const [number, file] of removed) {
+    for (const number of removed) {
       const opened = this.#tables.get(number)
       // The next open removes the file of a damaged table that was never open.
-      if (opened !== undefined) this.obsolete.set(number, { file, opened })
+      if (opened !== undefined)
+        this.obsolete.set(number, { opened, views: [this.#firstViews.get(number) ?? 0, viewNumber] })
       else assert(this.aside.has(number), `table ${number} is not open`)
-      this.#tables.delete(number)
+      this.#setTable(number, undefined)
+      this.#firstViews.delete(number)
       this.aside.delete(number)
       this.busy.delete(number)
     }
@@ -239,8 +249,13 @@ export class LsmTree {
     kept: readonly FrozenMemtable[],
     memtable: native.Memtable = this.#memtable
   ): void {
-    for (const [number, table] of this.#tables) if (tables.get(number) !== table) this.forget(number)
-    for (const [number, table] of tables) this.#tables.set(number, table)
+    for (const [number, table] of this.#tables) {
+      if (tables.get(number) === table) continue
+      // After a restore, the number may belong to another file.
+      if (tables.has(number)) this.#shown = undefined
+      this.forget(number)
+    }
+    for (const [number, table] of tables) if (!this.#tables.has(number)) this.#setTable(number, table)
     for (const one of this.#frozen) if (!kept.includes(one)) native.release(one.memtable)
     if (memtable !== this.#memtable) native.release(this.#memtable)
     this.#memtable = memtable
@@ -251,32 +266,38 @@ export class LsmTree {
 
   /** Makes the current view visible to the readers of an engine. */
   showTo(engine: native.Engine): void {
-    const levels = this.#version.levels.map((tables) =>
-      this.#openOf(tables).map((file) => this.table(file.number).handle)
-    )
-    native.setView(
-      engine,
-      this.#memtable,
-      this.#frozen.map((one) => one.memtable),
-      levels
-    )
+    this.#setView(engine, this.#version.levels)
+  }
+
+  #setView(engine: native.Engine, levels: Levels, kept?: readonly number[]): void {
+    const handles = levels.map((files) => this.#openOf(files).map((file) => this.table(file.number).handle))
+    const frozen = this.#frozen.map((one) => one.memtable)
+    native.setView(engine, this.#memtable, frozen, handles, kept)
+  }
+
+  // Passes only the tables that have changed since the last view.
+  #show(): void {
+    const [shown, { levels }] = [this.#shown, this.#version]
+    const kept = shown && levels.map((files, level) => keptOf(shown[level] ?? [], files))
+    const changed = kept?.map(([front, back], level) => levels[level]?.slice(front, back > 0 ? -back : undefined) ?? [])
+    this.#setView(this.#options.engine, changed ?? levels, kept?.flat())
+    const lacksTables = [...this.aside.keys()].some((number) => !this.#tables.has(number))
+    this.#shown = lacksTables ? undefined : levels
   }
 
   #publish(): void {
-    const { engine, cacheSize, memtableBytes, memtableSize } = this.#options
+    const { cacheSize, memtableBytes, memtableSize } = this.#options
     this.#viewNumber++
     this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
-    this.showTo(engine)
+    this.#show()
     const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, this.pinnedBytes() + memtableSize.bytes)
-    cacheSize.update(taken, bytesOf(this.#version.levels.flat()))
+    cacheSize.update(taken, fileBytesOf(this.#version.levels))
     this.onView?.()
   }
 
   /** The memory that the open tables keep outside of the block cache. */
   pinnedBytes(): number {
-    let sum = 0
-    for (const table of this.#tables.values()) sum += table.pinnedBytes
-    return sum
+    return this.#pinnedBytes
   }
 
   memtableBytes(): number {
@@ -298,10 +319,11 @@ export class LsmTree {
   /** The size of the value files is divided among the levels, in proportion to what they refer to. */
   levelSizes(): { tables: number; bytes: number }[] {
     const levels = keyLevelsOf(this.#version)
-    const scale = bytesOf(valueFilesOf(this.#version)) / Math.max(1, referredBytesOf(levels.flat()))
+    const referredBytes = levels.reduce((sum, tables) => sum + totalsOf(tables).referredBytes, 0)
+    const scale = totalsOf(valueFilesOf(this.#version)).bytes / Math.max(1, referredBytes)
     return levels.map((tables) => ({
       tables: tables.length,
-      bytes: bytesOf(tables) + Math.round(referredBytesOf(tables) * scale)
+      bytes: totalsOf(tables).bytes + Math.round(totalsOf(tables).referredBytes * scale)
     }))
   }
 

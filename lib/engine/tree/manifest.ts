@@ -17,15 +17,19 @@ import native from '#native'
 import { type DataFormat, dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { missingKey, VarveError } from '../../base/errors.ts'
 import { type Format, features, firstFormat, newestFormat } from '../../base/features.ts'
-import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
+import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
 import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
+import { atOnce, inTurns, type Steps, stepByStep } from '../../disk/steps.ts'
 import { ignoringError, resultOf, startTask, type Task, TaskQueue } from '../../disk/tasks.ts'
 import {
   applyEdit,
+  applyEdits,
   emptyVersion,
   type FlushedState,
+  filesOf,
   hasHeads,
   isValueFile,
   type MemberIdentity,
@@ -46,7 +50,7 @@ export function formatOf(tables: readonly TableFile[], dataFormat: DataFormat = 
     : 1
 }
 
-export const formatOfVersion = ({ levels, dataFormat }: Version): Format => formatOf(levels.flat(), dataFormat)
+export const formatOfVersion = ({ levels, dataFormat }: Version): Format => formatOf(filesOf(levels), dataFormat)
 
 /** A table as it is written in the JSON. */
 export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {
@@ -92,11 +96,10 @@ export function tableOfLine({ level, id, keyFirst, keyLast, ...rest }: TableLine
   }
 }
 
-function encodeEdit(edit: VersionEdit, format?: number): Buffer {
-  const add = edit.add.map(lineOfTable)
+function encodeEdit(edit: VersionEdit, format?: number): Steps<Buffer> {
   const line: EditLine = {
     ...(format === undefined ? {} : { format }),
-    add,
+    add: [],
     ...(edit.remove.length > 0 ? { remove: edit.remove } : {}),
     ...(edit.garbage === undefined ? {} : { garbage: edit.garbage }),
     ...(edit.flushed === undefined ? {} : { flushed: edit.flushed }),
@@ -106,17 +109,24 @@ function encodeEdit(edit: VersionEdit, format?: number): Buffer {
     options: edit.options,
     lineage: edit.lineage
   }
-  return checkedLine(Buffer.from(JSON.stringify(line)))
+  return encodeListLine(line, 'add', edit.add, lineOfTable)
 }
 
-function decodeLine(line: Buffer): EditLine | undefined {
-  const json = contentOf(line)
-  return json === undefined ? undefined : (JSON.parse(json.toString('utf8')) as EditLine)
+export const hasKnownFormat = (line: unknown): boolean => isKnownFormat((line as EditLine).format)
+
+interface DecodedLine {
+  readonly line: Omit<EditLine, 'add'>
+  readonly add: readonly PlacedTable[]
 }
 
-function editOf(line: EditLine): VersionEdit {
+function* decodeLine(bytes: Buffer, isReadable = (_: unknown): boolean => true): Steps<DecodedLine | undefined> {
+  const decoded = yield* decodeListLine(bytes, 'add', tableOfLine, isReadable)
+  return decoded && { line: decoded.object as EditLine, add: decoded.items }
+}
+
+function editOf({ line, add }: DecodedLine): VersionEdit {
   return {
-    add: (line.add ?? []).map(tableOfLine),
+    add,
     remove: line.remove ?? [],
     ...(line.garbage === undefined ? {} : { garbage: line.garbage }),
     ...(line.flushed === undefined ? {} : { flushed: line.flushed }),
@@ -139,22 +149,32 @@ export interface ManifestContents {
 }
 
 /** Decodes a manifest. `path` is named in errors. */
-export function readManifest(path: string, bytes: Buffer): ManifestContents {
-  let version = emptyVersion
-  let nextNumber = 1
-  let edits = 0
-  let at = 0
+export const readManifest = (path: string, bytes: Buffer): ManifestContents => atOnce(manifestSteps(path, bytes))
+
+/** So many lines take about a millisecond. */
+const linesPerStep = 64
+
+/** `readManifest` in steps. With `earlier`, the contents of its first `length` bytes, it reads only the rest. */
+export function* manifestSteps(
+  path: string,
+  bytes: Buffer,
+  earlier?: ManifestContents & { readonly length: number }
+): Steps<ManifestContents> {
+  let { version = emptyVersion, nextNumber = 1, edits = 0, length: at = 0 } = earlier ?? {}
+  const pending: VersionEdit[] = []
   while (at < bytes.length) {
     const end = bytes.indexOf(10, at)
-    const line = end < 0 ? undefined : decodeLine(bytes.subarray(at, end))
-    if (line === undefined) {
+    const decoded =
+      end < 0 ? undefined : yield* decodeLine(bytes.subarray(at, end), edits === 0 ? hasKnownFormat : undefined)
+    if (decoded === undefined) {
       const last = end < 0 || end === bytes.length - 1
-      if (last && edits > 0) return { version, nextNumber, tornBytes: bytes.length - at, edits }
+      if (last && edits > 0) break
       throw new VarveError('VARVE_CORRUPTION', `A line of the manifest is damaged (${path} at ${at}).`, {
         file: path,
         offset: at
       })
     }
+    const { line } = decoded
     if (line.format === 'encrypted') throw missingKey(parentOf(path))
     if (edits === 0 && !isKnownFormat(line.format)) {
       throw new VarveError(
@@ -163,14 +183,29 @@ export function readManifest(path: string, bytes: Buffer): ManifestContents {
         { file: path, offset: 0 }
       )
     }
-    version = applyEdit(version, editOf(line))
+    if (edits === 0) version = yield* stateSteps(editOf(decoded))
+    else pending.push(editOf(decoded))
     nextNumber = line.nextNumber ?? nextNumber
     edits++
     at = end + 1
+    if (edits % linesPerStep === 0) yield
   }
   if (edits === 0)
     throw new VarveError('VARVE_CORRUPTION', `The manifest is empty (${path}).`, { file: path, offset: 0 })
-  return { version, nextNumber, tornBytes: 0, edits }
+  if (pending.length > 0) version = applyEdits(version, pending)
+  return { version, nextNumber, tornBytes: bytes.length - at, edits }
+}
+
+const tablesPerStep = 2048
+
+/** Applies the first line of a manifest, which has all tables. */
+function* stateSteps(edit: VersionEdit): Steps<Version> {
+  let version = applyEdit(emptyVersion, { ...edit, add: edit.add.slice(0, tablesPerStep) })
+  for (let at = tablesPerStep; at < edit.add.length; at += tablesPerStep) {
+    yield
+    version = applyEdit(version, { add: edit.add.slice(at, at + tablesPerStep), remove: [] })
+  }
+  return version
 }
 
 /** The edits of all readable lines of a damaged manifest, in order. */
@@ -178,7 +213,7 @@ export function readableEdits(bytes: Buffer): VersionEdit[] {
   const edits: VersionEdit[] = []
   for (let at = 0; at < bytes.length; ) {
     const end = bytes.indexOf(10, at)
-    const line = decodeLine(bytes.subarray(at, end < 0 ? bytes.length : end))
+    const line = atOnce(decodeLine(bytes.subarray(at, end < 0 ? bytes.length : end)))
     if (line !== undefined) edits.push(editOf(line))
     at = end < 0 ? bytes.length : end + 1
   }
@@ -207,9 +242,16 @@ export function manifestNameIn(path: string, bytes: Buffer): string {
 }
 
 /** The first line of a manifest: the complete state. */
-export function encodeState(version: Version, nextNumber: number, format: Format = formatOfVersion(version)): Buffer {
+export const encodeState = (version: Version, nextNumber: number): Buffer =>
+  atOnce(encodeStateSteps(version, nextNumber))
+
+export function encodeStateSteps(
+  version: Version,
+  nextNumber: number,
+  format = formatOfVersion(version)
+): Steps<Buffer> {
   const { levels, flushed, syncedIndex, member, options, lineage } = version
-  const add = levels.flatMap((tables, level) => tables.map((table) => ({ level, table })))
+  const add = ([] as PlacedTable[]).concat(...levels.map((tables, level) => tables.map((table) => ({ level, table }))))
   const of = member === undefined ? {} : { member }
   return encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage }, format)
 }
@@ -236,6 +278,9 @@ function* renameCurrent({ disk, directory }: Location): Task<void> {
   yield disk.syncDirectory(directory)
 }
 
+/** An append copies its bytes on the event loop. */
+const appendBytesMax = 4 << 20
+
 // Creates a manifest with its first line, and returns its name. Removes the files again if that fails.
 function* writeFirst(place: Location, number: number, first: Buffer): Task<string> {
   const { disk, directory } = place
@@ -243,7 +288,8 @@ function* writeFirst(place: Location, number: number, first: Buffer): Task<strin
   const path = join(directory, name)
   const temporary = join(directory, temporaryName(currentName))
   try {
-    yield disk.append(path, false, first)
+    for (let at = 0; at < first.length; at += appendBytesMax)
+      yield disk.append(path, at > 0, first.subarray(at, at + appendBytesMax))
     yield* writeCurrent(place, name)
     return name
   } catch (error) {
@@ -252,8 +298,11 @@ function* writeFirst(place: Location, number: number, first: Buffer): Task<strin
   }
 }
 
-/** Bounds the size of the file, and the time that the next open takes to read it. */
-const editBytesMax = { open: 2 << 20, closed: 8 << 10 } as const
+/**
+ * Bounds the size of the file, and the time that the next open takes to read it. The edits may also reach a `share` of
+ * the first line, so that a large database does not write that line again and again.
+ */
+const editBytesMax = { open: { bytes: 2 << 20, share: 1 }, closed: { bytes: 8 << 10, share: 1 / 8 } }
 
 export class Manifest {
   readonly #place: Location
@@ -263,14 +312,16 @@ export class Manifest {
   #version: Version
   /** The error of an append. The file may end in a part of a line, so nothing may follow. */
   #failure: unknown
-  #editBytesMax: number = editBytesMax.open
+  #editBytesMax = editBytesMax.open
+  #firstBytes: number
   /** The size of the lines after the first. */
   #editBytes = 0
 
   /** The format in the first line of the file. */
   #format: Format
 
-  private constructor(place: Location, name: string, version: Version, format: Format) {
+  private constructor(place: Location, name: string, version: Version, format: Format, firstBytes: number) {
+    this.#firstBytes = firstBytes
     this.#format = format
     this.#place = place
     this.#name = name
@@ -286,9 +337,11 @@ export class Manifest {
     nextNumber: number
   ): Promise<Manifest> {
     const place = { disk, directory }
-    const name = await startTask(writeFirst(place, number, encodeState(version, nextNumber)))
+    const format = formatOfVersion(version)
+    const first = await inTurns(encodeStateSteps(version, nextNumber, format))
+    const name = await startTask(writeFirst(place, number, first))
     await startTask(renameCurrent(place))
-    return new Manifest(place, name, version, formatOfVersion(version))
+    return new Manifest(place, name, version, format, first.length)
   }
 
   get format(): Format {
@@ -308,7 +361,7 @@ export class Manifest {
     try {
       const edit = make()
       if (edit === undefined) return
-      const line = encodeEdit(edit)
+      const line = atOnce(encodeEdit(edit))
       const job = native.append(this.#place.disk.executor, file, line)
       try {
         yield outcome(job)
@@ -346,11 +399,13 @@ export class Manifest {
   }
 
   *#renew(nextNumber: () => number, format: Format): Task<void> {
-    const isLong = this.#editBytes > this.#editBytesMax
+    const { bytes, share } = this.#editBytesMax
+    const isLong = this.#editBytes > Math.max(bytes, share * this.#firstBytes)
     if (!isFull(this.#failure) && (yield* this.#isInForce()) && format <= this.#format && !isLong) return
     const stated = format > this.#format ? format : this.#format
     const number = nextNumber()
-    const name = yield* writeFirst(this.#place, number, encodeState(this.#version, number + 1, stated))
+    const first = yield* stepByStep(encodeStateSteps(this.#version, number + 1, stated))
+    const name = yield* writeFirst(this.#place, number, first)
     const { disk, directory } = this.#place
     const nameBefore = this.#name
     try {
@@ -364,6 +419,7 @@ export class Manifest {
     this.#name = name
     this.#failure = undefined
     this.#format = stated
+    this.#firstBytes = first.length
     this.#editBytes = 0
     yield* ignoringError(disk.unlink(join(directory, nameBefore)))
   }

@@ -26,9 +26,15 @@ const plainBytesMaxOf = ({ fileBytes, compressedBlocks, plainBytes }: TableFile)
   compressedBlocks === undefined ? fileBytes : fileBytes + (plainBytes ?? fileBytes * lz4RatioMax)
 
 /** How many files a merge of these tables can need. An output ends by the size of its values without compression. */
-export function outputsNeeded(inputs: readonly TableFile[], outputBytes: number, furtherBytes = 0): number {
+export function outputsNeeded(
+  inputs: readonly TableFile[],
+  outputBytes: number,
+  furtherBytes = 0,
+  outputEntries = Number.POSITIVE_INFINITY
+): number {
   const bytes = inputs.reduce((sum, table) => sum + plainBytesMaxOf(table), furtherBytes)
-  return Math.ceil(bytes / outputBytes) * 2 + 8 + inputs.length
+  const entries = inputs.reduce((sum, table) => sum + table.entries, 0)
+  return Math.ceil(bytes / outputBytes + entries / outputEntries) * 2 + 8 + inputs.length
 }
 
 export const writtenTables = (files: readonly NewFile[], { outputs }: native.JobResult): TableFile[] =>

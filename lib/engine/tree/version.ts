@@ -11,6 +11,7 @@ import { features, firstFormat } from '../../base/features.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
 import { limits } from '../../options/options.ts'
 import { changedOptions, type StoredOptions } from '../../options/stored-options.ts'
+import { deriveTotals, totalsOf } from './totals.ts'
 
 export interface TableFile {
   readonly number: number
@@ -174,20 +175,113 @@ export function tableFileOf(number: number, id: Uint8Array, properties: native.T
   }
 }
 
-export function applyEdit(version: Version, edit: VersionEdit): Version {
-  const levels = version.levels.map((tables) => [...tables])
-  for (const { level, number } of edit.remove) {
-    const tables = levels[level]
-    const at = tables?.findIndex((table) => table.number === number) ?? -1
-    assert(tables !== undefined && at >= 0, `edit removes table ${number}, which level ${level} does not hold`)
-    tables.splice(at, 1)
+type LevelsEdit = Pick<VersionEdit, 'add' | 'remove' | 'garbage'>
+
+const orderOn = (level: number): ((a: TableFile, b: TableFile) => number) => {
+  if (level === 0) return (a, b) => b.sequenceLast - a.sequenceLast || b.number - a.number
+  return level === valueLevel
+    ? (a, b) => a.sequenceFirst - b.sequenceFirst
+    : (a, b) => compareKeys(a.keyFirst, b.keyFirst)
+}
+
+/** The first index from `start` on whose table passes. REQUIRES: all later tables pass too. */
+function firstThat(tables: readonly TableFile[], start: number, passes: (table: TableFile) => boolean): number {
+  let [low, high] = [start, tables.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (passes(tables[middle] as TableFile)) high = middle
+    else low = middle + 1
   }
-  for (const { level, table } of edit.add) levels[level]?.push(table)
-  levels[0]?.sort((a, b) => b.sequenceLast - a.sequenceLast || b.number - a.number)
-  for (const tables of levels.slice(1, valueLevel)) checkDisjoint(tables.sort((a, b) => a.keyFirst.compare(b.keyFirst)))
-  levels[valueLevel] = (levels[valueLevel] ?? [])
-    .map((file) => withGarbage(file, edit.garbage?.[file.number]))
-    .sort((a, b) => a.sequenceFirst - b.sequenceFirst)
+  return low
+}
+
+/** Inserts sorted tables into a level, and returns their indexes. */
+function insert(tables: TableFile[], added: readonly TableFile[], level: number): number[] {
+  const order = orderOn(level)
+  const places = added.map((table, i) => i + firstThat(tables, 0, (other) => order(other, table) > 0))
+  for (const table of added) tables.push(table)
+  for (let at = tables.length - 1, left = added.length; left > 0; at--)
+    tables[at] = (at === places[left - 1] ? added[--left] : tables[at - left]) as TableFile
+  return places
+}
+
+function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEdit): readonly TableFile[] {
+  const garbage = level === valueLevel ? edit.garbage : undefined
+  const numbers = new Set(edit.remove.filter((one) => one.level === level).map(({ number }) => number))
+  const added = edit.add
+    .filter((one) => one.level === level)
+    .map(({ table }) => withGarbage(table, garbage?.[table.number]))
+  if (numbers.size + added.length === 0 && garbage === undefined) return before
+  const [removed, changed, renewed]: [TableFile[], TableFile[], TableFile[]] = [[], [], []]
+  const kept = before.slice()
+  if (numbers.size > 0 || garbage !== undefined) {
+    let length = 0
+    for (const table of before) {
+      if (numbers.size > 0 && numbers.delete(table.number)) {
+        removed.push(table)
+        continue
+      }
+      const now = garbage === undefined ? table : withGarbage(table, garbage[table.number])
+      kept[length++] = now
+      if (now === table) continue
+      changed.push(table)
+      renewed.push(now)
+    }
+    kept.length = length
+  }
+  assert(numbers.size === 0, `edit removes table ${[...numbers][0]}, which level ${level} does not hold`)
+  const places = insert(kept, added.sort(orderOn(level)), level)
+  if (level > 0 && level < valueLevel) {
+    for (const place of places) {
+      checkApart(kept[place - 1], kept[place])
+      checkApart(kept[place], kept[place + 1])
+    }
+  }
+  deriveTotals(before, kept, removed.concat(changed), added.concat(renewed))
+  return kept
+}
+
+/** The result of the last use of each edit. The installer, the manifest and the tree apply it one after the other. */
+const applied = new WeakMap<LevelsEdit['add'], Omit<LevelsEdit, 'add'> & { before: Levels; after: Levels }>()
+
+function editedLevels(before: Levels, edit: LevelsEdit): Levels {
+  const { add, remove, garbage } = edit
+  const last = applied.get(add)
+  if (last?.before === before && last.remove === remove && last.garbage === garbage) return last.after
+  const after = before.map((tables, level) => editedLevel(tables, level, edit))
+  applied.set(add, { before, after, remove, ...(garbage && { garbage }) })
+  return after
+}
+
+/** The new version shares the levels that do not change. */
+export const applyEdit = (version: Version, edit: VersionEdit): Version =>
+  withState(version, edit, editedLevels(version.levels, edit))
+
+/** Has the result of `applyEdit` for each edit, but changes each level only once. */
+export function applyEdits(version: Version, edits: readonly VersionEdit[]): Version {
+  const add = new Map<number, VersionEdit['add'][number]>()
+  const remove: VersionEdit['remove'][number][] = []
+  const garbage = new Map<number, number>()
+  let state = version
+  for (const edit of edits) {
+    for (const one of edit.remove) {
+      if (add.get(one.number)?.level === one.level) add.delete(one.number)
+      else remove.push(one)
+    }
+    for (const one of edit.add) {
+      assert(!add.has(one.table.number), `edit adds table ${one.table.number} twice`)
+      add.set(one.table.number, one)
+      garbage.delete(one.table.number)
+    }
+    for (const [number, bytes] of Object.entries(edit.garbage ?? {}))
+      garbage.set(Number(number), (garbage.get(Number(number)) ?? 0) + bytes)
+    state = withState(state, edit, version.levels)
+  }
+  const sum = { add: [...add.values()], remove, ...(garbage.size > 0 && { garbage: Object.fromEntries(garbage) }) }
+  return { ...state, levels: editedLevels(version.levels, sum) }
+}
+
+function withState(version: Version, edit: VersionEdit, levels: Levels): Version {
   const member = edit.member ?? version.member
   return {
     levels,
@@ -218,21 +312,65 @@ export function withoutMembership({ index, term, timeMs, sequence }: FlushedStat
   return { index, term, timeMs, sequence }
 }
 
-function checkDisjoint(tables: readonly TableFile[]): void {
-  tables.forEach((table, i) => {
-    const next = tables[i + 1]
-    const isApart = next === undefined || !overlaps(table, next.keyFirst, next.keyLast)
-    assert(isApart, `tables ${table.number} and ${next?.number} of one level overlap`)
-  })
+function checkApart(table: TableFile | undefined, next: TableFile | undefined): void {
+  if (table === undefined || next === undefined || !overlaps(table, next.keyFirst, next.keyLast)) return
+  assert(false, `tables ${table.number} and ${next.number} of one level overlap`)
+}
+
+/** `a.compare(b)`, without a native call if the keys differ early. */
+function compareKeys(a: Buffer, b: Buffer): number {
+  const length = Math.min(a.length, b.length)
+  for (let at = 0; at < length; at++) {
+    if (a[at] !== b[at]) return (a[at] as number) - (b[at] as number)
+    if (at === 32) return a.compare(b)
+  }
+  return a.length - b.length
+}
+
+function endsBefore(table: TableFile, key: Buffer): boolean {
+  const order = compareKeys(table.keyLast, key)
+  return order < 0 || (order === 0 && table.boundIsRangeEnd)
+}
+
+function beginsAfter(table: TableFile, last: Buffer, lastIsEnd: boolean): boolean {
+  const order = compareKeys(table.keyFirst, last)
+  return order > 0 || (order === 0 && lastIsEnd)
 }
 
 /** Whether the table has a key in common with the given span. */
-export function overlaps(table: TableFile, first: Buffer, last: Buffer, lastIsEnd = false): boolean {
-  const below = table.keyLast.compare(first)
-  if (below < 0 || (below === 0 && table.boundIsRangeEnd)) return false
-  const above = last.compare(table.keyFirst)
-  return above > 0 || (above === 0 && !lastIsEnd)
+export const overlaps = (table: TableFile, first: Buffer, last: Buffer, lastIsEnd = false): boolean =>
+  !endsBefore(table, first) && !beginsAfter(table, last, lastIsEnd)
+
+/** The indexes of the tables that overlap the span. REQUIRES: the tables are disjoint and sorted, as below level 0. */
+export function overlapOf(
+  tables: readonly TableFile[],
+  first: Buffer,
+  last: Buffer,
+  lastIsEnd = false
+): [start: number, end: number] {
+  const start = firstThat(tables, 0, (table) => !endsBefore(table, first))
+  return [start, firstThat(tables, start, (table) => beginsAfter(table, last, lastIsEnd))]
 }
+
+/** How many files at the start and at the end of a level are the same in both of its states. */
+export function keptOf(before: readonly TableFile[], after: readonly TableFile[]): [front: number, back: number] {
+  if (before === after) return [before.length, 0]
+  const isSame = (a: TableFile | undefined, b: TableFile | undefined): boolean => a === b || a?.number === b?.number
+  const most = Math.min(before.length, after.length)
+  let [front, back] = [0, 0]
+  while (front < most && isSame(before[front], after[front])) front++
+  while (front + back < most && isSame(before[before.length - 1 - back], after[after.length - 1 - back])) back++
+  return [front, back]
+}
+
+/** The files of all levels. It is many times faster than `flat`. */
+export const filesOf = (levels: Levels): TableFile[] => ([] as TableFile[]).concat(...levels)
+
+export const lastNumberOf = (levels: Levels): number =>
+  filesOf(levels).reduce((last, { number }) => Math.max(last, number), 0)
+
+/** The size of all files. */
+export const fileBytesOf = (levels: Levels): number => levels.reduce((sum, files) => sum + totalsOf(files).bytes, 0)
 
 export const bytesOf = (tables: readonly TableFile[]): number => tables.reduce((sum, table) => sum + table.fileBytes, 0)
 
@@ -244,8 +382,8 @@ export const weightOf = (tables: readonly TableFile[]): number => bytesOf(tables
 
 export function valueSizesOf(version: Version): { files: number; bytes: number; garbageBytes: number } {
   const files = valueFilesOf(version)
-  const garbageBytes = files.reduce((sum, file) => sum + (file.garbageBytes ?? 0), 0)
-  return { files: files.length, bytes: bytesOf(files), garbageBytes }
+  const { bytes, garbageBytes } = totalsOf(files)
+  return { files: files.length, bytes, garbageBytes }
 }
 
 /** The smallest span that contains all tables; undefined if there are none. */
@@ -260,5 +398,14 @@ export function spanOf(tables: readonly TableFile[]): { first: Buffer; last: Buf
   return { first, last }
 }
 
+const identities = new WeakMap<TableFile, string>()
+
 /** Differs between any two files, even if a restore has reused a number. */
-export const identityOf = ({ number, id }: TableFile): string => `${number} ${id.join()}`
+export function identityOf(file: TableFile): string {
+  let identity = identities.get(file)
+  if (identity === undefined) {
+    identity = `${file.number} ${file.id.join()}`
+    identities.set(file, identity)
+  }
+  return identity
+}

@@ -11,10 +11,11 @@ import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
 import { flushVisible } from '../../components/copying.ts'
 import { currentName, positionName, socketName } from '../../disk/files.ts'
+import { inTurns } from '../../disk/steps.ts'
 import { afterChange } from '../../disk/watch.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { PinnedVersion } from '../../engine/tree/lsm-tree.ts'
-import { encodeState } from '../../engine/tree/manifest.ts'
+import { encodeStateSteps } from '../../engine/tree/manifest.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Durability } from '../../options/options.ts'
 import { type Question, type Requests, type SentWait, sentError } from '../rpc/messages.ts'
@@ -299,7 +300,7 @@ export class Owner {
       case 'pin': {
         const pinning = flushVisible(components).then(() => components.tree.pin())
         peer.pinned.set(task.copy, pinning)
-        return encodeState((await pinning).version, components.nextNumber())
+        return inTurns(encodeStateSteps((await pinning).version, components.nextNumber()))
       }
       case 'unpin':
         return this.#unpin(peer, task.copy)

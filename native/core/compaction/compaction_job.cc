@@ -33,6 +33,7 @@ Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult*
   options.files = &job.outputs;
   options.table = job.table;
   options.bytes_max = job.output_bytes_max;
+  options.entries_max = job.output_entries_max;
   options.cut_after = &job.cut_after;
   return RunMerge(std::move(input), job.facts, options, progress, result);
 }

@@ -29,14 +29,15 @@ bool JobOutputs::CutsBefore(Slice key, std::string* split) {
   // Values count without compression, so that it does not increase the work of merging one table.
   const uint64_t bytes =
       std::max<uint64_t>(writer_->file_bytes_estimate(), writer_->properties().value_bytes);
-  if (passed && bytes >= options_.bytes_max / 2) {
+  const uint64_t entries = writer_->properties().entries;
+  if (passed && (bytes >= options_.bytes_max / 2 || entries >= options_.entries_max / 2)) {
     // The split is directly after the last key of a table in the next level, so that the range
     // tombstones of this output do not overlap the following table of that level either.
     *split = (*options_.cut_after)[cut_last];
     split->push_back('\0');
     return true;
   }
-  if (bytes < options_.bytes_max) return false;
+  if (bytes < options_.bytes_max && entries < options_.entries_max) return false;
   split->assign(key);
   return true;
 }

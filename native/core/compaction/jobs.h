@@ -84,6 +84,7 @@ struct CompactionJob {
   std::vector<std::vector<std::shared_ptr<TableReader>>> runs;
   std::vector<OutputFile> outputs;  // used in order; kInvalidArgument if there are too few
   uint64_t output_bytes_max = 32 << 20;
+  uint64_t output_entries_max = ~uint64_t{0};  // ends an output in the same way
   // The last keys of the tables in the level below the output. An output that has reached half of
   // output_bytes_max ends at the next such key, so that later compactions overlap less.
   std::vector<std::string> cut_after;
@@ -102,6 +103,7 @@ struct ValueGcJob {
   std::vector<std::shared_ptr<TableReader>> files;  // the value files to replace
   // All tables of the database, in runs as for a compaction. A missing one would lose its values.
   std::vector<std::vector<std::shared_ptr<TableReader>>> runs;
+  bool keeps_all = false;  // true: the files are only joined, with their garbage, and need no runs
   OutputFile output;
   TableOptions table;
 };

@@ -88,10 +88,10 @@ class References {
 };
 
 // Sets `bytes` to the size of the value if it is copied.
-Status CopyIfReferred(const ValueFiles::Place& place, std::vector<References>* runs,
+Status CopyIfReferred(const ValueFiles::Place& place, bool keeps_all, std::vector<References>* runs,
                       JobOutputs* outputs, JobResult* result, size_t* bytes) {
   const LookupKey key{KeyAt(place), Hash64(KeyAt(place)), TrailerSequence(TrailerAt(place))};
-  bool is_referred = false;
+  bool is_referred = keeps_all;
   for (size_t i = 0; i < runs->size() && !is_referred; ++i) {
     VARVE_TRY((*runs)[i].Find(key, &is_referred));
   }
@@ -119,7 +119,7 @@ Status CopyReferred(const ValueGcJob& job, JobOutputs* outputs, JobProgress* pro
   return pace.Run([&](bool* is_last) -> Status {
     while (values.valid()) {
       size_t bytes = 0;
-      VARVE_TRY(CopyIfReferred(values.place(), &runs, outputs, result, &bytes));
+      VARVE_TRY(CopyIfReferred(values.place(), job.keeps_all, &runs, outputs, result, &bytes));
       VARVE_TRY(values.Next());
       if (pace.Count(bytes)) return Status::Ok();
     }

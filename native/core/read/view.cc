@@ -29,29 +29,46 @@ std::vector<OrderedKey> InKeyOrder(const LookupKey* keys, size_t count) {
 
 }  // namespace
 
-View::Bounds::Bounds(const Tables& tables) {
+View::Bounds::Bounds(const Tables& tables, size_t level, const View* earlier)
+    : first(tables.size()), last(tables.size()) {
   if (tables.empty()) return;
-  Slice shared = tables.front()->properties().key_first;
-  for (const auto& table : tables) {
-    shared = CommonStart(shared, table->properties().key_first);
-    shared = CommonStart(shared, table->properties().key_last);
+  Slice shared =
+      CommonStart(tables.front()->properties().key_first, tables.back()->properties().key_last);
+  for (size_t at = 0; level == 0 && at < tables.size(); ++at) {
+    shared = CommonStart(shared, tables[at]->properties().key_first);
+    shared = CommonStart(shared, tables[at]->properties().key_last);
   }
   common = shared;
-  for (const auto& table : tables) {
-    first.push_back(KeyPrefix(table->properties().key_first, common));
-    last.push_back(KeyPrefix(table->properties().key_last, common));
+  size_t start = 0, end = tables.size();
+  if (earlier != nullptr && level < earlier->bounds_.size() &&
+      earlier->bounds_[level].common == common) {
+    const Tables& before = earlier->levels_[level];
+    const Bounds& known = earlier->bounds_[level];
+    for (; start < std::min(end, before.size()) && tables[start] == before[start]; ++start) {
+      first[start] = known.first[start];
+      last[start] = known.last[start];
+    }
+    for (size_t at = before.size(); std::min(at, end) > start && tables[end - 1] == before[at - 1];
+         --at, --end) {
+      first[end - 1] = known.first[at - 1];
+      last[end - 1] = known.last[at - 1];
+    }
+  }
+  for (size_t at = start; at < end; ++at) {
+    first[at] = KeyPrefix(tables[at]->properties().key_first, common);
+    last[at] = KeyPrefix(tables[at]->properties().key_last, common);
   }
 }
 
 View::View(std::shared_ptr<Memtable> memtable, std::vector<std::shared_ptr<Memtable>> frozen,
-           std::vector<Tables> levels)
+           std::vector<Tables> levels, const View* earlier)
     : memtable_(std::move(memtable)), frozen_(std::move(frozen)), levels_(std::move(levels)) {
   if (!levels_.empty() && !levels_.back().empty() && levels_.back()[0]->properties().values > 0) {
     values_ = ValueFiles(std::move(levels_.back()));
     levels_.pop_back();
   }
   bounds_.reserve(levels_.size());
-  for (const Tables& tables : levels_) bounds_.emplace_back(tables);
+  for (const Tables& tables : levels_) bounds_.emplace_back(tables, bounds_.size(), earlier);
 }
 
 bool View::BeginsAfter(size_t level, size_t at, Slice key, uint64_t prefix) const {

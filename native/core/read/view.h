@@ -23,8 +23,9 @@ class View {
  public:
   using Tables = std::vector<std::shared_ptr<TableReader>>;
 
+  // `earlier` only saves work: the tables that it has in common with this view are not visited.
   View(std::shared_ptr<Memtable> memtable, std::vector<std::shared_ptr<Memtable>> frozen,
-       std::vector<Tables> levels);
+       std::vector<Tables> levels, const View* earlier = nullptr);
 
   // Finds the newest visible version of the key. It searches the memtable, the frozen memtables and
   // level 0, each from the newest to the oldest, then one table of each deeper level. It stops at
@@ -60,7 +61,7 @@ class View {
  private:
   // The bounds of a level's tables as KeyPrefix numbers, so that a search mostly reads one array.
   struct Bounds {
-    explicit Bounds(const Tables& tables);
+    Bounds(const Tables& tables, size_t level, const View* earlier);
     std::string common;  // the prefix that all bounds share
     std::vector<uint64_t> first, last;
   };

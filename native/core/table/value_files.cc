@@ -7,9 +7,14 @@
 namespace varve {
 
 ValueFiles::ValueFiles(std::vector<std::shared_ptr<TableReader>> files) : files_(std::move(files)) {
-  std::stable_sort(files_.begin(), files_.end(), [](const auto& a, const auto& b) {
+  const auto is_before = [](const auto& a, const auto& b) {
     return a->properties().sequence_first < b->properties().sequence_first;
-  });
+  };
+  if (!std::is_sorted(files_.begin(), files_.end(), is_before)) {
+    std::stable_sort(files_.begin(), files_.end(), is_before);
+  }
+  first_.reserve(files_.size());
+  reach_.reserve(files_.size());
   for (const auto& file : files_) {
     first_.push_back(file->properties().sequence_first);
     const Sequence before = reach_.empty() ? 0 : reach_.back();

@@ -33,7 +33,7 @@ export async function* snapshotBytes(
     yield Buffer.alloc(lengthBytes)
     yield* withLength(Buffer.from(JSON.stringify(preamble)))
   }
-  yield* withLength(encodeVersion(version))
+  yield* withLength(await encodeVersion(version))
   for (const [at, table] of version.levels.flat().entries()) {
     const offset = preamble?.offsets[at] ?? 0
     if (offset === table.fileBytes) continue
@@ -54,10 +54,10 @@ function* withLength(bytes: Buffer): Generator<Uint8Array, void> {
 /** Reads everything before the tables. */
 export async function readHead(bytes: Chunks): Promise<{ readonly version: Version; readonly preamble?: Preamble }> {
   const first = await readPart(bytes)
-  if (first.length > 0) return { version: decodeVersion(first) }
+  if (first.length > 0) return { version: await decodeVersion(first) }
   const { leader, offsets } = fieldsOf(JSON.parse((await readPart(bytes)).toString()))
   const preamble = { leader: countOf(leader), offsets: offsetsOf(offsets) }
-  return { preamble, version: decodeVersion(await readPart(bytes)) }
+  return { preamble, version: await decodeVersion(await readPart(bytes)) }
 }
 
 export function offsetsOf(value: unknown): number[] {

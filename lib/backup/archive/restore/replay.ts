@@ -7,7 +7,7 @@ import { outcome } from '../../../disk/jobs.ts'
 import { flushFacts } from '../../../engine/compaction/flusher.ts'
 import { Layout } from '../../../engine/compaction/layout.ts'
 import { type NewFile, writtenTables } from '../../../engine/tree/new-files.ts'
-import { applyEdit, isValueFile, type Version, valueLevel } from '../../../engine/tree/version.ts'
+import { applyEdit, isValueFile, lastNumberOf, type Version, valueLevel } from '../../../engine/tree/version.ts'
 import { settingsOf } from '../../../options/options.ts'
 import { settingsWith } from '../../../options/stored-options.ts'
 import type { Progress } from '../../copies/cancellation.ts'
@@ -71,7 +71,7 @@ class ReplayedState {
     const { disk } = context.target
     this.#context = context
     this.#version = versionOf(context.route.base)
-    this.#lastNumber = Math.max(0, ...this.#version.levels.flat().map(({ number }) => number))
+    this.#lastNumber = lastNumberOf(this.#version.levels)
     this.#engine = native.createEngine(disk.executor, disk.fs, 0)
     this.#memtable = native.createMemtable(this.#engine, memtableBytes)
   }

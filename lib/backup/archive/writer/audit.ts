@@ -122,7 +122,7 @@ export class Audit {
     if (this.#catalogue?.stamp !== stamp) {
       const bytes = await bucket.get(name, { signal })
       if (bytes === undefined) throw missingCatalogue(chain, idOf(catalogue))
-      const { tables, sealed } = decodeCatalogue(bucket.urlOf(name), bytes)
+      const { tables, sealed } = await decodeCatalogue(bucket.urlOf(name), bytes)
       const sizes = new Map(tables.map(({ table }) => [storedName(table), table.fileBytes]))
       this.#catalogue = { stamp, wrapped: sealed?.wrapped, tables: sizes }
     }

@@ -4,7 +4,7 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { toVarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
-import { bytesOf, type Version } from '../../../engine/tree/version.ts'
+import { fileBytesOf, type Version } from '../../../engine/tree/version.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
 import { type Backup, backup } from '../../copies/backup.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
@@ -123,7 +123,7 @@ export class Bases {
     if (this.flushes >= oftenListed.flushesMin && number - announced >= oftenListed.logObjectsMax) return true
     const ageMs = Math.abs(source.clock() - announcedMs)
     if (ageMs >= settings.baseIntervalMs || number - announced >= logObjectsMax) return true
-    return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > bytesOf(local.version.levels.flat())
+    return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > fileBytesOf(local.version.levels)
   }
 
   #start({ signal }: Chain, work: Promise<void>): void {

@@ -117,7 +117,7 @@ export class BackupRepository {
       try {
         const bytes = await this.#files.read(file.name)
         if (bytes !== undefined)
-          listed.push({ ...file, id, catalogue: decodeCatalogue(this.#files.placeOf(file.name), bytes) })
+          listed.push({ ...file, id, catalogue: await decodeCatalogue(this.#files.placeOf(file.name), bytes) })
       } catch (error) {
         if (!isUnreadable(error)) throw error
         listed.push({ ...file, id, error })
@@ -177,7 +177,7 @@ export class BackupRepository {
         throw damaged('A table was removed during the backup', this.#files.placeOf(storedName(table)))
       if (fault !== undefined) throw fault
     }
-    return this.#files.addCatalogue(catalogueName(catalogue.id), encodeCatalogue(catalogue))
+    return this.#files.addCatalogue(catalogueName(catalogue.id), await encodeCatalogue(catalogue))
   }
 
   /** Removes a backup. `collect` then frees the tables that only this backup needed. */

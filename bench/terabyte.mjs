@@ -1,0 +1,167 @@
+// The metadata of a terabyte, without its data: how long each kind of work holds the event loop, and how many bytes the
+// picker's compactions write for each flushed byte.
+
+import { join } from 'node:path'
+import { decodeCatalogue, encodeCatalogue } from '../dist/lib/backup/copies/catalogue.js'
+import { inTurns } from '../dist/lib/disk/steps.js'
+import { LeveledPicker } from '../dist/lib/engine/compaction/leveled.js'
+import { encodeStateSteps, manifestSteps } from '../dist/lib/engine/tree/manifest.js'
+import { filesOf, valueLevel, valueSizesOf } from '../dist/lib/engine/tree/version.js'
+import { hundredths, limit, median, printRows } from './support/report.mjs'
+import { sized } from './support/trial.mjs'
+import { GiB, lastLevel, MiB, Model, noSnapshot, writeFactorsOf } from './terabyte/model.mjs'
+import { treeOf } from './terabyte/tree.mjs'
+
+const terabyte = sized(1024 * GiB, 2 * GiB)
+const edits = sized(40, 6)
+const turnMsMax = 10
+const defaults = { memtableBytes: 16 * MiB, tableBytes: 32 * MiB }
+const none = new Set()
+
+/** The sizes of the files: on the last level, on the levels above it, and of value files. */
+const shapes = {
+  grown: { last: 256 * MiB, upper: 32 * MiB },
+  'grown, values': { last: 32 * MiB, upper: 32 * MiB, values: 160 * MiB },
+  small: { last: 11 * MiB, upper: 11 * MiB },
+  'small, values': { last: 32 * MiB, upper: 32 * MiB, values: 10 * MiB }
+}
+
+/**
+ * Every table has a few tombstones and expiring entries, and every value file some garbage, so the picker looks at each.
+ * @param {{ last: number, upper: number, values?: number }} shape
+ */
+function modelOf({ last, upper, values }) {
+  const tableBytes = values === undefined ? terabyte : terabyte / 128
+  const model = new Model(new LeveledPicker(defaults), tableBytes)
+  const facts = { tombstones: 10, expiring: 10, expiresFirstMs: 1e12, expiresLastMs: 2e12, expiryPartsMs: [] }
+  for (let level = lastLevel, bytes = tableBytes; bytes > 64 * MiB; level--, bytes /= 10) {
+    const size = level === lastLevel ? last : upper
+    model.fill(level, Math.floor(bytes / size), size, () => facts)
+  }
+  const valueFacts = (/** @type {number} */ at, /** @type {number} */ valueBytes) => ({
+    valueBytes,
+    entries: Math.floor(valueBytes / 5120),
+    garbageBytes: Math.floor((valueBytes * (at % 100)) / 500) + 1
+  })
+  if (values !== undefined) model.fill(valueLevel, Math.floor(terabyte / values), values, valueFacts)
+  return model
+}
+
+/** @param {() => unknown} work */
+function msOf(work) {
+  const start = performance.now()
+  work()
+  return performance.now() - start
+}
+
+/**
+ * The longest turn of the event loop during the work: the least of three runs, which leaves out most garbage collections.
+ * @param {() => Promise<unknown>} work
+ */
+async function longestTurnMs(work) {
+  const runs = []
+  while (runs.length < 3) {
+    let [longest, last, isOver] = [0, performance.now(), false]
+    const done = work().finally(() => {
+      isOver = true
+    })
+    do {
+      await new Promise(setImmediate)
+      longest = Math.max(longest, performance.now() - last)
+      last = performance.now()
+    } while (!isOver)
+    await done
+    runs.push(longest)
+  }
+  return Math.min(...runs)
+}
+
+/**
+ * Flushes and compacts, then installs the same edits in a real tree. Returns the slowest tenth's time of each step.
+ * @param {Model} model
+ * @param {string} directory
+ */
+async function measureSteps(model, directory) {
+  const { picker, version: first } = model
+  /** @type {Record<string, number[]>} */
+  const times = { pick: [], idle: [], join: [], install: [], stats: [], pin: [] }
+  const made = []
+  while (made.length < edits) {
+    const { version } = model
+    let [picked, joined] = []
+    times.pick.push(msOf(() => (picked = picker.pick(version, none, 0, noSnapshot))))
+    times.join.push(msOf(() => (joined = picker.join(version, none, terabyte, GiB))))
+    times.idle.push(msOf(() => [picker.reclaim(version, none, 0, noSnapshot), picker.nextReclaimMs(version, 0)]))
+    const compaction = picked ?? (made.length % 2 === 0 ? joined : undefined)
+    const edit = compaction === undefined ? model.flush(defaults.memtableBytes) : model.compact(compaction)
+    model.apply(edit)
+    made.push(edit)
+  }
+  const added = made.flatMap(({ add }) => add.map(({ table }) => table))
+  const { tree, close } = await treeOf(directory, first, added)
+  for (const edit of made) {
+    times.install.push(msOf(() => tree.install({ ...edit, add: [...edit.add] }, [])))
+    times.stats.push(msOf(() => [tree.levelSizes(), valueSizesOf(tree.version), tree.pinnedBytes()]))
+    times.pin.push(msOf(() => tree.pin().unpin()))
+  }
+  close()
+  const slowOf = (/** @type {number[]} */ all) => median(all.sort((a, b) => b - a).slice(0, Math.ceil(edits / 5)))
+  return Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)]))
+}
+
+/** @param {import('../dist/lib/engine/tree/version.js').Version} version */
+async function measureLines(version) {
+  const manifest = await inTurns(encodeStateSteps(version, 1))
+  const tables = version.levels.flatMap((files, level) => files.map((table) => ({ level, table, checksum: 1 })))
+  const catalogue = { id: 1, createdMs: 0, database: 'model', flushed: version.flushed, tables }
+  const encoded = await encodeCatalogue(catalogue)
+  const times = {
+    writeManifest: await longestTurnMs(() => inTurns(encodeStateSteps(version, 1))),
+    readManifest: await longestTurnMs(() => inTurns(manifestSteps('model', manifest))),
+    writeCatalogue: await longestTurnMs(() => encodeCatalogue(catalogue)),
+    readCatalogue: await longestTurnMs(() => decodeCatalogue('model', encoded))
+  }
+  return { times, manifestMiB: hundredths(manifest.length / MiB) }
+}
+
+/**
+ * @param {number} bytes
+ * @param {number} memtableBytes
+ * @param {boolean} isFixed whether `tableBytes` was given, so that files do not grow
+ */
+function factorOf(bytes, memtableBytes, isFixed) {
+  const model = new Model(new LeveledPicker({ ...defaults, memtableBytes }), bytes)
+  if (isFixed) model.apply({ add: [], remove: [], options: { tableBytes: defaults.tableBytes } })
+  model.fill(lastLevel, bytes / (32 * MiB), 32 * MiB)
+  const factors = writeFactorsOf(model, memtableBytes, Math.max(bytes / 4, sized(8 * GiB, 0)))
+  return {
+    name: `${bytes / GiB} GiB, memtable ${memtableBytes / MiB} MiB, ${isFixed ? 'fixed' : 'grown'}`,
+    files: filesOf(model.version.levels).length,
+    factor: hundredths(factors.reduce((sum, factor) => sum + factor)),
+    byLevel: factors.flatMap((factor) => (factor > 0 ? [factor.toFixed(1)] : [])).join(' + '),
+    longestMiB: Math.round(model.readBytesMax / MiB)
+  }
+}
+
+/** @param {{ directory: string }} options */
+export async function run({ directory }) {
+  const [results, limits] = [[], []]
+  for (const [name, shape] of Object.entries(shapes)) {
+    const model = modelOf(shape)
+    const files = filesOf(model.version.levels).length
+    const steps = await measureSteps(model, join(directory, String(results.length)))
+    const { times, manifestMiB } = await measureLines(model.version)
+    const all = Object.entries({ ...steps, ...times }).map(([step, ms]) => [step, hundredths(ms)])
+    results.push({ name, files, manifestMiB, ...Object.fromEntries(all) })
+    limits.push(...all.map(([step, ms]) => limit(`${name}: ${step}`, ms, turnMsMax, 'ms')))
+  }
+  printRows(results)
+  const factors = sized([1.5, 20, 128], [1]).flatMap((size) =>
+    [false, true].map((isFixed) => factorOf(size * GiB, defaults.memtableBytes, isFixed))
+  )
+  printRows(factors)
+  const [grown, fixed] = factors.slice(-2)
+  limits.push(limit('bytes written with grown files', hundredths(grown.factor / fixed.factor), 1.1, 'times'))
+  limits.push(limit('the longest compaction reads', grown.longestMiB, 2048, 'MiB'))
+  return { results, factors, limits }
+}

@@ -1,0 +1,92 @@
+// Totals: sums and maxima over the files of one level. They are kept with the level's array, which must never change.
+// An edit derives those of its new arrays from the difference, so it need not visit the other files.
+
+import type { TableFile } from './version.ts'
+
+export interface Totals {
+  bytes: number
+  /** The size without compression. */
+  plainBytes: number
+  referredBytes: number
+  garbageBytes: number
+  /** The part of `bytes` that belongs to `garbageBytes`, with its share of the indexes. */
+  garbageFileBytes: number
+  /** The number of tables with tombstones, expiring entries or versions for snapshots. */
+  reclaimable: number
+  /** The number of tables with expiring entries. */
+  expiring: number
+  fileBytesMax: number
+  /** The most that a value GC has to copy before it frees the garbage of a file. A single value needs no copy. */
+  copiedBytesMax: number
+}
+
+const known = new WeakMap<readonly TableFile[], Totals>()
+
+export const mayBeReclaimed = (table: TableFile): boolean =>
+  table.tombstones + table.rangeTombstones + table.expiring + table.snapshotSequenceLast > 0
+
+const copiedBytesOf = ({ valueBytes, garbageBytes = 0, entries }: TableFile): number =>
+  valueBytes === undefined ? 0 : Math.max(0, valueBytes - garbageBytes) * (1 - 1 / entries)
+
+function count(totals: Totals, file: TableFile, sign: 1 | -1): void {
+  const { fileBytes, garbageBytes } = file
+  totals.bytes += sign * fileBytes
+  totals.plainBytes += sign * (file.plainBytes ?? fileBytes)
+  totals.referredBytes += sign * (file.referredBytes ?? 0)
+  if (garbageBytes !== undefined) {
+    totals.garbageBytes += sign * garbageBytes
+    totals.garbageFileBytes += sign * Math.round(Math.min(1, garbageBytes / (file.valueBytes ?? 1)) * fileBytes)
+  }
+  if (mayBeReclaimed(file)) totals.reclaimable += sign
+  if (file.expiring > 0) totals.expiring += sign
+}
+
+function raiseMaxima(totals: Totals, files: readonly TableFile[]): void {
+  for (const file of files) {
+    totals.fileBytesMax = Math.max(totals.fileBytesMax, file.fileBytes)
+    totals.copiedBytesMax = Math.max(totals.copiedBytesMax, copiedBytesOf(file))
+  }
+}
+
+export function totalsOf(files: readonly TableFile[] = []): Readonly<Totals> {
+  let totals = known.get(files)
+  if (totals !== undefined) return totals
+  totals = {
+    bytes: 0,
+    plainBytes: 0,
+    referredBytes: 0,
+    garbageBytes: 0,
+    garbageFileBytes: 0,
+    reclaimable: 0,
+    expiring: 0,
+    fileBytesMax: 0,
+    copiedBytesMax: 0
+  }
+  for (const file of files) count(totals, file, 1)
+  raiseMaxima(totals, files)
+  known.set(files, totals)
+  return totals
+}
+
+/** REQUIRES: `after` is `before` without `removed` and with `added`. */
+export function deriveTotals(
+  before: readonly TableFile[],
+  after: readonly TableFile[],
+  removed: readonly TableFile[],
+  added: readonly TableFile[]
+): void {
+  const earlier = known.get(before)
+  if (earlier === undefined) return
+  const totals = { ...earlier }
+  for (const file of removed) count(totals, file, -1)
+  for (const file of added) count(totals, file, 1)
+  const hadMaximum = (file: TableFile): boolean =>
+    file.fileBytes === earlier.fileBytesMax ||
+    (file.valueBytes !== undefined && copiedBytesOf(file) === earlier.copiedBytesMax)
+  if (removed.some(hadMaximum)) {
+    totals.fileBytesMax = 0
+    totals.copiedBytesMax = 0
+    raiseMaxima(totals, after)
+  } else raiseMaxima(totals, added)
+  known.set(after, totals)
+}

@@ -1,0 +1,152 @@
+// Files grow with the database. Most tests run the picker on the metadata of a model.
+import { beforeAll, describe, expect, test } from 'vitest'
+import { GiB, lastLevel, MiB, Model, noSnapshot, writeFactorsOf } from '../../../../bench/terabyte/model.mjs'
+import { fileBytesOn } from '../../../../lib/engine/compaction/file-sizes.ts'
+import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
+import type { Compaction } from '../../../../lib/engine/compaction/picker.ts'
+import { inShortSteps } from '../../../../lib/engine/compaction/reclaim.ts'
+import { joinCreditAfter } from '../../../../lib/engine/compaction/small-files.ts'
+import { bytesOf, filesOf, type TableFile, valueLevel } from '../../../../lib/engine/tree/version.ts'
+import { noise } from '../../../support/layouts.ts'
+import { useMachineTime } from '../../support/machine.ts'
+import { keyOf, ValueWorld } from '../../support/value-world.ts'
+
+beforeAll(useMachineTime)
+
+const defaults = { memtableBytes: 16 * MiB, tableBytes: 32 * MiB }
+const picker = new LeveledPicker(defaults)
+const none: ReadonlySet<number> = new Set()
+const anySpace = Number.POSITIVE_INFINITY
+
+function modelOf(bytes: number, fileBytes = 32 * MiB, level = lastLevel): Model {
+  const model = new Model(picker, bytes)
+  const values = (_: number, valueBytes: number) => ({ valueBytes, entries: Math.floor(valueBytes / 5120) })
+  model.fill(level, Math.ceil(bytes / fileBytes) + 1, fileBytes, level === valueLevel ? values : undefined)
+  return model
+}
+
+const joinOf = ({ version }: Model, busy = none, bytesMax = GiB) => picker.join(version, busy, anySpace, bytesMax)
+const inputsOf = (picked: Compaction | undefined): readonly TableFile[] => picked?.inputs[0]?.tables ?? []
+
+describe('the size of a table', () => {
+  const sizesOf = ({ version }: Model, options = {}, spaceBytes = anySpace): number[] =>
+    [4, 5, 6].map((level) => fileBytesOn(level, version, { ...defaults, ...options }, spaceBytes) / MiB)
+
+  test('grows with the last level, and stays in a small database', () => {
+    expect(sizesOf(modelOf(15 * GiB))).toEqual([32, 32, 32])
+    expect(joinOf(modelOf(15 * GiB, 4 * MiB))).toBeUndefined()
+    expect(sizesOf(modelOf(20 * GiB))).toEqual([32, 32, 64])
+    expect(sizesOf(modelOf(1024 * GiB, 512 * MiB))).toEqual([32, 64, 512])
+  })
+
+  test('is limited by the memtable, the memory, the free space and a given tableBytes', () => {
+    const model = modelOf(1024 * GiB, 512 * MiB)
+    expect(sizesOf(model, { memtableBytes: 8 * MiB })).toEqual([32, 32, 256])
+    expect(sizesOf(model, { memoryBytes: 128 * MiB })).toEqual([32, 32, 128])
+    expect(sizesOf(model, {}, GiB)).toEqual([32, 32, 64])
+    expect(sizesOf(model, {}, 0)).toEqual([32, 32, 32])
+    model.apply({ add: [], remove: [], options: { tableBytes: 32 * MiB } })
+    expect(sizesOf(model)).toEqual([32, 32, 32])
+  })
+
+  test('is limited by long keys, and by the entries that fit into memory', () => {
+    const model = modelOf(1024 * GiB, 512 * MiB)
+    const tables = [model.table(0, 1, MiB, { keyLast: Buffer.alloc(472, 255) })]
+    const merge = { reason: 'size', inputs: [{ level: 5, tables }], outputLevel: 6, isMove: false } as const
+    const limits = new LeveledPicker({ ...defaults, memoryBytes: 128 * MiB }).outputLimitsOf(
+      merge,
+      model.version,
+      anySpace
+    )
+    expect(limits).toEqual({ bytes: 64 * MiB, entries: 1 << 20 })
+  })
+})
+
+test('random overwrites make the tables grow, and no compaction is long', () => {
+  const model = modelOf(32 * GiB)
+  writeFactorsOf(model, 64 * MiB, 4 * GiB)
+  expect(filesOf(model.version.levels).length).toBeLessThan(700)
+  expect(model.readBytesMax).toBeLessThan(GiB)
+})
+
+test('a table of tombstones is split if the few tables below it are large', () => {
+  const model = modelOf(4 * GiB, 512 * MiB)
+  const inputs = [
+    { level: 5, tables: [model.table(0, model.keys, 32 * MiB)] },
+    { level: 6, tables: model.version.levels[6] ?? [] }
+  ]
+  const split = inShortSteps({ reason: 'tombstones', inputs, outputLevel: 6, isMove: false })
+  expect(split).toMatchObject({ outputLevel: 5, outputBytesMax: 8 * MiB })
+})
+
+describe('joins of small files', () => {
+  test.each([lastLevel, valueLevel])('rewrite each file of level %i once, an output at a time', (level) => {
+    const model = modelOf(40 * GiB, 10 * MiB, level)
+    for (let picked = joinOf(model); picked !== undefined; picked = joinOf(model)) model.apply(model.compact(picked))
+    expect(model.version.levels[level]?.length).toBeLessThan(360)
+    expect(model.readBytesMax).toBeLessThanOrEqual(128 * MiB)
+    expect(model.written[level]).toBeLessThan(41 * GiB)
+  })
+
+  test('keep up with a load in key order, for at most twice its bytes', () => {
+    const model = new Model(picker, 0)
+    for (let creditBytes = 0; model.keys < 48 * MiB; ) {
+      model.apply(model.flush(16 * MiB, true))
+      model.settle()
+      creditBytes = joinCreditAfter(creditBytes, 16 * MiB)
+      const picked = joinOf(model, none, creditBytes)
+      creditBytes -= bytesOf(inputsOf(picked))
+      if (picked !== undefined) model.apply(model.compact(picked))
+    }
+    expect(model.version.levels[lastLevel]?.length).toBeLessThan(700)
+    expect(model.written[lastLevel]).toBeLessThan(2 * 48 * GiB)
+  })
+
+  test('wait for their credit, and leave out a damaged file', () => {
+    const model = modelOf(40 * GiB, 10 * MiB)
+    expect(joinOf(model, none, 100 * MiB)).toBeUndefined()
+    const { number } = inputsOf(joinOf(model))[2] as TableFile
+    expect(inputsOf(joinOf(model, new Set([number])))[0]?.number).toBe(number + 1)
+  })
+
+  test('keep the values and the garbage of a real database', async () => {
+    await using world = await ValueWorld.open({ memtableBytes: 16 << 10, tableBytes: undefined })
+    let joins = 0
+    world.db.on('compaction', ({ reason }) => {
+      if (reason === 'small') joins++
+    })
+    for (let at = 0; at < 1600; at++) {
+      for (const key of [keyOf(at), keyOf(at), keyOf(at % 10 === 0 ? at >> 1 : at)].map((one, i) => `${one}.${i}`)) {
+        world.model.set(key, noise(at, 5000))
+        void world.db.put(key, world.model.get(key) as Buffer)
+      }
+      await world.flush()
+    }
+    await world.run(world.db.drain())
+    const { files, garbageBytes } = world.db.stats().values
+    expect(joins).toBeGreaterThan(100)
+    expect(files).toBeLessThan(900)
+    expect(Math.round(garbageBytes / 5000 / 10)).toBe(8)
+    await world.check()
+  })
+})
+
+test('a pick compares few of the tables of a large level', () => {
+  const model = modelOf(512 * GiB, 16 * MiB)
+  model.fill(5, 8192, 16 * MiB)
+  let reads = 0
+  const counted = (tables: readonly TableFile[]) =>
+    new Proxy(tables, {
+      get(target, name) {
+        reads++
+        return Reflect.get(target, name)
+      }
+    })
+  const version = { ...model.version, levels: model.version.levels.map(counted) }
+  const pick = () => picker.pick(version, none, 0, noSnapshot)
+  // The first one sums up the levels.
+  pick()
+  reads = 0
+  expect(pick()).toMatchObject({ reason: 'size', outputLevel: 6 })
+  expect(reads).toBeLessThan(256 * 50)
+})
