@@ -25,7 +25,7 @@ bool HandleTable::Remove(double handle, std::shared_ptr<void>* object) {
   const uint32_t bits = static_cast<uint32_t>(handle);
   const HandleKind kind = static_cast<HandleKind>(bits >> kKindShift);
   if (kind == HandleKind::kFree || !FindObject(kind, handle)) return false;
-  const uint32_t index = bits & 0xffff;
+  const uint32_t index = bits & (kSlotsMax - 1);
   Slot& slot = slots_[index];
   *object = std::move(slot.object);
   slot.object.reset();

@@ -1,6 +1,6 @@
 // HandleTable: maps the handles of an environment, which are small integers, to C++ objects.
 //
-// handle = kind << 27 | generation << 16 | slot, which fits into a small integer of V8. When a
+// handle = kind << 27 | generation << 18 | slot, which fits into a small integer of V8. When a
 // handle is released, its slot gets the next generation, and is reused only after about 1,000
 // others were released, or when the table is full. So a stale handle is practically always
 // detected, and a handle of the wrong kind always.
@@ -40,7 +40,7 @@ struct HandleTraits;
 
 class HandleTable {
  public:
-  static constexpr uint32_t kSlotsMax = 1 << 16;
+  static constexpr uint32_t kSlotsMax = 1 << 18;  // each file of a database takes one
   static constexpr uint32_t kReleasedMin = 1 << 10;
 
   // Returns the handle; 0 if the table is full.
@@ -68,14 +68,14 @@ class HandleTable {
   };
 
   static constexpr uint32_t kKindShift = 27;
-  static constexpr uint32_t kGenerationShift = 16;
-  static constexpr uint32_t kGenerationMask = 0x7ff;
+  static constexpr uint32_t kGenerationShift = 18;
+  static constexpr uint32_t kGenerationMask = 0x1ff;
 
   uint32_t AddObject(HandleKind kind, std::shared_ptr<void> object);
   const std::shared_ptr<void>* FindObject(HandleKind kind, double handle) const {
     if (!(handle >= 1 && handle <= 0x7fffffff)) return nullptr;
     const uint32_t bits = static_cast<uint32_t>(handle);
-    const uint32_t index = bits & 0xffff;
+    const uint32_t index = bits & (kSlotsMax - 1);
     if (bits != handle || index >= slots_.size()) return nullptr;
     const Slot& slot = slots_[index];
     const uint32_t expected = static_cast<uint32_t>(kind) << kKindShift |

@@ -41,13 +41,13 @@ test('the number of a released handle is not reused for a long time', () => {
   expect(failure(() => native.memtableStats(stale)).code).toBe('INVALID_ARGUMENT')
 })
 
-test('there are at most 65,536 handles, and release makes room for new ones', () => {
+test('there are at most 262,144 handles, and release makes room for new ones', () => {
   const handles: native.FileSystem[] = []
   const error = failure(() => {
     for (;;) handles.push(native.posixFileSystem())
   })
   expect(error.code).toBe('TOO_LARGE')
-  expect(handles.length).toBeGreaterThan(60_000)
+  expect(handles.length).toBeGreaterThan(260_000)
   for (const handle of handles) native.release(handle)
   native.release(native.posixFileSystem())
 })

@@ -95,7 +95,7 @@ const invalidValues: Record<string, (objects: NativeObjects) => unknown> = {
   'a DataView': () => new DataView(new ArrayBuffer(100)),
   'a handle of an engine': ({ engine }) => engine,
   'a handle of a memtable': ({ memtable }) => memtable,
-  'a handle with another generation': ({ engine }) => engine + (1 << 16)
+  'a handle with another generation': ({ engine }) => engine + (1 << 18)
 }
 
 const call = (name: FunctionName, args: readonly unknown[]): unknown =>
