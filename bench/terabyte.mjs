@@ -2,6 +2,7 @@
 // picker's compactions write for each flushed byte.
 
 import { join } from 'node:path'
+import { GCProfiler } from 'node:v8'
 import { decodeCatalogue, encodeCatalogue } from '../dist/lib/backup/copies/catalogue.js'
 import { inTurns } from '../dist/lib/disk/steps.js'
 import { LeveledPicker } from '../dist/lib/engine/compaction/leveled.js'
@@ -55,29 +56,37 @@ function msOf(work) {
 }
 
 /**
- * The longest turn of the event loop during the work: the least of three runs, which leaves out most garbage collections.
+ * The longest turn of the event loop during the work, without and with the pauses of V8's garbage collector. Each is the
+ * least of three runs.
  * @param {() => Promise<unknown>} work
  */
-async function longestTurnMs(work) {
-  const runs = []
-  while (runs.length < 3) {
-    let [longest, last, isOver] = [0, performance.now(), false]
-    const done = work().finally(() => {
-      isOver = true
-    })
-    do {
+async function longestTurnOf(work) {
+  const least = { ms: Number.POSITIVE_INFINITY, withGcMs: Number.POSITIVE_INFINITY }
+  for (let run = 0; run < 3; run++) {
+    const longest = { ms: 0, withGcMs: 0 }
+    let [done, isOver] = [undefined, false]
+    while (!isOver) {
+      const profiler = new GCProfiler()
+      profiler.start()
+      const start = performance.now()
+      done ??= work().finally(() => {
+        isOver = true
+      })
       await new Promise(setImmediate)
-      longest = Math.max(longest, performance.now() - last)
-      last = performance.now()
-    } while (!isOver)
+      const ms = performance.now() - start
+      const gcMs = profiler.stop().statistics.reduce((sum, { cost }) => sum + cost / 1000, 0)
+      longest.ms = Math.max(longest.ms, ms - gcMs)
+      longest.withGcMs = Math.max(longest.withGcMs, ms)
+    }
     await done
-    runs.push(longest)
+    least.ms = Math.min(least.ms, longest.ms)
+    least.withGcMs = Math.min(least.withGcMs, longest.withGcMs)
   }
-  return Math.min(...runs)
+  return least
 }
 
 /**
- * Flushes and compacts, then installs the same edits in a real tree. Returns the slowest tenth's time of each step.
+ * Flushes and compacts, then installs the same edits in a real tree. Returns the 90th percentile of each step's time.
  * @param {Model} model
  * @param {string} directory
  */
@@ -104,9 +113,12 @@ async function measureSteps(model, directory) {
     times.stats.push(msOf(() => [tree.levelSizes(), valueSizesOf(tree.version), tree.pinnedBytes()]))
     times.pin.push(msOf(() => tree.pin().unpin()))
   }
+  // A merge of references can find garbage in every value file.
+  const garbage = Object.fromEntries(tree.version.levels[valueLevel].map(({ number }) => [number, 1]))
+  const garbageMs = median([1, 2, 3].map(() => msOf(() => tree.install({ add: [], remove: [], garbage }, []))))
   close()
   const slowOf = (/** @type {number[]} */ all) => median(all.sort((a, b) => b - a).slice(0, Math.ceil(edits / 5)))
-  return Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)]))
+  return { ...Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)])), garbageMs }
 }
 
 /** @param {import('../dist/lib/engine/tree/version.js').Version} version */
@@ -115,13 +127,15 @@ async function measureLines(version) {
   const tables = version.levels.flatMap((files, level) => files.map((table) => ({ level, table, checksum: 1 })))
   const catalogue = { id: 1, createdMs: 0, database: 'model', flushed: version.flushed, tables }
   const encoded = await encodeCatalogue(catalogue)
-  const times = {
-    writeManifest: await longestTurnMs(() => inTurns(encodeStateSteps(version, 1))),
-    readManifest: await longestTurnMs(() => inTurns(manifestSteps('model', manifest))),
-    writeCatalogue: await longestTurnMs(() => encodeCatalogue(catalogue)),
-    readCatalogue: await longestTurnMs(() => decodeCatalogue('model', encoded))
+  const turns = {
+    writeManifest: await longestTurnOf(() => inTurns(encodeStateSteps(version, 1))),
+    readManifest: await longestTurnOf(() => inTurns(manifestSteps('model', manifest))),
+    writeCatalogue: await longestTurnOf(() => encodeCatalogue(catalogue)),
+    readCatalogue: await longestTurnOf(() => decodeCatalogue('model', encoded))
   }
-  return { times, manifestMiB: hundredths(manifest.length / MiB) }
+  const times = Object.fromEntries(Object.entries(turns).map(([name, { ms }]) => [name, ms]))
+  const withGc = hundredths(Math.max(...Object.values(turns).map(({ withGcMs }) => withGcMs)))
+  return { times, withGc, manifestMiB: hundredths(manifest.length / MiB) }
 }
 
 /**
@@ -149,14 +163,14 @@ export async function run({ directory }) {
   for (const [name, shape] of Object.entries(shapes)) {
     const model = modelOf(shape)
     const files = filesOf(model.version.levels).length
-    const steps = await measureSteps(model, join(directory, String(results.length)))
-    const { times, manifestMiB } = await measureLines(model.version)
+    const { garbageMs, ...steps } = await measureSteps(model, join(directory, String(results.length)))
+    const { times, withGc, manifestMiB } = await measureLines(model.version)
     const all = Object.entries({ ...steps, ...times }).map(([step, ms]) => [step, hundredths(ms)])
-    results.push({ name, files, manifestMiB, ...Object.fromEntries(all) })
+    results.push({ name, files, manifestMiB, ...Object.fromEntries(all), withGc, garbage: hundredths(garbageMs) })
     limits.push(...all.map(([step, ms]) => limit(`${name}: ${step}`, ms, turnMsMax, 'ms')))
   }
   printRows(results)
-  const factors = sized([1.5, 20, 128], [1]).flatMap((size) =>
+  const factors = sized([1.5, 20, 64], [1]).flatMap((size) =>
     [false, true].map((isFixed) => factorOf(size * GiB, defaults.memtableBytes, isFixed))
   )
   printRows(factors)

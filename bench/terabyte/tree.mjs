@@ -2,8 +2,8 @@
 // the same small table or value file.
 
 import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import native from '#native'
 import { tableName } from '../../dist/lib/disk/files.js'
 import { outcome } from '../../dist/lib/disk/jobs.js'
 import { LsmTree } from '../../dist/lib/engine/tree/lsm-tree.js'
@@ -13,6 +13,9 @@ import { filesOf, isValueFile } from '../../dist/lib/engine/tree/version.js'
 import { open } from '../../dist/lib/index.js'
 import { realEnvironment } from '../../dist/lib/options/options.js'
 import { each } from '../support/data.mjs'
+
+/** @type {typeof import('#native')} */
+const native = createRequire(import.meta.url)('#native')
 
 /** @param {string} directory */
 async function writeSamples(directory) {

@@ -121,7 +121,10 @@ export interface OpenOptions<
    * files take more than half of that memory, a cache of the default size grows only while few reads need the disk.
    */
   readonly blockCacheBytes?: number
-  /** Size in bytes at which a compaction completes a table file and starts the next one. Default 32 MiB. */
+  /**
+   * Size in bytes at which a compaction completes a table file and starts the next one. Default: 32 MiB, and from 16 GiB
+   * of data on up to 512 MiB.
+   */
   readonly tableBytes?: number
   /**
    * How value files and the tables below level 0 are compressed. Blocks that do not shrink by an eighth stay as they are.

@@ -18,7 +18,7 @@ import { checkedLine } from '../../disk/checked-line.ts'
 import { type DataKey, type KeyFields, keyFieldsOf, wrappedIn } from '../../disk/data-key.ts'
 import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
 import { atOnce, inTurns, type Steps } from '../../disk/steps.ts'
-import { formatOf, hasKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
+import { formatSteps, hasKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
 import {
   applyEdit,
   emptyVersion,
@@ -81,16 +81,15 @@ export async function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Pro
   return checkedLine(Buffer.from(JSON.stringify({ ...keyFieldsOf(dataKey.wrapped), outline, sealed })))
 }
 
-function encodePlain({ tables, dataFormat, ...rest }: Catalogue): Steps<Buffer> {
+function* encodePlain({ tables, dataFormat, ...rest }: Catalogue): Steps<Buffer> {
   const line: CatalogueLine = {
-    format: formatOf(
-      tables.map(({ table }) => table),
-      dataFormat
-    ),
+    format: yield* formatSteps(tables, dataFormat),
     ...rest,
     tables: []
   }
-  return encodeListLine(line, 'tables', tables, (one) => Object.assign(lineOfTable(one), { checksum: one.checksum }))
+  return yield* encodeListLine(line, 'tables', tables, (one) =>
+    Object.assign(lineOfTable(one), { checksum: one.checksum })
+  )
 }
 
 const damagedCatalogue = (file: string): VarveError =>

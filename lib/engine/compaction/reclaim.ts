@@ -25,8 +25,8 @@ import type { Compaction } from './picker.ts'
 const lastLevel = limits.levels - 1
 /** An output of a split table overlaps about this many tables of the next level. */
 const tablesPerOutput = 8
-/** A grown table counts as several of this size. */
-const usualTableBytes = 32 << 20
+/** A larger table counts as several of this size. */
+const countedBytesMax = 128 << 20
 /** A table of a few blocks might not get smaller when it is cut, and would be selected for ever. */
 const outputBytesMin = 32 << 10
 
@@ -147,7 +147,7 @@ export function inShortSteps(picked: Compaction): Compaction {
   const [upper, lower] = picked.inputs
   const table = upper?.tables[0]
   const below = lower?.tables ?? []
-  const tables = Math.max(below.length, bytesOf(below) / usualTableBytes)
+  const tables = Math.max(below.length, bytesOf(below) / countedBytesMax)
   if (upper === undefined || table === undefined || tables <= 2 * tablesPerOutput) return picked
   const outputs = Math.min(
     Math.ceil(tables / tablesPerOutput),

@@ -60,8 +60,9 @@ function worstOf(
   if (totalsOf(files).garbageBytes === 0) return { worst, worstAt }
   for (let at = 0; at < files.length; at++) {
     const file = files[at] as TableFile
-    if (shareOf(file) <= worst || !isFree(file)) continue
-    worst = shareOf(file)
+    const share = shareOf(file)
+    if (share <= worst || !isFree(file)) continue
+    worst = share
     worstAt = at
   }
   return { worst, worstAt }

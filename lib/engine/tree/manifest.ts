@@ -52,6 +52,19 @@ export function formatOf(tables: readonly TableFile[], dataFormat: DataFormat = 
 
 export const formatOfVersion = ({ levels, dataFormat }: Version): Format => formatOf(filesOf(levels), dataFormat)
 
+const tablesPerStep = 1024
+
+/** `formatOf` in steps. */
+export function* formatSteps(placed: readonly PlacedTable[], dataFormat: DataFormat | undefined): Steps<Format> {
+  let format = formatOf([], dataFormat)
+  for (let at = 0; at < placed.length; at += 8 * tablesPerStep) {
+    if (at > 0) yield
+    const found = formatOf(placed.slice(at, at + 8 * tablesPerStep).map(({ table }) => table))
+    if (found > format) format = found
+  }
+  return format
+}
+
 /** A table as it is written in the JSON. */
 export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {
   readonly level: number
@@ -89,7 +102,7 @@ export function tableOfLine({ level, id, keyFirst, keyLast, ...rest }: TableLine
     level,
     table: {
       ...rest,
-      id: Uint8Array.from(Buffer.from(id, 'base64url')),
+      id: new Uint8Array(Buffer.from(id, 'base64url')),
       keyFirst: Buffer.from(keyFirst, 'base64url'),
       keyLast: Buffer.from(keyLast, 'base64url')
     }
@@ -196,8 +209,6 @@ export function* manifestSteps(
   return { version, nextNumber, tornBytes: bytes.length - at, edits }
 }
 
-const tablesPerStep = 2048
-
 /** Applies the first line of a manifest, which has all tables. */
 function* stateSteps(edit: VersionEdit): Steps<Version> {
   let version = applyEdit(emptyVersion, { ...edit, add: edit.add.slice(0, tablesPerStep) })
@@ -245,15 +256,15 @@ export function manifestNameIn(path: string, bytes: Buffer): string {
 export const encodeState = (version: Version, nextNumber: number): Buffer =>
   atOnce(encodeStateSteps(version, nextNumber))
 
-export function encodeStateSteps(
-  version: Version,
-  nextNumber: number,
-  format = formatOfVersion(version)
-): Steps<Buffer> {
+export function* encodeStateSteps(version: Version, nextNumber: number, format?: Format): Steps<Buffer> {
   const { levels, flushed, syncedIndex, member, options, lineage } = version
-  const add = ([] as PlacedTable[]).concat(...levels.map((tables, level) => tables.map((table) => ({ level, table }))))
+  const add: PlacedTable[] = []
+  for (const [level, tables] of levels.entries()) {
+    for (const table of tables) if (add.push({ level, table }) % (8 * tablesPerStep) === 0) yield
+  }
   const of = member === undefined ? {} : { member }
-  return encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage }, format)
+  const stated = format ?? (yield* formatSteps(add, version.dataFormat))
+  return yield* encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage }, stated)
 }
 
 interface Location {

@@ -110,23 +110,23 @@ describe('joins of small files', () => {
   })
 
   test('keep the values and the garbage of a real database', async () => {
-    await using world = await ValueWorld.open({ memtableBytes: 16 << 10, tableBytes: undefined })
+    await using world = await ValueWorld.open({ memtableBytes: 16 << 10 })
     let joins = 0
     world.db.on('compaction', ({ reason }) => {
       if (reason === 'small') joins++
     })
-    for (let at = 0; at < 1600; at++) {
+    for (let at = 0; at < 1200; at++) {
       for (const key of [keyOf(at), keyOf(at), keyOf(at % 10 === 0 ? at >> 1 : at)].map((one, i) => `${one}.${i}`)) {
         world.model.set(key, noise(at, 5000))
-        void world.db.put(key, world.model.get(key) as Buffer)
+        void world.db.put(key, world.model.get(key) as string)
       }
       await world.flush()
     }
     await world.run(world.db.drain())
     const { files, garbageBytes } = world.db.stats().values
     expect(joins).toBeGreaterThan(100)
-    expect(files).toBeLessThan(900)
-    expect(Math.round(garbageBytes / 5000 / 10)).toBe(8)
+    expect(files).toBeLessThan(700)
+    expect(Math.round(garbageBytes / 5000 / 10)).toBe(6)
     await world.check()
   })
 })

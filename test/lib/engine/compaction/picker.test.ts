@@ -335,6 +335,7 @@ function afterMerge(version: Version, picked: Compaction, timeMs: number, next: 
     const clashes = levels[outputLevel]?.some((other) => overlaps(other, one.keyFirst, one.keyLast))
     if (clashes !== true) levels[outputLevel]?.push(left)
   }
+  levels[outputLevel]?.sort((a, b) => a.keyFirst.compare(b.keyFirst))
   return { ...version, levels }
 }
 

@@ -15,6 +15,7 @@ import {
   applyEdits,
   type TableFile,
   type VersionEdit,
+  valueFilesOf,
   valueLevel
 } from '../../../../lib/engine/tree/version.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -32,7 +33,7 @@ function modelOf(tables: number): Model {
 function editsOf(model: Model, count: number): VersionEdit[] {
   return Array.from({ length: count }, (_, at) => {
     const picked = picker.pick(model.version, new Set(), 0, noSnapshot)
-    const { number } = model.version.levels[valueLevel]?.[(at * 7) % 5] as TableFile
+    const { number } = valueFilesOf(model.version)[(at * 7) % 5] as TableFile
     const edit = picked ? model.compact(picked) : { ...model.flush(64 * MiB), garbage: { [number]: 3 * MiB } }
     model.apply(edit)
     return edit
