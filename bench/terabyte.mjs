@@ -121,7 +121,7 @@ async function measureSteps(model, directory) {
   return { ...Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)])), garbageMs }
 }
 
-/** @param {import('../dist/lib/engine/tree/version.js').Version} version */
+/** @param {import('../lib/engine/tree/version.ts').Version} version */
 async function measureLines(version) {
   const manifest = await inTurns(encodeStateSteps(version, 1))
   const tables = version.levels.flatMap((files, level) => files.map((table) => ({ level, table, checksum: 1 })))

@@ -6,10 +6,10 @@
 import { applyEdit, emptyVersion, overlapOf, valueLevel } from '../../dist/lib/engine/tree/version.js'
 
 /**
- * @typedef {import('../../dist/lib/engine/tree/version.js').TableFile} TableFile
- * @typedef {import('../../dist/lib/engine/tree/version.js').VersionEdit} VersionEdit
- * @typedef {import('../../dist/lib/engine/compaction/picker.js').Compaction} Compaction
- * @typedef {import('../../dist/lib/engine/compaction/picker.js').Picker} Picker
+ * @typedef {import('../../lib/engine/tree/version.ts').TableFile} TableFile
+ * @typedef {import('../../lib/engine/tree/version.ts').VersionEdit} VersionEdit
+ * @typedef {import('../../lib/engine/compaction/picker.ts').Compaction} Compaction
+ * @typedef {import('../../lib/engine/compaction/picker.ts').Picker} Picker
  */
 
 export const [MiB, GiB] = [2 ** 20, 2 ** 30]
@@ -23,6 +23,7 @@ const keyOf = (number) => Buffer.from(`\x01user${String(number).padStart(12, '0'
 const numberOf = (key) => Number(key.latin1Slice(5))
 
 export class Model {
+  /** @type {import('../../lib/engine/tree/version.ts').Version} */
   version = emptyVersion
   /** The bytes that were written to each level. */
   written = emptyVersion.levels.map(() => 0)

@@ -29,7 +29,7 @@ async function writeSamples(directory) {
 
 /**
  * @param {string} directory
- * @param {import('../../dist/lib/engine/tree/version.js').Version} version
+ * @param {import('../../lib/engine/tree/version.ts').Version} version
  * @param {import('./model.mjs').TableFile[]} laterFiles those that edits will add
  */
 export async function treeOf(directory, version, laterFiles) {

@@ -125,7 +125,7 @@ async function setBack(locked: Locked, cleanSequence: number | undefined): Promi
   if (holdsExpired(version, end.timeMs)) return undefined
   const lineage = { ...lineageOf(version), ended: 'repaired' } as const
   const next = withNewLineage({ ...version, flushed: { ...end, timeMs }, lineage }, random)
-  const number = Math.max(nextNumber, ...names.map((name) => parseName(name).number + 1))
+  const number = names.reduce((most, name) => Math.max(most, parseName(name).number + 1), nextNumber)
   await (await Manifest.create(disk, path, number, next, number + 1)).close()
   for (const name of names) if (['wal', 'manifest'].includes(parseName(name).kind)) await disk.unlink(join(path, name))
   await disk.syncDirectory(path)

@@ -199,7 +199,7 @@ class Rewrite {
   async #prepare(names: readonly string[]): Promise<{ version: Version; manifest: string }> {
     const { from, to, directory, copies, cancellation } = this.#context
     const state = await loadState(from, directory, names, settingsOf({ createIfMissing: false }), 'standalone')
-    this.#nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+    this.#nextNumber = names.reduce((most, name) => Math.max(most, parseName(name).number + 1), state.nextNumber)
     const version = copies ? await this.#copyFiles(names, state.version) : state.version
     const manifest = manifestName(this.#nextNumber++)
     await to.writeFile(this.#newPath(manifest), encodeState(version, this.#nextNumber))

@@ -1,7 +1,11 @@
 // Totals: sums and maxima over the files of one level. They are kept with the level's array, which must never change.
 // An edit derives those of its new arrays from the difference, so it need not visit the other files.
 
-import type { TableFile } from './version.ts'
+/** The fields of a `TableFile` (version.ts) that count. */
+type Counted = Readonly<
+  Record<'fileBytes' | 'entries' | 'tombstones' | 'rangeTombstones' | 'expiring' | 'snapshotSequenceLast', number> &
+    Partial<Record<'plainBytes' | 'referredBytes' | 'valueBytes' | 'garbageBytes', number>>
+>
 
 export interface Totals {
   bytes: number
@@ -20,15 +24,15 @@ export interface Totals {
   copiedBytesMax: number
 }
 
-const known = new WeakMap<readonly TableFile[], Totals>()
+const known = new WeakMap<readonly Counted[], Totals>()
 
-export const mayBeReclaimed = (table: TableFile): boolean =>
+export const mayBeReclaimed = (table: Counted): boolean =>
   table.tombstones + table.rangeTombstones + table.expiring + table.snapshotSequenceLast > 0
 
-const copiedBytesOf = ({ valueBytes, garbageBytes = 0, entries }: TableFile): number =>
+const copiedBytesOf = ({ valueBytes, garbageBytes = 0, entries }: Counted): number =>
   valueBytes === undefined ? 0 : Math.max(0, valueBytes - garbageBytes) * (1 - 1 / entries)
 
-function count(totals: Totals, file: TableFile, sign: 1 | -1): void {
+function count(totals: Totals, file: Counted, sign: 1 | -1): void {
   const { fileBytes, garbageBytes } = file
   totals.bytes += sign * fileBytes
   totals.plainBytes += sign * (file.plainBytes ?? fileBytes)
@@ -41,14 +45,14 @@ function count(totals: Totals, file: TableFile, sign: 1 | -1): void {
   if (file.expiring > 0) totals.expiring += sign
 }
 
-function raiseMaxima(totals: Totals, files: readonly TableFile[]): void {
+function raiseMaxima(totals: Totals, files: readonly Counted[]): void {
   for (const file of files) {
     totals.fileBytesMax = Math.max(totals.fileBytesMax, file.fileBytes)
     totals.copiedBytesMax = Math.max(totals.copiedBytesMax, copiedBytesOf(file))
   }
 }
 
-export function totalsOf(files: readonly TableFile[] = []): Readonly<Totals> {
+export function totalsOf(files: readonly Counted[] = []): Readonly<Totals> {
   let totals = known.get(files)
   if (totals !== undefined) return totals
   totals = {
@@ -70,17 +74,17 @@ export function totalsOf(files: readonly TableFile[] = []): Readonly<Totals> {
 
 /** REQUIRES: `after` is `before` without `removed` and with `added`. */
 export function deriveTotals(
-  before: readonly TableFile[],
-  after: readonly TableFile[],
-  removed: readonly TableFile[],
-  added: readonly TableFile[]
+  before: readonly Counted[],
+  after: readonly Counted[],
+  removed: readonly Counted[],
+  added: readonly Counted[]
 ): void {
   const earlier = known.get(before)
   if (earlier === undefined) return
   const totals = { ...earlier }
   for (const file of removed) count(totals, file, -1)
   for (const file of added) count(totals, file, 1)
-  const hadMaximum = (file: TableFile): boolean =>
+  const hadMaximum = (file: Counted): boolean =>
     file.fileBytes === earlier.fileBytesMax ||
     (file.valueBytes !== undefined && copiedBytesOf(file) === earlier.copiedBytesMax)
   if (removed.some(hadMaximum)) {

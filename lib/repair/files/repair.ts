@@ -266,7 +266,7 @@ class RepairRun {
     if (lastIndex !== undefined && !isLossy) return { saved: undefined, damaged: [] }
     // A value file does not prove that its flush has ended: only the log may have its keys.
     const tables = examined.filter((one) => !holdsValues(one))
-    const sequence = Math.max(this.#state.flushedSequence, ...tables.map((one) => one.sequenceLast))
+    const sequence = tables.reduce((last, one) => Math.max(last, one.sequenceLast), this.#state.flushedSequence)
     const error =
       found !== undefined && 'error' in found
         ? found.error.message
@@ -305,7 +305,10 @@ class RepairRun {
       lineage: { ...newLineage(this.#context.random), ...(hasEnded && { ended: 'repaired' }) },
       levels: levels.map((tables, level) => (level === 0 ? [...newest, ...tables] : tables.map(withUncountedGarbage))),
       // A new write must not get the sequence of a value without a reference, because it would refer to that value.
-      flushed: { ...flushed, sequence: Math.max(flushed.sequence, ...files.map((file) => file.sequenceLast)) },
+      flushed: {
+        ...flushed,
+        sequence: files.reduce((last, file) => Math.max(last, file.sequenceLast), flushed.sequence)
+      },
       syncedIndex
     }
   }

@@ -69,7 +69,10 @@ export async function findState(disk: Disk, directory: string, names: readonly s
   const named = current === undefined ? newestOf(manifests) : manifests.find(({ name }) => name === current)
   if (named === undefined && current !== undefined) note(current, 'The current manifest is missing.')
   if (named === undefined && current === undefined) note('MANIFEST', 'There is no manifest.')
-  const nextNumber = Math.max(1, ...names.map((name) => parseName(name).number + 1), named?.contents?.nextNumber ?? 1)
+  const nextNumber = names.reduce(
+    (most, name) => Math.max(most, parseName(name).number + 1),
+    named?.contents?.nextNumber ?? 1
+  )
   const there = new Set(names)
   const version = named?.contents?.version
   if (named?.contents !== undefined && version !== undefined) {

@@ -9,7 +9,7 @@ import { limits as levelLimits } from '../../../../lib/options/options.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
-const keyOf = (n: number): Buffer => Buffer.from(`\x01${String(n).padStart(3, '0')}`, 'latin1')
+const keyOf = (n: number): Buffer => Buffer.from(`\x01${String(n).padStart(4, '0')}`, 'latin1')
 
 function table(number: number, first: number, last: number, facts: Partial<TableFile> = {}): TableFile {
   return {
