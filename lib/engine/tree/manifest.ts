@@ -299,8 +299,9 @@ function* writeFirst(place: Location, number: number, first: Buffer): Task<strin
   const path = join(directory, name)
   const temporary = join(directory, temporaryName(currentName))
   try {
-    for (let at = 0; at < first.length; at += appendBytesMax)
-      yield disk.append(path, at > 0, first.subarray(at, at + appendBytesMax))
+    // An encrypted disk seals whole lines.
+    const step = disk.stored === disk ? appendBytesMax : first.length
+    for (let at = 0; at < first.length; at += step) yield disk.append(path, at > 0, first.subarray(at, at + step))
     yield* writeCurrent(place, name)
     return name
   } catch (error) {

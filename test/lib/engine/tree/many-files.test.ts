@@ -1,4 +1,5 @@
 // The work on the metadata follows the files that change, or is divided into steps. The tests count that work.
+import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import native from '#native'
 import { GiB, MiB, Model, noSnapshot } from '../../../../bench/terabyte/model.mjs'
@@ -18,7 +19,9 @@ import {
   valueFilesOf,
   valueLevel
 } from '../../../../lib/engine/tree/version.ts'
+import { open, restore } from '../../../../lib/index.ts'
 import { scratch } from '../../../support/directory.ts'
+import { fileCountOf, noise } from '../../../support/layouts.ts'
 
 const picker = new LeveledPicker({ memtableBytes: 16 * MiB, tableBytes: 32 * MiB })
 
@@ -138,3 +141,26 @@ test.each([
     JSON.stringify({ ...object, list: items })
   )
 })
+
+test.each([false, true])(
+  'a manifest of several megabytes is opened, followed and backed up (key: %s)',
+  async (hasKey) => {
+    const [path, key] = [scratch(), hasKey ? { encryptionKey: Buffer.alloc(32, 1) } : {}]
+    const keys = Array.from({ length: 60 }, (_, at) => noise(at, 40_000)).sort()
+    const options = { ...key, tableBytes: 32 << 10 }
+    const first = await open(join(path, 'db'), options)
+    for (const one of keys) await first.put(one, 'value')
+    await first.compact()
+    await first.close()
+    await using db = await open(join(path, 'db'), options)
+    expect(fileCountOf(db.stats())).toBe(keys.length)
+    await using reader = await open(join(path, 'db'), { ...key, readOnly: true })
+    await db.put('~', 'later')
+    await db.flush()
+    await reader.refresh()
+    await db.backup(join(path, 'backup'))
+    await restore(join(path, 'backup'), join(path, 'restored'), hasKey ? { storageKey: Buffer.alloc(32, 1) } : {})
+    await using restored = await open(join(path, 'restored'), key)
+    for (const one of [db, reader, restored]) expect(await one.keys().all()).toEqual([...keys, '~'])
+  }
+)
