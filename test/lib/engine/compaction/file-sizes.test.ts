@@ -6,6 +6,7 @@ import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
 import type { Compaction } from '../../../../lib/engine/compaction/picker.ts'
 import { inShortSteps } from '../../../../lib/engine/compaction/reclaim.ts'
 import { joinCreditAfter } from '../../../../lib/engine/compaction/small-files.ts'
+import { Health, type HealthContext } from '../../../../lib/engine/tree/health.ts'
 import { bytesOf, filesOf, type TableFile, valueLevel } from '../../../../lib/engine/tree/version.ts'
 import { noise } from '../../../support/layouts.ts'
 import { useMachineTime } from '../../support/machine.ts'
@@ -129,6 +130,21 @@ describe('joins of small files', () => {
     expect(Math.round(garbageBytes / 5000 / 10)).toBe(6)
     await world.check()
   })
+})
+
+test.each([
+  [32, 'ok'],
+  [512, 'stopped']
+])('with 900 MiB free and tables of %i MiB, the state is %s', async (tableMiB, state) => {
+  const tree = { version: modelOf(256 * GiB, tableMiB * MiB).version, unflushedBytes: () => 0, pressure: () => 0 }
+  const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
+  const listeners = { onMeasured() {}, onStop() {}, emit() {} }
+  const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, ...listeners }
+  const health = new Health(context as unknown as HealthContext)
+  health.check()
+  await expect.poll(() => health.freeBytes).toBe(900 * MiB)
+  await health.close()
+  expect(health.state).toBe(state)
 })
 
 test('a pick compares few of the tables of a large level', () => {
