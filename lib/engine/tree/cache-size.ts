@@ -34,6 +34,7 @@ export class CacheSize {
   readonly #alarm = new Alarm(() => this.#check())
   /** What `memoryBytes` leaves for the cache. */
   #roomBytes = 0
+  #heldBytes = 0
   #hasWarned = false
   /** For how long the cache has had no miss. */
   #quietMs = 0
@@ -45,10 +46,14 @@ export class CacheSize {
     this.#settings = settings
   }
 
-  /** `takenBytes`: the memory of memtables and open tables. `fileBytes`: the size of all tables and value files. */
-  update(takenBytes: number, fileBytes: number): void {
+  /**
+   * `takenBytes`: the memory of open tables, and of the memtables once they are full. `heldBytes`: what they take at
+   * present. `fileBytes`: the size of all tables and value files.
+   */
+  update(takenBytes: number, fileBytes: number, heldBytes: number): void {
     this.#roomBytes = this.#settings.memoryBytes - takenBytes
-    if (this.isOverBudget()) this.#warn(takenBytes)
+    this.#heldBytes = heldBytes
+    if (this.isOverBudget()) this.#warn()
     if (fileBytes <= this.#settings.scarceFromBytes) this.#growth = undefined
     else if (this.#growth === undefined) {
       const stats = native.engineStats(this.#engine)
@@ -59,16 +64,16 @@ export class CacheSize {
 
   /** Whether memtables and open tables alone take more than `memoryBytes`. */
   isOverBudget(): boolean {
-    return this.#roomBytes < 0
+    return this.#heldBytes > this.#settings.memoryBytes
   }
 
-  #warn(takenBytes: number): void {
+  #warn(): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
     const { logger, memoryBytes } = this.#settings
     logger?.warn(
-      `varve: memtables and open tables take ${takenBytes} bytes, more than memoryBytes (${memoryBytes}), so the ` +
-        'block cache has no room. Raise memoryBytes, or lower memtableBytes.'
+      `varve: memtables and open tables take ${this.#heldBytes} bytes, more than memoryBytes (${memoryBytes}), so ` +
+        'the block cache has no room. Raise memoryBytes, or lower memtableBytes.'
     )
   }
 

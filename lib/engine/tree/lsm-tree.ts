@@ -267,8 +267,9 @@ export class LsmTree {
     this.#viewNumber++
     this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
     this.showTo(engine)
-    const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, this.pinnedBytes() + memtableSize.bytes)
-    cacheSize.update(taken, bytesOf(this.#version.levels.flat()))
+    const pinned = this.pinnedBytes()
+    const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, pinned + memtableSize.bytes)
+    cacheSize.update(taken, bytesOf(this.#version.levels.flat()), pinned + this.memtableBytes())
     this.onView?.()
   }
 

@@ -65,14 +65,23 @@ test('a burst of writes stays within a small memoryBytes', async () => {
   }
 })
 
-test('health is not ok if memoryBytes cannot be kept, and the logger learns why', async () => {
+test('health is not ok only while memoryBytes is exceeded, and the logger learns why', async () => {
   const warnings: string[] = []
   const logger = { info() {}, error() {}, warn: (message: string) => void warnings.push(message) }
-  await using db = await openMemory(native.memoryFileSystem(), { memoryBytes: MiB, memtableBytes: 2 * MiB, logger })
+  const options = { memoryBytes: 2 * MiB, memtableBytes: 4 * MiB, logger }
+  await using db = await openMemory(native.memoryFileSystem(), options)
   await db.put('key', 'value')
   await db.flush()
-  expect(db.health).toBe('slowed')
-  expect(warnings).toEqual([expect.stringContaining('Raise memoryBytes')])
+  expect([db.health, warnings]).toEqual(['ok', []])
+
+  const states = new Set<string>()
+  for (let i = 0; i < 5000; i++) {
+    await db.put(keyOf(i, 16), 'v'.repeat(1000))
+    states.add(db.health)
+  }
+  await db.flush()
+  expect(states).toContain('slowed')
+  expect([db.health, warnings]).toEqual(['ok', [expect.stringContaining('Raise memoryBytes')]])
 })
 
 test.each([true, false])('a new table has its index and filter cached if there were gets: %s', async (hasGets) => {
