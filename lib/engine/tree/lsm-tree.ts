@@ -290,8 +290,9 @@ export class LsmTree {
     this.#viewNumber++
     this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
     this.#show()
-    const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, this.pinnedBytes() + memtableSize.bytes)
-    cacheSize.update(taken, fileBytesOf(this.#version.levels))
+    const pinned = this.pinnedBytes()
+    const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, pinned + memtableSize.bytes)
+    cacheSize.update(taken, fileBytesOf(this.#version.levels), pinned + this.memtableBytes())
     this.onView?.()
   }
 
