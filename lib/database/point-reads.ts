@@ -248,6 +248,7 @@ export class PointReads {
   async #getAfter(first: Promise<void>, many: ManyRead, snapshot: Snapshot | undefined): Promise<unknown[]> {
     const { time, tree, fileGc } = this.#components
     many.nowMs ||= time.now()
+    many.ownKeys()
     const engine = attempt(() => native.holdView(snapshot?.engine ?? this.#components.engine))
     try {
       const reader = this.#reader.on(engine)

@@ -19,6 +19,8 @@ const left = -16
 const roomBytesMin = slabValueBytesMax / 8
 const slabsMax = 32
 const keysPerCallMax = 256
+/** To start this many reads takes about as long as a fast disk needs for one. */
+const repeatedKeysMin = 8
 /** A native `getMany` ends after this many bytes of long values (native/binding/read_many.cc). */
 const longBytesPerCall = 1 << 20
 export const tiers = { cacheOnly: 0, noWait: 1, mayBlock: 2 } as const
@@ -53,7 +55,7 @@ export interface RespOutput {
 
 /** The state of a read of several keys, which takes one or more calls of `getSome`. */
 export class ManyRead {
-  readonly keys: readonly Key[]
+  keys: readonly Key[]
   readonly encoding: Encoding
   readonly sequence: number
   /** 0 until an entry can expire. */
@@ -64,6 +66,8 @@ export class ManyRead {
   readonly values: unknown[]
   /** The number of the first key that was not read. */
   from = 0
+  /** How many keys have needed the disk and are worth another attempt. */
+  repeatable = 0
 
   constructor(keys: readonly Key[], encoding: Encoding, sequence: number, nowMs: number) {
     this.keys = keys
@@ -76,7 +80,17 @@ export class ManyRead {
   }
 
   get isDone(): boolean {
-    return this.from === this.keys.length
+    return this.from === this.keys.length && this.repeatable < repeatedKeysMin
+  }
+
+  /** Replaces the caller's buffers by their packed copies, because the caller may change them during a pause. */
+  ownKeys(): void {
+    let end = 0
+    this.keys = this.keys.map((key, i) => {
+      const start = end
+      end += this.packed.sizes[i] as number
+      return typeof key === 'string' ? key : this.packed.bytes.subarray(start, end)
+    })
   }
 }
 
@@ -87,6 +101,8 @@ export class Reader {
   #roomBytes = roomBytesMin
   /** The slab bytes that each key took in the last `getSome`. */
   #bytesPerKey = 0
+  /** The same for the keys that were answered at a repeated attempt. */
+  #bytesPerColdKey = 1024
   /** How many keys the next `getSome` will probably answer. Further ones would be looked up in vain. */
   #keysPerCall = keysPerCallMax
   #weight = 1
@@ -217,6 +233,11 @@ export class Reader {
 
   /** Reads the next values of `many`, with about a millisecond of work at most. */
   getSome(many: ManyRead, tier: number): void {
+    if (many.from === many.keys.length) this.#getArrived(many, tier)
+    else this.#getNext(many, tier)
+  }
+
+  #getNext(many: ManyRead, tier: number): void {
     const { engine, space, clock } = this.#context
     const { keys, encoding, sequence, packed, sizes, values, from } = many
     const to = Math.min(keys.length, from + this.#keysPerCall)
@@ -248,6 +269,28 @@ export class Reader {
     }
     this.#take(many, next, slabs, isAscii, tier)
     many.from = next
+  }
+
+  // The failed attempts have started the reads, and a fast disk has answered most of them by now. Those need no job.
+  #getArrived(many: ManyRead, tier: number): void {
+    const { keys, encoding, sequence, values } = many
+    const places: number[] = []
+    for (let i = 0; i < keys.length && places.length < keysPerCallMax; i++) if (values[i] === diskNeeded) places.push(i)
+    many.nowMs ||= this.#context.clock()
+    const cold = places.map((i) => keys[i] as Key)
+    const again = new ManyRead(cold, encoding, sequence, many.nowMs)
+    const usual = this.#bytesPerKey
+    this.#bytesPerKey = this.#bytesPerColdKey
+    this.#getNext(again, tier)
+    let arrived = 0
+    for (let i = 0; i < again.from; i++) {
+      if (again.values[i] === diskNeeded) continue
+      values[places[i] as number] = again.values[i]
+      arrived++
+    }
+    if (arrived > 0) this.#bytesPerColdKey = (this.#bytesPerKey * again.from) / arrived
+    this.#bytesPerKey = usual
+    many.repeatable = arrived * 4 > again.from ? many.repeatable - arrived : 0
   }
 
   // If the slabs are too few, the native call has looked up further keys in vain.
@@ -295,8 +338,10 @@ export class Reader {
         }
         offset = end
       } else if (size === missing) values[i] = undefined
-      else if (size === wouldBlock) values[i] = diskNeeded
-      else if (size === typed) values[i] = this.#head()
+      else if (size === wouldBlock) {
+        values[i] = diskNeeded
+        many.repeatable++
+      } else if (size === typed) values[i] = this.#head()
       else {
         longBytes += left - size
         values[i] = this.#takeLong(many, i, tier)

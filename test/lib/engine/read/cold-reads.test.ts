@@ -1,8 +1,9 @@
 // Reads of keys that are on disk: they wait for it together, and each keeps its own moment, result and error.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { timers } from '../../../../lib/base/timers.ts'
 import type { Database } from '../../../../lib/database/database.ts'
+import { Reader } from '../../../../lib/engine/read/reader.ts'
 import type { OpenOptions } from '../../../../lib/options/options.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { noise } from '../../../support/layouts.ts'
@@ -78,6 +79,34 @@ describe.each([
       expect(waits, name).toBeGreaterThan(0)
       expect(waits, name).toBeLessThanOrEqual(waitsMax)
     }
+  })
+})
+
+describe('getMany, when the disk answers before its second attempt', () => {
+  /** Runs `meanwhile` after the first attempt, which takes so long that the read pauses. */
+  async function readAround(db: Database, fs: native.FileSystem, asked: Buffer[], meanwhile: () => void) {
+    await new Promise<void>((resolve) => timers.nextTurn(resolve))
+    const clock = vi.spyOn(timers, 'monotonicMs').mockReturnValue(timers.monotonicMs() + 1000)
+    native.memoryCold(fs, true)
+    const found = db.getMany(asked, { keyEncoding: 'buffer' })
+    clock.mockRestore()
+    native.memoryCold(fs, false)
+    meanwhile()
+    return found
+  }
+
+  test('needs no job, and keeps the state and the keys of its call', async () => {
+    const fs = native.memoryFileSystem()
+    await fill(await openMemory(fs, {}))
+    await using db = await openMemory(fs, { blockCacheBytes: 0 })
+    using jobs = vi.spyOn(Reader.prototype, 'getFromDisk')
+    const asked = [...keys, 'key00001x'].map((key) => Buffer.from(key))
+    const found = await readAround(db, fs, asked, () => {
+      for (const key of keys) void db.put(key, 'later')
+      for (const key of asked) key.fill(0)
+    })
+    expect(found).toEqual([...values, undefined])
+    expect(jobs.mock.calls.length).toBeLessThan(8)
   })
 })
 
