@@ -128,7 +128,8 @@ Status CopyReferred(const ValueGcJob& job, JobOutputs* outputs, JobProgress* pro
   return pace.Run([&](bool* is_last) -> Status {
     while (values.valid()) {
       size_t bytes = 0;
-      VARVE_TRY(CopyIfReferred(values.place(), job.keeps_all, &runs, &ahead, outputs, result, &bytes));
+      VARVE_TRY(
+          CopyIfReferred(values.place(), job.keeps_all, &runs, &ahead, outputs, result, &bytes));
       VARVE_TRY(values.Next());
       if (pace.Count(bytes)) return Status::Ok();
     }

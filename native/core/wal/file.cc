@@ -353,8 +353,6 @@ Status WalFile::Truncate(uint64_t size) {
 
 Status WalFile::Size(uint64_t* size) const { return file_->Size(size); }
 
-void WalFile::StartRead(uint64_t offset, uint64_t size) const {
-  file_->StartRead(offset, size);
-}
+void WalFile::StartRead(uint64_t offset, uint64_t size) const { file_->StartRead(offset, size); }
 
 }  // namespace varve
