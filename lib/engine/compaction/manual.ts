@@ -37,10 +37,15 @@ function mayHaveGarbage(version: Version, { first, last }: Span, timeMs: number)
 }
 
 /** `scope`: 'garbage' leaves a span or a value file as it is if it has no garbage. */
-export async function compactSpan(
+export function compactSpan(context: ManualContext, span: Span, scope: 'all' | 'garbage' = 'all'): Promise<void> {
+  // A join between two steps would copy the garbage of wanted value files into a file that is not wanted.
+  return context.scheduler.withoutJoins(() => compactInSteps(context, span, scope))
+}
+
+async function compactInSteps(
   { tree, scheduler, fileGc, settings, time }: ManualContext,
   span: Span,
-  scope: 'all' | 'garbage' = 'all'
+  scope: 'all' | 'garbage'
 ): Promise<void> {
   const { first, last } = span
   await scheduler.runExclusive(() =>

@@ -146,9 +146,11 @@ const keepsValues = ({ reason, outputLevel }: Compaction): boolean => reason ===
 
 /** A join of value files copies their garbage too. Another compression may have changed its size. */
 function joined(file: TableFile, { inputs }: Compaction): TableFile {
-  const { garbageFileBytes, bytes } = totalsOf(inputs[0]?.tables)
-  const garbageBytes = Math.round((garbageFileBytes / bytes) * (file.valueBytes ?? 0))
-  return garbageBytes > 0 ? { ...file, garbageBytes } : file
+  const files = inputs[0]?.tables ?? []
+  // After a repair, 0 stands for garbage that was not counted.
+  if (files.every(({ garbageBytes }) => garbageBytes === undefined)) return file
+  const { garbageFileBytes, bytes } = totalsOf(files)
+  return { ...file, garbageBytes: Math.round((garbageFileBytes / bytes) * (file.valueBytes ?? 0)) }
 }
 
 function overlappedBy(inputs: readonly TableFile[], level: readonly TableFile[]): readonly TableFile[] {

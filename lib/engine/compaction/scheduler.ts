@@ -81,6 +81,8 @@ export class Scheduler {
   #failures = 0
   /** What joins of small files may still read, and the bytes of the flushes that this includes. */
   readonly #joins = { creditBytes: 0, flushBytes: 0 }
+  /** The number of running calls of `withoutJoins`. */
+  #joinsHeld = 0
   #flushWaiters: ((error: Error) => void)[] = []
 
   constructor(context: SchedulerContext) {
@@ -165,7 +167,18 @@ export class Scheduler {
     this.#joins.creditBytes = joinCreditAfter(this.#joins.creditBytes, bytes)
   }
 
+  /** Starts no join of small files during the work. */
+  async withoutJoins(work: () => Promise<void>): Promise<void> {
+    this.#joinsHeld++
+    try {
+      await work()
+    } finally {
+      this.#joinsHeld--
+    }
+  }
+
   #pickJoin(): Compaction | undefined {
+    if (this.#joinsHeld > 0) return undefined
     const { tree, picker, health } = this.#context
     const [joins, { flushBytes }] = [this.#joins, this.#flusher.counts]
     joins.creditBytes = joinCreditAfter(joins.creditBytes, flushBytes - joins.flushBytes)

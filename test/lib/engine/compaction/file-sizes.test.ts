@@ -1,5 +1,5 @@
 // Files grow with the database. Most tests run the picker on the metadata of a model.
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test, vi } from 'vitest'
 import { GiB, lastLevel, MiB, Model, noSnapshot, writeFactorsOf } from '../../../../bench/terabyte/model.mjs'
 import { fileBytesOn } from '../../../../lib/engine/compaction/file-sizes.ts'
 import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
@@ -108,6 +108,29 @@ describe('joins of small files', () => {
     expect(joinOf(model, none, 100 * MiB)).toBeUndefined()
     const { number } = inputsOf(joinOf(model))[2] as TableFile
     expect(inputsOf(joinOf(model, new Set([number])))[0]?.number).toBe(number + 1)
+  })
+
+  test('do not carry garbage past compact()', async () => {
+    await using world = await ValueWorld.open({ memtableBytes: 16 << 10 })
+    for (let at = 0; at < 12; at++) {
+      for (const key of [keyOf(2 * at), keyOf(2 * at + 1)]) void world.db.put(key, noise(at, 5000))
+      await world.flush()
+    }
+    for (const at of [20, 22]) void world.db.del(keyOf(at))
+    await world.flush()
+    // As in a large database, a join of the last value files is due whenever they have garbage.
+    let joins = 0
+    const join = vi.spyOn(LeveledPicker.prototype, 'join').mockImplementation(({ levels }) => {
+      const tables = levels[valueLevel]?.slice(-2) ?? []
+      if (tables.length < 2 || tables.some(({ garbageBytes }) => !garbageBytes) || joins++ > 0) return undefined
+      return { reason: 'small', inputs: [{ level: valueLevel, tables }], outputLevel: valueLevel, isMove: false }
+    })
+    try {
+      await world.run(world.db.compact())
+    } finally {
+      join.mockRestore()
+    }
+    expect(world.db.stats().values.garbageBytes).toBe(0)
   })
 
   test('keep the values and the garbage of a real database', async () => {
