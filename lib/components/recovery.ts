@@ -178,7 +178,7 @@ async function recoverLocked(
   const walNumbers = numbersOf(names, 'wal')
   const pooling = (file: TableFile): native.Pooling => poolingOf(file, settings.tableBytes)
   const { tables, damaged } = await openTables(engine, directory, state.version, held, role, pooling)
-  let nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+  let nextNumber = names.reduce((most, name) => Math.max(most, parseName(name).number + 1), state.nextNumber)
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
   const segmentBytes = await segmentBytesFor(disk, directory, settings)
@@ -272,7 +272,7 @@ async function stateForWriting(
   // All members that found a cluster without data must begin at the same position.
   const staysEmpty = role === 'joining' && version.flushed.index === 0
   if (version.lineage?.ended === undefined || staysEmpty) return { ...state, version }
-  const number = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+  const number = names.reduce((most, name) => Math.max(most, parseName(name).number + 1), state.nextNumber)
   const next = { version: withNewLineage(version, random), nextNumber: number + 1 }
   await (await Manifest.create(disk, directory, number, next.version, next.nextNumber)).close()
   names.push(manifestName(number))
