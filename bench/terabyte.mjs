@@ -7,7 +7,7 @@ import { decodeCatalogue, encodeCatalogue } from '../dist/lib/backup/copies/cata
 import { inTurns } from '../dist/lib/disk/steps.js'
 import { LeveledPicker } from '../dist/lib/engine/compaction/leveled.js'
 import { encodeStateSteps, manifestSteps } from '../dist/lib/engine/tree/manifest.js'
-import { filesOf, valueLevel, valueSizesOf } from '../dist/lib/engine/tree/version.js'
+import { editedLevels, filesOf, valueLevel, valueSizesOf } from '../dist/lib/engine/tree/version.js'
 import { hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 import { GiB, lastLevel, MiB, Model, noSnapshot, writeFactorsOf } from './terabyte/model.mjs'
@@ -115,10 +115,17 @@ async function measureSteps(model, directory) {
   }
   // A merge of references can find garbage in every value file.
   const garbage = Object.fromEntries(tree.version.levels[valueLevel].map(({ number }) => [number, 1]))
-  const garbageMs = median([1, 2, 3].map(() => msOf(() => tree.install({ add: [], remove: [], garbage }, []))))
+  const garbageTurn = await longestTurnOf(async () => {
+    const edit = { add: [], remove: [], garbage }
+    await inTurns(editedLevels(tree.version.levels, edit))
+    await new Promise(setImmediate)
+    Buffer.from(JSON.stringify(edit))
+    await new Promise(setImmediate)
+    tree.install(edit, [])
+  })
   close()
   const slowOf = (/** @type {number[]} */ all) => median(all.sort((a, b) => b - a).slice(0, Math.ceil(edits / 5)))
-  return { ...Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)])), garbageMs }
+  return { ...Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)])), garbageTurn }
 }
 
 /** @param {import('../lib/engine/tree/version.ts').Version} version */
@@ -134,7 +141,7 @@ async function measureLines(version) {
     readCatalogue: await longestTurnOf(() => decodeCatalogue('model', encoded))
   }
   const times = Object.fromEntries(Object.entries(turns).map(([name, { ms }]) => [name, ms]))
-  const withGc = hundredths(Math.max(...Object.values(turns).map(({ withGcMs }) => withGcMs)))
+  const withGc = Object.fromEntries(Object.entries(turns).map(([name, { withGcMs }]) => [name, hundredths(withGcMs)]))
   return { times, withGc, manifestMiB: hundredths(manifest.length / MiB) }
 }
 
@@ -159,17 +166,19 @@ function factorOf(bytes, memtableBytes, isFixed) {
 
 /** @param {{ directory: string }} options */
 export async function run({ directory }) {
-  const [results, limits] = [[], []]
+  const [results, withPauses, limits] = [[], [], []]
   for (const [name, shape] of Object.entries(shapes)) {
     const model = modelOf(shape)
     const files = filesOf(model.version.levels).length
-    const { garbageMs, ...steps } = await measureSteps(model, join(directory, String(results.length)))
+    const { garbageTurn, ...steps } = await measureSteps(model, join(directory, String(results.length)))
     const { times, withGc, manifestMiB } = await measureLines(model.version)
     const all = Object.entries({ ...steps, ...times }).map(([step, ms]) => [step, hundredths(ms)])
-    results.push({ name, files, manifestMiB, ...Object.fromEntries(all), withGc, garbage: hundredths(garbageMs) })
+    results.push({ name, files, manifestMiB, ...Object.fromEntries(all), garbage: hundredths(garbageTurn.ms) })
+    withPauses.push({ name: `${name}, with V8's pauses`, ...withGc, garbage: hundredths(garbageTurn.withGcMs) })
     limits.push(...all.map(([step, ms]) => limit(`${name}: ${step}`, ms, turnMsMax, 'ms')))
   }
   printRows(results)
+  printRows(withPauses)
   const factors = sized([1.5, 20, 64], [1]).flatMap((size) =>
     [false, true].map((isFixed) => factorOf(size * GiB, defaults.memtableBytes, isFixed))
   )
@@ -177,5 +186,5 @@ export async function run({ directory }) {
   const [grown, fixed] = factors.slice(-2)
   limits.push(limit('bytes written with grown files', hundredths(grown.factor / fixed.factor), 1.1, 'times'))
   limits.push(limit('the longest compaction reads', grown.longestMiB, 2048, 'MiB'))
-  return { results, factors, limits }
+  return { results, withPauses, factors, limits }
 }

@@ -113,7 +113,9 @@ export class Installer {
           around.before?.()
           tree.install(durable, flushed)
           around.after?.()
-        })
+        }),
+      // A merge of references may find garbage in every value file.
+      edit.garbage && edit
     )
   }
 

@@ -27,6 +27,7 @@ import { ignoringError, resultOf, startTask, type Task, TaskQueue } from '../../
 import {
   applyEdit,
   applyEdits,
+  editedLevels,
   emptyVersion,
   type FlushedState,
   filesOf,
@@ -362,13 +363,22 @@ export class Manifest {
 
   /**
    * Appends the edit that `make` returns, if any, and then calls `install` with it. Both happen in the order of the
-   * calls.
+   * calls. If `planned` has the changes of that edit's files, their effect is computed in steps beforehand.
    */
-  append(make: () => VersionEdit | undefined, install: (edit: VersionEdit) => void): Promise<void> {
-    return this.#queue.add(this.#append(make, install))
+  append(
+    make: () => VersionEdit | undefined,
+    install: (edit: VersionEdit) => void,
+    planned?: VersionEdit
+  ): Promise<void> {
+    return this.#queue.add(this.#append(make, install, planned))
   }
 
-  *#append(make: () => VersionEdit | undefined, install: (edit: VersionEdit) => void): Task<void> {
+  *#append(
+    make: () => VersionEdit | undefined,
+    install: (edit: VersionEdit) => void,
+    planned?: VersionEdit
+  ): Task<void> {
+    if (planned !== undefined) yield* stepByStep(editedLevels(this.#version.levels, planned))
     const file = yield* this.#open()
     try {
       const edit = make()

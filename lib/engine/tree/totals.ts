@@ -1,6 +1,8 @@
 // Totals: sums and maxima over the files of one level. They are kept with the level's array, which must never change.
 // An edit derives those of its new arrays from the difference, so it need not visit the other files.
 
+import type { Steps } from '../../disk/steps.ts'
+
 /** The fields of a `TableFile` (version.ts) that count. */
 type Counted = Readonly<
   Record<'fileBytes' | 'entries' | 'tombstones' | 'rangeTombstones' | 'expiring' | 'snapshotSequenceLast', number> &
@@ -72,25 +74,35 @@ export function totalsOf(files: readonly Counted[] = []): Readonly<Totals> {
   return totals
 }
 
+/** So many changed files take about a millisecond. */
+export const filesPerStep = 1024
+
 /** REQUIRES: `after` is `before` without `removed` and with `added`. */
-export function deriveTotals(
+export function* deriveTotals(
   before: readonly Counted[],
   after: readonly Counted[],
   removed: readonly Counted[],
   added: readonly Counted[]
-): void {
+): Steps<void> {
   const earlier = known.get(before)
   if (earlier === undefined) return
   const totals = { ...earlier }
-  for (const file of removed) count(totals, file, -1)
-  for (const file of added) count(totals, file, 1)
   const hadMaximum = (file: Counted): boolean =>
     file.fileBytes === earlier.fileBytesMax ||
     (file.valueBytes !== undefined && copiedBytesOf(file) === earlier.copiedBytesMax)
-  if (removed.some(hadMaximum)) {
+  let hasLostMaximum = false
+  for (let at = 0; at < Math.max(removed.length, added.length); at += filesPerStep) {
+    if (at > 0) yield
+    const [gone, come] = [removed.slice(at, at + filesPerStep), added.slice(at, at + filesPerStep)]
+    for (const file of gone) count(totals, file, -1)
+    for (const file of come) count(totals, file, 1)
+    raiseMaxima(totals, come)
+    hasLostMaximum ||= gone.some(hadMaximum)
+  }
+  if (hasLostMaximum) {
     totals.fileBytesMax = 0
     totals.copiedBytesMax = 0
     raiseMaxima(totals, after)
-  } else raiseMaxima(totals, added)
+  }
   known.set(after, totals)
 }

@@ -9,9 +9,10 @@ import { assert } from '../../base/assert.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { features, firstFormat } from '../../base/features.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
+import { atOnce, type Steps } from '../../disk/steps.ts'
 import { limits } from '../../options/options.ts'
 import { changedOptions, type StoredOptions } from '../../options/stored-options.ts'
-import { deriveTotals, totalsOf } from './totals.ts'
+import { deriveTotals, filesPerStep, totalsOf } from './totals.ts'
 
 export interface TableFile {
   readonly number: number
@@ -205,7 +206,7 @@ function insert(tables: TableFile[], added: readonly TableFile[], level: number)
   return places
 }
 
-function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEdit): readonly TableFile[] {
+function* editedLevel(before: readonly TableFile[], level: number, edit: LevelsEdit): Steps<readonly TableFile[]> {
   const garbage = level === valueLevel ? edit.garbage : undefined
   const numbers = new Set(edit.remove.filter((one) => one.level === level).map(({ number }) => number))
   const added = edit.add
@@ -225,7 +226,7 @@ function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEd
       kept[length++] = now
       if (now === table) continue
       changed.push(table)
-      renewed.push(now)
+      if (renewed.push(now) % filesPerStep === 0) yield
     }
     kept.length = length
   }
@@ -237,25 +238,27 @@ function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEd
       checkApart(kept[place], kept[place + 1])
     }
   }
-  deriveTotals(before, kept, removed.concat(changed), added.concat(renewed))
+  yield* deriveTotals(before, kept, removed.concat(changed), added.concat(renewed))
   return kept
 }
 
 /** The result of the last use of each edit. The installer, the manifest and the tree apply it one after the other. */
 const applied = new WeakMap<LevelsEdit['add'], Omit<LevelsEdit, 'add'> & { before: Levels; after: Levels }>()
 
-function editedLevels(before: Levels, edit: LevelsEdit): Levels {
+/** The levels after an edit, in steps. An `applyEdit` of the same edit to the same levels then has no work left. */
+export function* editedLevels(before: Levels, edit: LevelsEdit): Steps<Levels> {
   const { add, remove, garbage } = edit
   const last = applied.get(add)
   if (last?.before === before && last.remove === remove && last.garbage === garbage) return last.after
-  const after = before.map((tables, level) => editedLevel(tables, level, edit))
+  const after: (readonly TableFile[])[] = []
+  for (const [level, tables] of before.entries()) after.push(yield* editedLevel(tables, level, edit))
   applied.set(add, { before, after, remove, ...(garbage && { garbage }) })
   return after
 }
 
 /** The new version shares the levels that do not change. */
 export const applyEdit = (version: Version, edit: VersionEdit): Version =>
-  withState(version, edit, editedLevels(version.levels, edit))
+  withState(version, edit, atOnce(editedLevels(version.levels, edit)))
 
 /** Has the result of `applyEdit` for each edit, but changes each level only once. */
 export function applyEdits(version: Version, edits: readonly VersionEdit[]): Version {
@@ -278,7 +281,7 @@ export function applyEdits(version: Version, edits: readonly VersionEdit[]): Ver
     state = withState(state, edit, version.levels)
   }
   const sum = { add: [...add.values()], remove, ...(garbage.size > 0 && { garbage: Object.fromEntries(garbage) }) }
-  return { ...state, levels: editedLevels(version.levels, sum) }
+  return { ...state, levels: atOnce(editedLevels(version.levels, sum)) }
 }
 
 function withState(version: Version, edit: VersionEdit, levels: Levels): Version {

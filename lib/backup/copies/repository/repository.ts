@@ -28,6 +28,7 @@ import {
   decodeCatalogue,
   encodeCatalogue,
   idText,
+  type SharedTables,
   storedOf
 } from '../catalogue.ts'
 import type { CopySource } from '../source.ts'
@@ -111,13 +112,14 @@ export class BackupRepository {
   /** All backups, the oldest first. */
   async list(): Promise<Listed[]> {
     const listed: Listed[] = []
+    const shared: SharedTables = new Map()
     for await (const file of this.#files.list('backups')) {
       const id = Number(cataloguePattern.exec(file.name)?.[1])
       if (Number.isNaN(id)) continue
       try {
         const bytes = await this.#files.read(file.name)
         if (bytes !== undefined)
-          listed.push({ ...file, id, catalogue: await decodeCatalogue(this.#files.placeOf(file.name), bytes) })
+          listed.push({ ...file, id, catalogue: await decodeCatalogue(this.#files.placeOf(file.name), bytes, shared) })
       } catch (error) {
         if (!isUnreadable(error)) throw error
         listed.push({ ...file, id, error })

@@ -14,6 +14,7 @@ import { totalsOf } from '../../../../lib/engine/tree/totals.ts'
 import {
   applyEdit,
   applyEdits,
+  editedLevels,
   type TableFile,
   type VersionEdit,
   valueFilesOf,
@@ -67,6 +68,33 @@ test('an edit shares the other levels, and is refused if it is inconsistent', ()
   const overlapping = { add: [{ level: 6, table: model.table(5, 6, 1) }], remove: [] }
   expect(() => applyEdit(version, overlapping)).toThrow('of one level overlap')
   expect(() => applyEdit(version, { add: [], remove: [{ level: 5, number: 1 }] })).toThrow('does not hold')
+})
+
+test('garbage in every value file is added in steps, and only once', () => {
+  const { version } = modelOf(4000)
+  const garbage = Object.fromEntries(valueFilesOf(version).map(({ number }) => [number, number]))
+  const edit = { add: [], remove: [], garbage }
+  totalsOf(valueFilesOf(version))
+  const [levels, steps] = counted(editedLevels(version.levels, edit))
+  expect(steps).toBeGreaterThan(6)
+  const after = applyEdit(version, { ...edit, nextNumber: 9 })
+  expect(after.levels).toBe(levels)
+  expect(valueFilesOf(after).every(({ number, garbageBytes }) => garbageBytes === number)).toBe(true)
+  expect(totalsOf(valueFilesOf(after))).toEqual(totalsOf([...valueFilesOf(after)]))
+})
+
+test('catalogues share the records of tables that have not changed', async () => {
+  const { version } = modelOf(2)
+  const [shared, files] = [new Map(), valueFilesOf(version)]
+  const tablesOf = async (garbageBytes: number) => {
+    const changed = files.with(1, { ...(files[1] as TableFile), garbageBytes })
+    const tables = changed.map((table) => ({ level: valueLevel, table, checksum: 7 }))
+    const bytes = await encodeCatalogue({ id: 1, createdMs: 0, database: 'd', flushed: version.flushed, tables })
+    return (await decodeCatalogue('catalogue', bytes, shared)).tables
+  }
+  const [first, second] = [await tablesOf(1), await tablesOf(2)]
+  expect(second[0]).toBe(first[0])
+  expect([first, second].map((tables) => tables[1]?.table.garbageBytes)).toEqual([1, 2])
 })
 
 test('a new view gets only the tables that have changed, and a pin keeps only those of its version', async () => {
