@@ -216,18 +216,23 @@ function* editedLevel(before: readonly TableFile[], level: number, edit: LevelsE
   const [removed, changed, renewed]: [TableFile[], TableFile[], TableFile[]] = [[], [], []]
   const kept = before.slice()
   if (numbers.size > 0 || garbage !== undefined) {
-    let length = 0
-    for (const table of before) {
-      if (numbers.size > 0 && numbers.delete(table.number)) {
-        removed.push(table)
-        continue
+    let [at, length] = [0, 0]
+    // A loop in a generator would be slower.
+    const step = (): void => {
+      for (const end = renewed.length + filesPerStep; at < before.length && renewed.length < end; at++) {
+        const table = before[at] as TableFile
+        if (numbers.size > 0 && numbers.delete(table.number)) {
+          removed.push(table)
+          continue
+        }
+        const now = garbage === undefined ? table : withGarbage(table, garbage[table.number])
+        kept[length++] = now
+        if (now === table) continue
+        changed.push(table)
+        renewed.push(now)
       }
-      const now = garbage === undefined ? table : withGarbage(table, garbage[table.number])
-      kept[length++] = now
-      if (now === table) continue
-      changed.push(table)
-      if (renewed.push(now) % filesPerStep === 0) yield
     }
+    for (step(); at < before.length; step()) yield
     kept.length = length
   }
   assert(numbers.size === 0, `edit removes table ${[...numbers][0]}, which level ${level} does not hold`)
