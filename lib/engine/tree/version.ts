@@ -9,9 +9,10 @@ import { assert } from '../../base/assert.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { features, firstFormat } from '../../base/features.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
+import { atOnce, type Steps } from '../../disk/steps.ts'
 import { limits } from '../../options/options.ts'
 import { changedOptions, type StoredOptions } from '../../options/stored-options.ts'
-import { deriveTotals, totalsOf } from './totals.ts'
+import { deriveTotals, filesPerStep, totalsOf } from './totals.ts'
 
 export interface TableFile {
   readonly number: number
@@ -212,7 +213,7 @@ function insert(tables: TableFile[], added: readonly TableFile[], level: number)
   return places
 }
 
-function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEdit): readonly TableFile[] {
+function* editedLevel(before: readonly TableFile[], level: number, edit: LevelsEdit): Steps<readonly TableFile[]> {
   const garbage = level === valueLevel ? edit.garbage : undefined
   const numbers = new Set(edit.remove.filter((one) => one.level === level).map(({ number }) => number))
   const added = edit.add
@@ -222,18 +223,23 @@ function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEd
   const [removed, changed, renewed]: [TableFile[], TableFile[], TableFile[]] = [[], [], []]
   const kept = before.slice()
   if (numbers.size > 0 || garbage !== undefined) {
-    let length = 0
-    for (const table of before) {
-      if (numbers.size > 0 && numbers.delete(table.number)) {
-        removed.push(table)
-        continue
+    let [at, length] = [0, 0]
+    // A loop in a generator would be slower.
+    const step = (): void => {
+      for (const end = renewed.length + filesPerStep; at < before.length && renewed.length < end; at++) {
+        const table = before[at] as TableFile
+        if (numbers.size > 0 && numbers.delete(table.number)) {
+          removed.push(table)
+          continue
+        }
+        const now = garbage === undefined ? table : withGarbage(table, garbage[table.number])
+        kept[length++] = now
+        if (now === table) continue
+        changed.push(table)
+        renewed.push(now)
       }
-      const now = garbage === undefined ? table : withGarbage(table, garbage[table.number])
-      kept[length++] = now
-      if (now === table) continue
-      changed.push(table)
-      renewed.push(now)
     }
+    for (step(); at < before.length; step()) yield
     kept.length = length
   }
   assert(numbers.size === 0, `edit removes table ${[...numbers][0]}, which level ${level} does not hold`)
@@ -244,25 +250,27 @@ function editedLevel(before: readonly TableFile[], level: number, edit: LevelsEd
       checkApart(kept[place], kept[place + 1])
     }
   }
-  deriveTotals(before, kept, removed.concat(changed), added.concat(renewed))
+  yield* deriveTotals(before, kept, removed.concat(changed), added.concat(renewed))
   return kept
 }
 
 /** The result of the last use of each edit. The installer, the manifest and the tree apply it one after the other. */
 const applied = new WeakMap<LevelsEdit['add'], Omit<LevelsEdit, 'add'> & { before: Levels; after: Levels }>()
 
-function editedLevels(before: Levels, edit: LevelsEdit): Levels {
+/** The levels after an edit, in steps. An `applyEdit` of the same edit to the same levels then has no work left. */
+export function* editedLevels(before: Levels, edit: LevelsEdit): Steps<Levels> {
   const { add, remove, garbage } = edit
   const last = applied.get(add)
   if (last?.before === before && last.remove === remove && last.garbage === garbage) return last.after
-  const after = before.map((tables, level) => editedLevel(tables, level, edit))
+  const after: (readonly TableFile[])[] = []
+  for (const [level, tables] of before.entries()) after.push(yield* editedLevel(tables, level, edit))
   applied.set(add, { before, after, remove, ...(garbage && { garbage }) })
   return after
 }
 
 /** The new version shares the levels that do not change. */
 export const applyEdit = (version: Version, edit: VersionEdit): Version =>
-  withState(version, edit, editedLevels(version.levels, edit))
+  withState(version, edit, atOnce(editedLevels(version.levels, edit)))
 
 /** Has the result of `applyEdit` for each edit, but changes each level only once. */
 export function applyEdits(version: Version, edits: readonly VersionEdit[]): Version {
@@ -285,7 +293,7 @@ export function applyEdits(version: Version, edits: readonly VersionEdit[]): Ver
     state = withState(state, edit, version.levels)
   }
   const sum = { add: [...add.values()], remove, ...(garbage.size > 0 && { garbage: Object.fromEntries(garbage) }) }
-  return { ...state, levels: editedLevels(version.levels, sum) }
+  return { ...state, levels: atOnce(editedLevels(version.levels, sum)) }
 }
 
 function withState(version: Version, edit: VersionEdit, levels: Levels): Version {
