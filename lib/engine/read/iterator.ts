@@ -4,6 +4,7 @@
 import { checkSignal, unlessAborted } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
 import { type Encoding, keyBytes } from '../../bytes/codec.ts'
 import type { CallEncodings, KeyEncoding, ValueEncoding } from '../../bytes/encodings.ts'
 import { boundsOf, limitOf, type RangeOptions } from './bounds.ts'
@@ -78,6 +79,7 @@ export class EntryIterator<Item = Entry> implements Pinned {
   #isClosed = false
   /** The last unanswered call; undefined if there is none. */
   #lastCall: Promise<unknown> | undefined
+  #hasRetried = false
   pin: Pin | undefined
 
   constructor(
@@ -188,13 +190,23 @@ export class EntryIterator<Item = Entry> implements Pinned {
           if (answer.length > 0 && count !== Number.POSITIVE_INFINITY) break
           throw pages.failure.error
         }
-        if (!pages.read(tiers.noWait)) return pages.readOnThread(() => this.#check())
+        if (!pages.read(tiers.noWait)) return this.#waitForDisk()
       }
       answer.add(pages.takeSome(count - answer.length))
       const pause = pages.hasItem ? undefined : this.#context.turn.spend(pages.weight)
       if (pause !== undefined && answer.length < count) return pause
     }
     return undefined
+  }
+
+  /**
+   * On Linux a refused read has started the disk's work, so it often succeeds in the next turn of the event loop, which
+   * costs less than a job. An iterator tries that only once, because a job reads ahead and fetches large values together.
+   */
+  #waitForDisk(): Promise<void> {
+    if (this.#hasRetried) return this.#pages.readOnThread(() => this.#check())
+    this.#hasRetried = true
+    return new Promise((resolve) => timers.nextTurn(resolve))
   }
 
   /** Moves to the first key at or after `key`, or in reverse to the last key at or before it. */

@@ -92,3 +92,15 @@ describe.each([
     }
   })
 })
+
+test.each([
+  ['needs no job if the disk has answered by the next turn', false],
+  ['continues in a job if the disk takes longer', true]
+])('a cold range %s', async (_, staysCold) => {
+  await fill(true)
+  const before = db.stats().reads.blocksFromDisk
+  const keys = db.keys({ gte: keyOf(7000), limit: 20 }).all()
+  native.memoryCold(fs, staysCold)
+  expect(await keys).toEqual(all.slice(7000, 7020))
+  expect(db.stats().reads.blocksFromDisk > before).toBe(staysCold)
+})
