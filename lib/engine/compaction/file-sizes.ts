@@ -1,5 +1,5 @@
 // The sizes of the files that compactions write. They grow with the database, so that a terabyte has some thousands of
-// files. All functions are pure. docs/internals/files.md gives the reasons for the limits.
+// files. All functions are pure. docs/internals/compaction.md gives the reasons for the limits.
 
 import { limits } from '../../options/options.ts'
 import { totalsOf } from '../tree/totals.ts'

@@ -162,7 +162,7 @@ test.each([
   const tree = { version: modelOf(256 * GiB, tableMiB * MiB).version, unflushedBytes: () => 0, pressure: () => 0 }
   const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
   const listeners = { onMeasured() {}, onStop() {}, emit() {} }
-  const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, ...listeners }
+  const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, isOverBudget: () => false, ...listeners }
   const health = new Health(context as unknown as HealthContext)
   health.check()
   await expect.poll(() => health.freeBytes).toBe(900 * MiB)
