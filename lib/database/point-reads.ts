@@ -18,7 +18,7 @@ import type { Components } from '../components/components.ts'
 import { attempt } from '../disk/fs.ts'
 import { EntryReader, type StoredEntry } from '../engine/read/entry.ts'
 import { reserve } from '../engine/read/long-answer.ts'
-import { diskNeeded, isHead, ManyRead, Reader, type RespOutput, tiers } from '../engine/read/reader.ts'
+import { diskNeeded, isHead, ManyRead, Reader, type RespOutput, type Tier, tiers } from '../engine/read/reader.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import { checkTarget, copyInto, fitting } from '../engine/read/target.ts'
 import { weightOf } from '../engine/read/turn.ts'
@@ -39,11 +39,22 @@ interface FixedState {
   check(): number
 }
 
+/**
+ * A failed attempt at the page cache starts a read, which is half of the event loop's work for a cold get. So after
+ * one, while `lookupsMin` gets wait and their thread is awake, the next `misses` of the block cache go straight to it.
+ */
+const skipping = { lookupsMin: 8, misses: 7 } as const
+
 export class PointReads {
   readonly #components: Components
   readonly #space: KnownSpace
   readonly #encodings: Encodings
   readonly #reader: Reader
+  /** How far a get searches on the event loop. */
+  #tier: Tier = tiers.noWait
+  #skipsLeft = 0
+  /** The gets that wait for a thread. */
+  #lookups = 0
 
   constructor(components: Components, space: KnownSpace, encodings: Encodings) {
     this.#components = components
@@ -127,7 +138,7 @@ export class PointReads {
     nowMs: number
   ): Promise<Found | undefined> {
     const reader = this.#readerAt(snapshot)
-    const value = reader.get(key, encoding, sequence, nowMs, tiers.noWait)
+    const value = reader.get(key, encoding, sequence, nowMs, this.#tier)
     if (value === diskNeeded || value === isHead)
       return this.#getSlowly(value, snapshot, key, encoding) as Promise<Found | undefined>
     return this.#components.turn.answer(value as Found | undefined, reader.weight)
@@ -141,8 +152,16 @@ export class PointReads {
   ): Promise<unknown> {
     if (obstacle === diskNeeded) {
       const { sequence, nowMs } = pointOf(snapshot && { snapshot })
-      const value = await this.#readerAt(snapshot).getFromDisk(key, encoding, sequence, nowMs)
-      if (value !== isHead) return value
+      if (++this.#lookups >= skipping.lookupsMin) {
+        this.#skipsLeft = this.#tier === tiers.noWait ? skipping.misses : this.#skipsLeft - 1
+        this.#tier = this.#skipsLeft > 0 ? tiers.cacheOnly : tiers.noWait
+      }
+      try {
+        const value = await this.#readerAt(snapshot).getFromDisk(key, encoding, sequence, nowMs)
+        if (value !== isHead) return value
+      } finally {
+        if (--this.#lookups < skipping.lookupsMin) this.#tier = tiers.noWait
+      }
     }
     const entry = await this.#wholeEntry(key, snapshot)
     return entry && toEntry(key, entry, encoding).value

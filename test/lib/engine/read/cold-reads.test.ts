@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { timers } from '../../../../lib/base/timers.ts'
 import type { Database } from '../../../../lib/database/database.ts'
-import { Reader } from '../../../../lib/engine/read/reader.ts'
+import { Reader, tiers } from '../../../../lib/engine/read/reader.ts'
 import type { OpenOptions } from '../../../../lib/options/options.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { noise } from '../../../support/layouts.ts'
@@ -190,4 +190,15 @@ describe('on threads', () => {
     // 2 MiB are 256 results, and each of 64 threads may end one more.
     expect(most).toBeLessThanOrEqual(256 + 64)
   })
+})
+
+test('while many gets wait, the event loop tries the page cache for only a few, and afterwards for each', async () => {
+  await using disk = await cold('hintsAndNoWait')
+  using get = vi.spyOn(Reader.prototype, 'get')
+  const attempts = () => get.mock.calls.filter((call) => call[4] === tiers.noWait).length
+  expect(await disk.machine.run(Promise.all(keys.map((key) => disk.db.get(key))))).toEqual(values)
+  expect(attempts()).toBeLessThan(keys.length / 4)
+  get.mockClear()
+  for (const i of [10, 30, 50]) expect(await disk.machine.run(disk.db.get(keyOf(i)))).toBe(valueAt(i))
+  expect(attempts()).toBe(3)
 })
