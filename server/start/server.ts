@@ -492,6 +492,7 @@ export class Server {
       exec,
       publish: (channel, message, kind) => {
         this.#statistics.counts.messagesPublished++
+        notifications.sendEvents()
         this.#clusterClients?.publish(channel, message, kind)
         return this.#broker.publish(channel, message, kind)
       },

@@ -31,6 +31,7 @@ export class ReactorConnection implements Connection {
   readonly #closeListeners: (() => void)[] = []
   #onData: (chunk: Buffer) => void = ignore
   #onEnd: () => void = ignore
+  #onError: () => void = ignore
   #onDrain: () => void = ignore
   #onTimeout: () => void = ignore
   #addresses: readonly string[] | undefined
@@ -205,6 +206,7 @@ export class ReactorConnection implements Connection {
     const call = listener as () => void
     if (event === 'data') this.#onData = listener as (chunk: Buffer) => void
     else if (event === 'end') this.#onEnd = call
+    else if (event === 'error') this.#onError = call
     else if (event === 'drain') this.#onDrain = call
     else if (event === 'timeout') this.#onTimeout = call
     else if (event === 'close') this.#closeListeners.push(call)
@@ -227,6 +229,12 @@ export class ReactorConnection implements Connection {
 
   ended(): void {
     this.#onEnd()
+  }
+
+  /** 'error' comes at once, and so before the requests of other connections in this turn. 'close' comes after them. */
+  failed(): void {
+    this.destroy()
+    this.#onError()
   }
 
   /** The data of `writeLater` is sent, except for `waiting` bytes that the system has not taken yet. */

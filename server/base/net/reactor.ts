@@ -249,7 +249,7 @@ export class Reactor implements Listener, ReactorPort {
 function dispatch(connection: ReactorConnection, what: number): void {
   if (what === sent) connection.sent()
   else if (what === end) connection.ended()
-  else if (what === closed) connection.destroy()
+  else if (what === closed) connection.failed()
 }
 
 function addressOf(text: string): Address {

@@ -147,7 +147,13 @@ export class Forwarder implements Forwarding {
     const sent = requests.map((request) =>
       request.name === 'AUTH' ? { name: 'AUTH', args: [Buffer.alloc(0)] } : request
     )
-    const [reply] = await this.#request({ ...senderOf(caller), requests: sent, watched: seen, ...upTo })
+    const [reply] = await this.#request({
+      ...senderOf(caller),
+      requests: sent,
+      watched: seen,
+      ...upTo,
+      publishes: true
+    })
     return reply ?? unknownOutcome
   }
 
@@ -290,7 +296,8 @@ export class Forwarder implements Forwarding {
     database = 0,
     requests,
     watched,
-    watchedUpTo
+    watchedUpTo,
+    publishes
   }: ForwardPayload): Promise<readonly Reply[]> {
     const server = this.#context.server()
     const caller = Caller.detached(server, server.users.identityOf(user), version, database)
@@ -300,13 +307,14 @@ export class Forwarder implements Forwarding {
     )
     return watched === undefined
       ? dispatchAll(accepted, caller)
-      : [await executeTransaction(watched, watchedUpTo, caller)]
+      : [await executeTransaction(watched, watchedUpTo, publishes === true, caller)]
   }
 }
 
 async function executeTransaction(
   watched: NonNullable<ForwardRequest['watched']>,
   watchedUpTo: number | undefined,
+  publishes: boolean,
   caller: Caller
 ): Promise<Reply> {
   const { transaction, server } = caller
@@ -320,7 +328,7 @@ async function executeTransaction(
     watch: watches.begin(database, key)
   }))
   try {
-    return await transact(transaction.requests as AdmittedRequest[], seen, caller, watchedUpTo)
+    return await transact(transaction.requests as AdmittedRequest[], seen, caller, watchedUpTo, publishes)
   } finally {
     endAll(seen, watches)
   }

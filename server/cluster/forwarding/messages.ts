@@ -67,6 +67,8 @@ export interface ForwardRequest {
    * nor read it.
    */
   readonly watchedUpTo?: number | undefined
+  /** The leader publishes the messages of the transaction. Members of varve 0.5.0 neither set nor read it, and the sender then does. */
+  readonly publishes?: boolean | undefined
 }
 
 export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>

@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks'
 import { turn } from '../../base/net/turn.ts'
 import { type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
-import type { Caller } from '../commands/base/caller.ts'
+import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { dispatch } from '../execute/dispatch.ts'
 import {
@@ -24,6 +24,7 @@ import type { Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Requests } from './requests.ts'
+import type { Unanswered } from './write-order.ts'
 
 /** Values count as long when fewer than this many of them fill a slice of replies. */
 const longReadsMax = 4
@@ -74,6 +75,9 @@ export class Answering implements Output, Asker {
   #ranMs: number | undefined
   #isLast = false
   #pending: Pending | undefined
+  /** The group whose replies are awaited, and the transaction that it may execute. */
+  #group: readonly AdmittedRequest[] | undefined
+  #transaction: Transaction | undefined
 
   constructor(connection: Asking, writer: ReplyWriter, limits: Limits, memory: Memory) {
     this.#caller = connection.caller
@@ -102,6 +106,11 @@ export class Answering implements Output, Asker {
     return (this.#pending as Pending).asked
   }
 
+  get running(): readonly Unanswered[] {
+    if (this.#pending !== undefined) return [this.#pending.whole]
+    return [...(this.#group ?? []), ...(this.#transaction?.requests ?? [])]
+  }
+
   /** The time of the next requests counts from this call. */
   begin(): void {
     this.#beganMs = performance.now()
@@ -127,8 +136,11 @@ export class Answering implements Output, Asker {
     const group = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, this.#limits.batchMax)
     this.#isLast = requests.isAtEnd && !this.#connection.hasInput
     if (group[0]?.kind !== 'read') storeGatheredSets()
+    const { transaction } = this.#caller
     const replies = dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
+    this.#group = group
+    this.#transaction = transaction
     replies.then((late) => this.#connection.resume(() => this.#finish(group, late, requests)), this.#connection.abandon)
     return undefined
   }
@@ -170,10 +182,10 @@ export class Answering implements Output, Asker {
     }
   }
 
-  send(chunks: Reply[]): Promise<void> {
+  send(chunks: Reply[], heldBytes?: number): Promise<void> {
     // A client that takes its reply slowly must not keep others from reading.
     this.#endLookup()
-    return this.#writer.stream(chunks)
+    return this.#writer.stream(chunks, heldBytes)
   }
 
   async wait<Result>(ended: Promise<Result>): Promise<Result> {
@@ -196,6 +208,7 @@ export class Answering implements Output, Asker {
   }
 
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
+    this.#group = this.#transaction = undefined
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)

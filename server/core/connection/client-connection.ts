@@ -3,9 +3,11 @@
 //
 //   socket ─▶ RequestReader ─▶ Requests ─▶ Answering ─▶ ReplyWriter ─▶ socket
 //
-// One chunk of input is served at a time, and the socket is paused while another waits. Replies are sent in slices of
+// One chunk of input is served at a time, and the socket is paused while `aheadBytesMax` wait. Replies are sent in slices of
 // about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before they read, so a
 // connection whose replies are not taken goes on reading, as far as memory.ts allows.
+//
+// The input that was read is served even if the client closes the connection, before later writes to its keys (write-order.ts).
 
 import { assert } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'
@@ -27,6 +29,7 @@ import type { Requests } from './requests.ts'
 import { type Stage, stages } from './stages.ts'
 import { Timeouts } from './timeouts.ts'
 import { cutAtUnsent, dropUnwanted } from './unsent-replies.ts'
+import { type Ordered, type Unanswered, WriteOrder } from './write-order.ts'
 
 export interface ConnectionContext {
   readonly id: number
@@ -46,8 +49,11 @@ type Wait = Promise<undefined> | 'replies'
 
 /** With more undecoded input than this, other connections are served between two chunks. */
 const turnBytesMax = 128 * 2 ** 10
+/** So much input is read while a request waits, because a close is noticed only behind the input. */
+const aheadBytesMax = 64 * 2 ** 10
+const copiedBytesMax = 16 * 2 ** 10
 
-export class ClientConnection implements Link, Asking, Writing, Servable {
+export class ClientConnection implements Link, Asking, Writing, Servable, Ordered {
   readonly caller: Caller
   readonly address: string
   readonly localAddress: string
@@ -68,6 +74,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   readonly #writer: ReplyWriter
   readonly #answering: Answering
   readonly #timeouts: Timeouts
+  readonly #order: WriteOrder
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
@@ -79,6 +86,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   /** The client has left the replies to its present input unread for a whole tick. */
   #isLate = false
   #endsWithReply = false
+  /** The server has closed the socket. */
+  #isDestroyed = false
   #activeMs: number
   #resolveClosed: () => void = () => {}
 
@@ -99,18 +108,25 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     this.#writer = new ReplyWriter(socket, this, limits, memory)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
     this.#answering = new Answering(this, this.#writer, limits, memory)
+    this.#order = new WriteOrder(this)
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
-    socket.on('end', () => this.#drain())
+    socket.on('end', () => {
+      if (this.#isServing) this.#order.close(this.isBlocked)
+      this.#drain()
+    })
     socket.on('drain', () => this.#writer.drained())
     socket.on('timeout', () => this.disconnect('limits.stalled_ms'))
     // A reset by the client is an ordinary end of the connection; 'close' follows.
-    socket.on('error', () => {})
+    socket.on('error', () => this.#lost())
     socket.on('close', () => {
-      this.caller.leave()
+      this.#lost()
+      // A transaction among the remaining requests needs the watches.
+      if (this.#isServing && this.goesOn) this.caller.stopWaiting()
+      else if (this.#isServing) this.caller.leave()
       this.#writer.stopWaiting()
       this.#finishIfClosed()
     })
@@ -122,6 +138,20 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
 
   get hasEnded(): boolean {
     return this.isGone || this.#stage === stages.ended
+  }
+
+  get goesOn(): boolean {
+    if (this.#stage >= stages.closing) return false
+    return !this.#socket.destroyed || (!this.#isDestroyed && this.caller.isAuthenticated && !this.#order.isOvertaken)
+  }
+
+  get hasUndecoded(): boolean {
+    return this.#reader.hasUndecoded
+  }
+
+  unanswered(): Unanswered[] {
+    const following = this.goesOn ? [this.caller.transaction?.requests ?? [], this.#requests?.rest ?? []] : []
+    return [this.#answering.running, ...following].flat()
   }
 
   get isDraining(): boolean {
@@ -197,6 +227,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
+    this.#order.tick()
     const exceeded = this.#timeouts.exceeded(
       {
         isAuthenticated: this.caller.isAuthenticated,
@@ -256,7 +287,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     if (this.hasEnded) return
     const { memory } = this.#context
     const hasRequests = this.#reader.undecodedBytes > 0 || this.#requests?.isAtEnd === false
-    const wantsInput = !this.isServing || this.isBlocked
+    const wantsInput = !this.isServing || this.isBlocked || this.#reader.undecodedBytes < aheadBytesMax
+    if (this.isBlocked) this.#order.stalled()
     if (!wantsInput || !memory.mayReceive(this, !hasRequests && !this.isWaiting)) this.#socket.pause()
     else if (this.#socket.isPaused()) this.#socket.resume()
     if (hasRequests && this.#stage < stages.closing && memory.mayRunAhead(this, this.#isLate))
@@ -268,9 +300,11 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     this.destroy()
   }
 
-  /** Closes the connection at once. */
+  /** Closes the connection at once. No further request begins. */
   destroy(): void {
+    this.#isDestroyed = true
     this.#socket.destroy()
+    this.#lost()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -289,17 +323,17 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     const { counts } = this.#context.server.statistics
     counts.bytesReceived += chunk.length
     counts.socketReads++
-    if (this.isWaiting || (this.#isServing && this.isBlocked)) {
+    // A short chunk would keep a whole buffer of the reactor in memory.
+    if (this.isWaiting || (this.#isServing && (this.isBlocked || (this.hasInput && chunk.length < copiedBytesMax)))) {
       this.#reader.keep(chunk)
       this.regulate()
       return
     }
     this.#reader.push(chunk)
-    if (this.#isServing) this.#socket.pause()
-    else {
+    if (!this.#isServing) {
       this.#isServing = true
       turn.serve(this)
-    }
+    } else if (this.#reader.undecodedBytes >= aheadBytesMax) this.#socket.pause()
   }
 
   /** Takes the replies that serving has waited for, and goes on until it has to wait again or all input is answered. */
@@ -316,7 +350,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
 
   readonly abandon = (error: unknown): void => {
     this.#context.onFault(error)
-    this.#socket.destroy()
+    this.destroy()
     this.#served()
   }
 
@@ -327,10 +361,11 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
       if (wait !== undefined) return wait
       this.onAnswered?.()
       if (this.#stage === stages.closing) this.#end()
-      if (this.hasEnded) return undefined
+      if (!this.goesOn) return undefined
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
       this.#requests = this.#reader.next()
       if (this.#requests === undefined) return undefined
+      this.#order.decoded()
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }
   }
@@ -346,20 +381,25 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
     // Messages may have been pushed while the connection waited.
     if (requests === undefined) return writer.isEmpty ? undefined : writer.write()
     if (!requests.isAtEnd) this.#answering.begin()
-    while (!requests.isAtEnd && this.#stage < stages.closing && !this.#socket.destroyed) {
+    while (!requests.isAtEnd && this.goesOn) {
       if (writer.hasSlice) {
         const full = writer.write()
         if (full !== undefined) return full
         this.#answering.begin()
       }
       const { pause } = this.#context.server.activity
-      if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller))
-        return writer.write() ?? pause.wait(this.caller)
+      if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller)) {
+        if (!this.isGone) return writer.write() ?? pause.wait(this.caller)
+        this.close()
+        break
+      }
       const hold = this.#context.server.cluster?.hold
       const isHeld = hold?.holds(this.caller) === true
       if (isHeld && isPaused(requests.next, 'WRITE', this.caller))
         return writer.write() ?? this.#waitReading(hold.wait(this.caller))
-      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined)
+      const earlier = this.#order.mayWait ? this.#order.waitFor(requests.next) : undefined
+      if (earlier !== undefined) return writer.write() ?? earlier
+      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined || this.#order.mayWait)
       if (next === undefined) return 'replies'
       this.#take(next)
     }
@@ -376,6 +416,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
 
   #take(replies: Reply[]): void {
     if (this.#stage === stages.ended) return
+    this.#order.answered()
     if (this.language === 'resp' && cutAtUnsent(replies, this.#stage)) this.close()
     if (this.caller.repliesToDrop === 0) this.#writer.add(replies, this.#answering.bytes, this.#answering.isRead)
     else {
@@ -387,6 +428,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   #served(): void {
     this.#isServing = this.#isLate = false
     this.#requests = undefined
+    this.#order.served()
     if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
     this.#finishIfClosed()
@@ -400,6 +442,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
 
   #advance(stage: Stage): void {
     if (stage > this.#stage) this.#stage = stage
+  }
+
+  #lost(): void {
+    if (this.#isServing) this.#order.close(false)
   }
 
   #drain(): void {
@@ -427,7 +473,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
 
   #finishIfClosed(): void {
     if (!this.#socket.destroyed || this.#isServing) return
-    this.caller.watched.clear()
+    this.caller.leave()
     this.#context.memory.forget(this)
     this.#resolveClosed()
   }

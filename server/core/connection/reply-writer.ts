@@ -93,13 +93,15 @@ export class ReplyWriter {
     for (const message of messages) this.push(message)
   }
 
-  /** Sends the replies so far, and then the next chunks of one that `add` will complete. */
-  async stream(chunks: Reply[]): Promise<void> {
+  /** Sends the replies so far, and then the next chunks of one that `add` will complete. @see Output.send */
+  async stream(chunks: Reply[], heldBytes = 0): Promise<void> {
     if (chunks.length > 0) {
       this.#delayed ??= { messages: [], bytes: 0 }
       this.#append(chunks, sizeOf(chunks), true)
     }
     for (let full = this.write(); full !== undefined; full = this.write()) {
+      // The end of the wait corrects the account.
+      this.#memory.output(this.#connection, heldBytes)
       await full
       if (this.isEmpty && !this.isInChunks) return
     }
@@ -135,9 +137,13 @@ export class ReplyWriter {
     const owned = this.#owned
     const { codec, caller } = this.#connection
     if (this.#chunks !== undefined && !this.#sendChunks()) return false
-    if (replies.length === 0 || this.#socket.destroyed || codec === undefined) return !this.#outbox.hasBacklog
+    if (replies.length === 0 || codec === undefined) return !this.#outbox.hasBacklog
     this.#replies = []
     this.#owned = undefined
+    if (this.#socket.destroyed) {
+      this.#bytes = 0
+      return true
+    }
     if (this.#bytes > chunkBytes) {
       this.#chunks = codec.chunks(replies, chunkBytes, (part) => {
         this.#keptBytes = part.kind === 'encoded' ? (part.keptBytes ?? 0) : 0

@@ -51,6 +51,11 @@ export class RequestReader {
     return this.#inbox.bytes
   }
 
+  /** Whether `next` has anything to return. */
+  get hasUndecoded(): boolean {
+    return this.#inbox.bytes > 0 || this.#afterText !== undefined || (this.#text?.segments.length ?? 0) > 0
+  }
+
   push(chunk: Buffer): void {
     this.#inbox.push(chunk)
   }

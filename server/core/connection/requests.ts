@@ -38,6 +38,10 @@ export class Requests {
     return this.#ahead[0] ?? this.#decoded[this.#at]
   }
 
+  get rest(): readonly (Decoded | AdmittedRequest)[] {
+    return [...this.#ahead, ...this.#decoded.slice(this.#at)]
+  }
+
   /** Takes the burst that comes next, and returns its command. Undefined if the next requests have to be taken as a group. */
   takeBurst(): ResolvedCommand | undefined {
     const { next } = this

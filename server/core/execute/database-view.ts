@@ -63,6 +63,8 @@ export const transactionBytesMax = ({ server }: Caller): number =>
 /** The approximate memory of a write or a callback of `afterWrite`, without its bytes. */
 const effectBytes = 200
 
+let scriptRuns = 0
+
 export function execute(db: DatabaseView, request: AdmittedRequest): ReplyOrSteps {
   const { execution, isInScript } = db
   const { executing } = execution.observers
@@ -105,6 +107,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   isWaiting = false
   /** Set for the calls of a script that may not write. */
   isReadOnly = false
+  scriptRun = 0
   #collections: CollectionStore | undefined
   #indexes: KeyspaceIndexes | undefined
   #forScripts: DatabaseView | undefined
@@ -208,6 +211,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   noteUse(key: Key): void {
     this.caller.server.activity.usage.noteRead(key, this)
+  }
+
+  idleSeconds(key: Key, entry: Entry): number | undefined {
+    return this.caller.server.activity.usage.idleSeconds(key, entry, this.isNested ? this : undefined)
   }
 
   #checkReadable(key: Key): void {
@@ -363,6 +370,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   forScript(): DatabaseView {
     this.#forScripts ??= new DatabaseView(this.execution, this.caller, this.database, 'script')
     this.#forScripts.select(this.database)
+    this.#forScripts.scriptRun = ++scriptRuns
     return this.#forScripts
   }
 
@@ -383,6 +391,17 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
         this.caller.link.destroy()
       }
     })
+  }
+
+  inCommitOrder(call: () => void, bytes: number): void {
+    const { mode, runner } = this.execution
+    // Other clients may have committed since the snapshot was taken.
+    if (mode === 'snapshot' && runner.first.kind === 'write') this.beforeSystemWrite()
+    this.afterWrite(call, bytes)
+  }
+
+  holdsResult(bytes: number): void {
+    this.execution.resultBytes = bytes
   }
 
   array(count = 0, asked: Shape = 'array'): ArrayReply {

@@ -138,6 +138,8 @@ export class Execution {
   bytes = 0
   /** The estimated heap for the collections that it holds, and for the replies of a transaction or script. */
   heapBytes = 0
+  /** @see Keyspace.holdsResult */
+  resultBytes = 0
   /** Its first write lets it use the reserve of a full disk (reserve.ts). */
   #mayUseReserve = false
   /** It has changed a collection and postponed the save. */

@@ -10,7 +10,7 @@
 // has read (store/isolation.ts), the request starts again.
 
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
+import { CacheMiss, noop, type Source } from '../../../lib/internal/base.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
@@ -38,8 +38,11 @@ export interface Output {
   ranFor(ms: number): void
   /** Runs a read that does not complete within the call, once the memory allows it. */
   lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result>
-  /** Sends the next chunks of a reply. Resolves when the client is ready for more. */
-  send(chunks: Reply[]): Promise<void>
+  /**
+   * Sends the next chunks of a reply. Resolves when the client is ready for more. Until then, the `heldBytes` of the
+   * request count as unsent replies.
+   */
+  send(chunks: Reply[], heldBytes?: number): Promise<void>
   /** Sends the replies so far, and resolves like `ended`. The connection counts as blocked meanwhile. */
   wait<Result>(ended: Promise<Result>): Promise<Result>
 }
@@ -51,35 +54,38 @@ export interface SlicedJob extends Runner {
   leavesWaiters: boolean
 }
 
-/** The end of the queue of heavy commands (`isHeavy`). They run one at a time, which bounds their memory and load. */
+/**
+ * The end of the queue of heavy commands (`isHeavy`). They calculate one at a time, which bounds their memory and load. One
+ * that begins to send its reply leaves the queue, and the limits of unsent replies then bound its memory.
+ */
 let calculating: Promise<unknown> = Promise.resolve()
 
 export const abandoned: Reply = errorReply(
   'The query was stopped, because its connection is closing. Keep it open until the reply.'
 )
 
-/**
- * Keeps a delayed request from running after its connection has closed. The client may have reconnected and written
- * newer values, which the request would overwrite.
- */
+/** Keeps a delayed request from running after the server has closed its connection, as for CLIENT KILL. */
 export function checkConnected({ link }: Runner['caller']): void {
-  if (link.isGone) throw new Error('The request did not run, because its connection is closed.')
+  if (link.isGone && link.goesOn !== true) throw new Error('The request did not run, because its connection is closed.')
 }
 
 /** Calls `use` when the first request of the job may run. Scripts and heavy commands have to wait for others of their kind. */
 export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Promise<Reply[]>): Promise<Reply[]> {
   const { caller, first } = job
-  const run = async (supervision?: Supervision): Promise<Reply[]> => {
+  const run = async (supervision?: Supervision, onSend?: () => void): Promise<Reply[]> => {
     // The short attempt has run in this turn.
     if (isQuery(first)) await setImmediate()
     checkConnected(caller)
-    return use(new SlicedExecution(job, supervision))
+    return use(new SlicedExecution(job, supervision, onSend))
   }
   if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
   if (!isHeavy(first)) return run()
-  const result = calculating.then(() => run())
-  calculating = result.catch(() => undefined).then(() => undefined)
-  return result
+  const before = calculating
+  let leave = noop
+  calculating = new Promise<void>((resolve) => {
+    leave = resolve
+  })
+  return before.then(() => run(undefined, leave)).finally(leave)
 }
 
 const nothingWritten = 'Nothing was written;'
@@ -94,12 +100,14 @@ export class SlicedExecution {
   readonly #job: SlicedJob
   /** Only for a script. Its signal aborts the execution, as after SCRIPT KILL. */
   readonly #supervision: Supervision | undefined
+  readonly #onSend: (() => void) | undefined
   /** A batch with visible writes of the request is stored, so the request cannot start again. */
   #isPartlyStored = false
   #drainingSinceMs: number | undefined
 
-  constructor(job: SlicedJob, supervision: Supervision | undefined) {
+  constructor(job: SlicedJob, supervision: Supervision | undefined, onSend?: () => void) {
     this.#job = job
+    this.#onSend = onSend
     this.#supervision = supervision
   }
 
@@ -124,7 +132,7 @@ export class SlicedExecution {
     } catch (error) {
       // The client may have a part of the reply, so it cannot get an error reply, and the connection is closed. Only
       // `fenced`, the signal that a hash slot is being moved, always comes before the first chunk.
-      if (error !== fenced) caller.link.destroy()
+      if (error !== fenced && !caller.link.isGone) caller.link.destroy()
       throw error
     } finally {
       source.close()
@@ -133,7 +141,10 @@ export class SlicedExecution {
 
   async #read(source: Source, mode: 'snapshot' | 'streaming'): Promise<Reply[]> {
     const execution = new Execution(this.#job, new Workspace(source), mode)
-    const replies = await this.#drive(execution)
+    const replies = await this.#drive(execution).catch((error: unknown) => {
+      execution.workspace.failed(error)
+      throw error
+    })
     execution.workspace.written()
     return replies
   }
@@ -172,6 +183,7 @@ export class SlicedExecution {
     }
     try {
       const replies = await this.#drive(execution).catch((error: unknown) => {
+        execution.workspace.failed(error)
         // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries in
         // the new snapshot do not match the head that was read from the old one.
         throw flushed !== undefined && isolation?.hasConflict === true ? new Conflict(!this.#isPartlyStored) : error
@@ -241,7 +253,10 @@ export class SlicedExecution {
     else {
       execution.endSlice()
       const { chunks } = execution
-      if (chunks !== undefined && chunks.count > 0) await output?.send(chunks.take())
+      if (chunks !== undefined && chunks.count > 0) {
+        this.#onSend?.()
+        await output?.send(chunks.take(), execution.resultBytes)
+      }
       await setImmediate()
     }
     execution.observers = caller.server.observers.activeFor(caller)

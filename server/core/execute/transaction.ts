@@ -1,14 +1,16 @@
 // Transactions. Between MULTI and EXEC, requests are admitted and queued. EXEC makes one request of them, which executes
 // them one after the other on the same workspace. So a transaction writes one batch, or none if it only reads.
 //
-// Commands that concern the connection or the server are served afterwards, by the member that has the client.
+// Commands that concern the connection or the server are served afterwards, by the member that has the client. PUBLISH
+// runs with the others, because messages have to go out in the order of the commits.
 
 import { assert, fillsHeap, heapCosts } from '../../../lib/internal/base.ts'
-import { keysOf } from '../../base/protocol/description.ts'
+import { argument, keysOf } from '../../base/protocol/description.ts'
 import {
   arrayReply,
   emptyArray,
   errorReply,
+  integerReply,
   missing,
   missingArray,
   queued,
@@ -19,8 +21,8 @@ import { heldBytesMin, ownCopies, requestSetting } from '../../base/protocol/req
 import { slotOf } from '../../base/topology/slots.ts'
 import { isRefusal } from '../auth/permission.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
-import type { AdmittedRequest, Command } from '../commands/base/command.ts'
-import type { Steps } from '../commands/base/keyspace.ts'
+import { type AdmittedRequest, type Command, isPublication } from '../commands/base/command.ts'
+import type { ReplyOrSteps, Steps } from '../commands/base/keyspace.ts'
 import { resolve } from '../commands/base/resolved.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { busyText } from '../lua/scripts.ts'
@@ -95,8 +97,12 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
     const reply = await transact(requests, watched, caller)
     if (reply.kind !== 'array') return reply
     const replies = [...reply.items]
-    for (const [i, request] of requests.entries())
-      if (request.kind === 'serve') replies[i] = (await serve(request, caller, true))[0] as Reply
+    for (const [i, request] of requests.entries()) {
+      if (request.kind !== 'serve') continue
+      if (!isPublication(request.command) || replies[i]?.kind !== 'integer')
+        replies[i] = (await serve(request, caller, true))[0] as Reply
+      else if (caller.forwardsWrites) replies[i] = receiversOf(request, caller)
+    }
     for (const [i, { command }] of requests.entries())
       caller.server.statistics.replied(command.name, replies[i] as Reply)
     return arrayReply(replies)
@@ -105,15 +111,21 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
   }
 }
 
+/** The leader has counted its own subscribers, but the reply is about those of the client's member. */
+const receiversOf = ({ command, args }: AdmittedRequest, { server }: Caller): Reply =>
+  integerReply(server.broker.receiverCount(argument(args, 0), command.shardChannels ? 'shardChannels' : 'channels'))
+
 /**
- * Executes the requests unless a watched key has changed. The reply has nil in the place of each `serve` request.
+ * Executes the requests unless a watched key has changed. The reply has an integer for each message that is published, and
+ * a placeholder for each other `serve` request. Without `publishes`, the messages are left to the client's member too.
  * @see Watches.catchUp for `since`
  */
 export async function transact(
   requests: readonly AdmittedRequest[],
   watched: readonly Watched[],
   caller: Caller,
-  since?: number
+  since?: number,
+  publishes = true
 ): Promise<Reply> {
   const commands = [...new Set(requests.map(({ command }) => command))]
   const command: Command = {
@@ -131,8 +143,10 @@ export async function transact(
       if (watched.length > 0) prepared.push(caller.server.store.watches.catchUp(watchesOf(watched), since))
       return prepared.some((each) => each !== undefined) ? Promise.all(prepared) : undefined
     },
-    run: (db) =>
-      runAll(new DatabaseView((db as DatabaseView).execution, caller, db.database, 'transaction'), requests, watched)
+    run: (db) => {
+      const view = new DatabaseView((db as DatabaseView).execution, caller, db.database, 'transaction')
+      return runAll(view, requests, watched, publishes)
+    }
   }
   const transaction = { requests, watched }
   const [reply] = await dispatch(
@@ -142,7 +156,15 @@ export async function transact(
   return reply as Reply
 }
 
-function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched: readonly Watched[]): Steps<Reply> {
+const publish = (db: DatabaseView, { command, args }: AdmittedRequest): ReplyOrSteps =>
+  (isPublication(command) && command.inScript?.(db, args)) || missing
+
+function* runAll(
+  db: DatabaseView,
+  requests: readonly AdmittedRequest[],
+  watched: readonly Watched[],
+  publishes: boolean
+): Steps<Reply> {
   const { ownership } = db
   db.execution.usedSlots?.addKeys(watched.map(({ key }) => key))
   for (const one of watched) {
@@ -174,7 +196,9 @@ function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched
       db.execution.rollback(start)
       return abortedBy(`OOM ${overQuota.message}`)
     }
-    const reply = request.command.run === undefined ? missing : yield* retrying(db, () => execute(db, request))
+    let reply: Reply = missing
+    if (request.command.run !== undefined) reply = yield* retrying(db, () => execute(db, request))
+    else if (publishes) reply = yield* retrying(db, () => publish(db, request))
     db.execution.compact(start.writes)
     replies.push(reply)
     replyBytes += sizeOf([reply])

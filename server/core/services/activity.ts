@@ -3,6 +3,7 @@
 import type { Clock } from '../../../lib/internal/base.ts'
 import { defaultThresholds, type Thresholds } from '../../../lib/internal/collections.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
+import { ClosedConnections } from './closed-connections.ts'
 import { CrossSlots } from './cross-slots.ts'
 import { FieldExpiry } from './field-expiry.ts'
 import { ImportGuard } from './import-guard.ts'
@@ -21,6 +22,7 @@ import type { Statistics } from './statistics/statistics.ts'
 export class Activity {
   readonly monitors: Monitors
   readonly pause: Pause
+  readonly closedConnections: ClosedConnections = new ClosedConnections()
   readonly quota: Quota
   readonly importGuard: ImportGuard
   readonly usage: KeyUsage

@@ -3,7 +3,8 @@
 //
 // 1. The table is bounded. When it is full, a connection that holds over a tenth of it loses its least recently used
 //    cursor for each new one. For other connections, the user with the largest share loses one.
-// 2. A new cursor removes the one two steps before it, so that a scan holds at most two.
+// 2. A *step* is one SCAN, or all consecutive ones of a script. It removes the cursors before the one that it began with, so
+//    a scan holds at most three. It does so only when its request cannot be repeated. A rollback removes its own cursors.
 // 3. Cursors start at a random number, so a cursor from an earlier process is unknown instead of matching another scan.
 // 4. Cursors stay below 2^53, because some clients store them as doubles.
 // 5. A cursor is unknown once the slots of the shard have changed, because its scan would miss keys.
@@ -14,12 +15,28 @@ export interface CursorOwner {
   readonly user: string
 }
 
+/** The attempt in which a SCAN runs. */
+export interface CursorAttempt {
+  /** @see Keyspace.scriptRun */
+  readonly scriptRun: number
+  readonly workspace: { afterWrite(written: () => void, undone: () => void): void }
+}
+
+const finalAttempt: CursorAttempt = { scriptRun: 0, workspace: { afterWrite: (written) => written() } }
+
+interface Step {
+  readonly scriptRun: number
+  /** The cursor that it began with. */
+  readonly from: string | undefined
+  /** The last two cursors that it has made. */
+  readonly made: string[]
+}
+
 interface Position extends CursorOwner {
   readonly cursor: string
   /** The key at which the scan continues, as latin1 text, which keeps no shared buffer in memory. */
   readonly next: string
-  /** The cursor of the previous step. */
-  readonly before: string | undefined
+  readonly step: Step
   /** @see Ownership.stamp */
   readonly stamp: string | undefined
 }
@@ -63,15 +80,37 @@ export class CursorTable {
   }
 
   /** Creates a cursor for a scan that continues at `next`. `before` is the cursor of the current request. */
-  add({ id, user }: CursorOwner, next: Buffer, before: string | undefined, stamp?: string): string {
-    const grandparent = this.#at(this.#at(before)?.before)
-    if (grandparent !== undefined) this.#remove(grandparent)
+  add(
+    { id, user }: CursorOwner,
+    next: Buffer,
+    before: string | undefined,
+    stamp?: string,
+    attempt = finalAttempt
+  ): string {
     const cursor = String(++this.#last)
-    this.#insert({ id, user, cursor, next: next.toString('latin1'), before, stamp })
+    const step = this.#stepFrom(before, attempt)
+    if (step.made.push(cursor) > 2) this.#forget([step.made.shift()])
+    this.#insert({ id, user, cursor, next: next.toString('latin1'), step, stamp })
     this.#wasFull ||= this.#weight > this.#weightMax
     while (this.#weight > this.#weightMax)
       this.#remove(this.#shareToShrink(id).positions.values().next().value as Position)
     return cursor
+  }
+
+  #stepFrom(from: string | undefined, { scriptRun, workspace }: CursorAttempt): Step {
+    const last = this.#at(from)?.step
+    if (scriptRun !== 0 && last?.scriptRun === scriptRun && last.made.at(-1) === from) return last
+    const step: Step = { scriptRun, from, made: [] }
+    const outdated = last === undefined ? [] : [last.from, ...last.made.slice(0, last.made.indexOf(from as string))]
+    workspace.afterWrite(
+      () => this.#forget(outdated),
+      () => this.#forget(step.made)
+    )
+    return step
+  }
+
+  #forget(cursors: readonly (string | undefined)[]): void {
+    for (const position of cursors.map((cursor) => this.#at(cursor))) if (position !== undefined) this.#remove(position)
   }
 
   #at(cursor: string | undefined): Position | undefined {

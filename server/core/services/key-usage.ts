@@ -15,6 +15,17 @@ const longArgumentsMin = 1_000
 const editedMax = 1_000
 const editedKeyBytesMax = 1_024
 
+const deferredMax = 100_000
+
+/** The uses of a script or transaction, by `nameOf`, that count only when it cannot be repeated any more. */
+interface Deferred {
+  readonly scriptRun: number
+  readonly uses: Map<string, readonly [key: Uint8Array, database: number]>
+}
+
+const nameOf = (key: Uint8Array, { database }: ObservedKeyspace): string =>
+  `${database} ${Buffer.from(key).toString('latin1')}`
+
 export class KeyUsage implements Observer {
   readonly #nowMs: () => number
   readonly #quota: Quota
@@ -29,6 +40,9 @@ export class KeyUsage implements Observer {
   readonly #edited = new Map<string, string>()
   /** When they were executed last. */
   readonly #longRequests = new WeakMap<Arguments, number>()
+
+  /** Only a run that has asked for an idle time defers its uses. Its repetition would otherwise find them. */
+  #deferred: WeakMap<ObservedKeyspace, Deferred> | undefined
 
   constructor(nowMs: () => number, quota: Quota, library?: Store['library']) {
     this.#library = library
@@ -68,7 +82,26 @@ export class KeyUsage implements Observer {
   }
 
   #access(key: Uint8Array, db: ObservedKeyspace): void {
-    this.#evictorsOf(db.database)?.touch(hashOf(key))
+    const deferred = this.#deferred?.get(db)
+    if (deferred?.scriptRun === db.scriptRun && deferred.uses.size < deferredMax)
+      deferred.uses.set(nameOf(key, db), [key, db.database])
+    else this.#touch(key, db.database, db)
+  }
+
+  #deferredOf(db: ObservedKeyspace): Deferred {
+    this.#deferred ??= new WeakMap()
+    const known = this.#deferred.get(db)
+    if (known?.scriptRun === db.scriptRun) return known
+    const deferred: Deferred = { scriptRun: db.scriptRun, uses: new Map() }
+    this.#deferred.set(db, deferred)
+    db.afterWrite(() => {
+      for (const [key, database] of deferred.uses.values()) this.#touch(key, database, db)
+    })
+    return deferred
+  }
+
+  #touch(key: Uint8Array, database: number, db: ObservedKeyspace): void {
+    this.#evictorsOf(database)?.touch(hashOf(key))
     if (this.#quota.eviction === undefined) this.#accessed[db.tableHashOf(key) >>> cellShift] = this.#now
   }
 
@@ -104,10 +137,11 @@ export class KeyUsage implements Observer {
     } else if (idleSeconds !== undefined) eviction?.evictor.usage.setIdle(hashOf(key), 1_000 * idleSeconds)
   }
 
-  /** Undefined if the policy is by frequency. */
-  idleSeconds(key: Uint8Array, { sequence }: Entry): number | undefined {
+  /** Undefined if the policy is by frequency. `within` is the script or transaction that asks. */
+  idleSeconds(key: Uint8Array, { sequence }: Entry, within?: ObservedKeyspace): number | undefined {
     const { eviction } = this.#quota
     if (eviction?.countsFrequency) return undefined
+    if (within !== undefined && this.#deferredOf(within).uses.has(nameOf(key, within))) return 0
     if (eviction !== undefined) return Math.floor(eviction.evictor.usage.idleMs(hashOf(key), sequence) / 1_000)
     this.#isAsked = true
     return this.#now - Math.max(this.#allAccessed, this.#accessed[cellOf(key, 0, key.length)] as number)

@@ -32,6 +32,8 @@ export interface ObservedClient {
 export interface ObservedKeyspace {
   readonly database: number
   readonly isInScript: boolean
+  /** @see Keyspace.scriptRun */
+  readonly scriptRun: number
   /** The request has ended before, and runs again because another one was rolled back. */
   readonly isRepeated: boolean
   readonly caller: Pick<ObservedClient, 'isNoTouch'>

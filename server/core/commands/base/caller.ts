@@ -47,6 +47,8 @@ export interface Link {
   readonly unsentBytes: number
   /** The connection is closed, so replies are discarded. */
   readonly isGone: boolean
+  /** Whether the requests that have arrived will run. They do so even if the client has closed the connection. */
+  readonly goesOn?: boolean
   /** No further request will be served after those that have arrived. */
   readonly isDraining: boolean
   /** The server sends nothing more, although the client may not have closed its side yet. */
@@ -219,13 +221,18 @@ export class Caller implements Subscriber, ObservedClient {
     void this.keptSnapshot?.close()
   }
 
+  /** Ends its wait in a blocking command, or for the end of a pause. */
+  stopWaiting(): void {
+    this.server.activity.pause.release(this)
+    this.server.waits.of(this)?.end('release')
+  }
+
   /** Ends its subscriptions, its tracking, its watches and all else that the server keeps for it. */
   leave(): void {
-    const { broker, activity, waits } = this.server
+    const { broker, activity } = this.server
     broker.leave(this)
     activity.monitors.clients.delete(this)
-    activity.pause.release(this)
-    waits.of(this)?.end('release')
+    this.stopWaiting()
     this.tracking?.stop()
     this.watched.clear()
     void this.keptSnapshot?.close()

@@ -123,6 +123,10 @@ export interface AdmittedRequest extends CommandRequest {
 export const isHeavy = ({ command, args }: AdmittedRequest): boolean =>
   command.isHeavy?.(args) ?? command.flags.includes('heavy')
 
+/** PUBLISH and SPUBLISH. */
+export const isPublication = ({ flags }: CommandDescription): boolean =>
+  flags.includes('pubsub') && flags.includes('may_write')
+
 /** The members of a command that scripts may call, because it changes nothing. */
 export const alsoInScripts = (
   serve: (caller: Caller, args: Arguments) => Reply

@@ -112,6 +112,14 @@ export interface Keyspace {
   swap(database: number): void
   /** Delays an effect until the command has succeeded and its writes are stored. */
   afterWrite(call: () => void, bytes?: number): void
+  /** `afterWrite` for a message, which must not follow that of a later commit even if the request writes nothing. */
+  inCommitOrder(call: () => void, bytes: number): void
+  /** @see KeyUsage.idleSeconds */
+  idleSeconds(key: Key, entry: Entry): number | undefined
+  /** Reports the memory that the command keeps until its client has taken the whole reply. */
+  holdsResult(bytes: number): void
+  /** Differs for each run of a script, also for a repeated one; 0 outside of scripts. */
+  readonly scriptRun: number
   /**
    * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in chunks
    * while the command runs. Commands that write are never sent so, and need no `count` for a plain array.

@@ -203,7 +203,7 @@ export function* bestOf(
   direction: Direction,
   count: number,
   bytesMax: number
-): Steps<Matches> {
+): Steps<Matches & { readonly bytes: number }> {
   const compare = (a: Match, b: Match): number => direction * (a.distance - b.distance) || a.order - b.order
   let held = new HeldMatches(store)
   let last: Match | undefined
@@ -222,5 +222,5 @@ export function* bestOf(
       finder.cutoff = last?.distance
     }
   }
-  return yield* held.best(direction, count)
+  return { ...(yield* held.best(direction, count)), bytes: held.bytes }
 }

@@ -19,7 +19,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { unknownOption } from '../base/refused-options.ts'
 import { Area, type Extent } from './area.ts'
-import { bestOf, type Direction, Finder, type Match, type Matches } from './finder.ts'
+import { bestOf, type Direction, Finder, type Match } from './finder.ts'
 import { type Point, pointOf } from './grid.ts'
 import { distanceOf, nearest } from './sphere.ts'
 import { boxAt, circleAt, distanceReply, pointAt, pointReply, unitUsage } from './values.ts'
@@ -148,7 +148,7 @@ function unsorted({ set, area, query }: Search): Reader<Match> {
   return () => finder.read()
 }
 
-function inOrder({ db, set, area, query }: Search, direction: Direction): Steps<Matches> {
+function inOrder({ db, set, area, query }: Search, direction: Direction): ReturnType<typeof bestOf> {
   const { count, takesAny } = query
   const all = Number.POSITIVE_INFINITY
   if (takesAny || count >= set.size)
@@ -171,7 +171,8 @@ function* reply(search: Search): Steps<Reply> {
   const { db, query } = search
   if (query.direction === undefined)
     return yield* replyWithAll(db, formOf(search), (visit) => drain(unsorted(search), visit))
-  const { count, reader } = yield* inOrder(search, query.direction)
+  const { count, reader, bytes } = yield* inOrder(search, query.direction)
+  db.holdsResult(bytes)
   return yield* replyWith(db, formOf(search), count, reader)
 }
 

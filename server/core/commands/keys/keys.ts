@@ -146,7 +146,7 @@ export const objectCommand = container({ name: 'OBJECT', group: 'generic', summa
   ),
   object('REFCOUNT', 'Always 1.', () => integerReply(1)),
   object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (entry, key, db) =>
-    tracked(db.caller.server.activity.usage.idleSeconds(key, entry), 'selected, idle time')
+    tracked(db.idleSeconds(key, entry), 'selected, idle time')
   ),
   object('FREQ', 'The logarithmic counter of accesses, with an LFU policy.', (entry, key, db) =>
     tracked(db.caller.server.activity.usage.frequency(key, entry), 'not selected, access frequency')

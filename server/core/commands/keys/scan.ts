@@ -48,13 +48,15 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
   const range = { ...(from === undefined ? {} : { gte: from }), ...(lt === undefined ? {} : { lt }) }
   // One more key than requested is read, to learn whether the scan is complete.
   const keys = yield* someKeys(db, { ...range, limit: count + 1 })
-  const on =
-    keys.length <= count
-      ? '0'
-      : cursors.add(caller, keyAfter(keys[count - 1] as Buffer), next && cursor, ownership?.stamp)
+  // The cursor is made last, when no read of the disk can repeat the command.
+  const replyOf = (found: Reply[]): Reply => {
+    const last = keys.length > count ? keys[count - 1] : undefined
+    const on = last === undefined ? '0' : cursors.add(caller, keyAfter(last), next && cursor, ownership?.stamp, db)
+    return arrayReply([textValue(on), arrayReply(found)])
+  }
   const examined = keys.slice(0, count)
   const matching = glob === undefined ? examined : yield* glob.filter(examined, (key) => key, db.collections)
-  if (type === undefined && !hasTypes) return arrayReply([textValue(on), arrayReply(matching.map(valueReply))])
+  if (type === undefined && !hasTypes) return replyOf(matching.map(valueReply))
   const found: Reply[] = []
   const add = (key: Buffer, name: string): void => {
     found.push(valueReply(key))
@@ -71,7 +73,7 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
       const name = typeNameOf(db, key, db.get(key, false))
       if (name === (type ?? name)) add(key, name)
     })
-  return arrayReply([textValue(on), arrayReply(found)])
+  return replyOf(found)
 }
 
 function* someKeys(db: Keyspace, walk: Walk): Steps<Buffer[]> {

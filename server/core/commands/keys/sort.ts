@@ -151,6 +151,7 @@ function* sorted(db: Keyspace, reader: Reader<Buffer | Scored>, options: Options
     return bytes > sortedBytesMax(db) ? refuse(tooLarge) : given
   }
   yield* drain(reader, (given) => elements.push(counted(memberOf(given)), 0))
+  db.holdsResult(bytes)
   if (keepsOrder) return (rank) => elements.memberAt(rank)
   const compared = isAlpha && by !== undefined ? new ScoreArray(db.collections) : elements
   if (!isAlpha || by !== undefined) {

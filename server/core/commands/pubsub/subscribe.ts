@@ -132,7 +132,7 @@ const publication = (name: string, kind: ChannelKind): Command => ({
   inScript: (db, args) => {
     if (channelRefusal(name, args, db.caller) !== undefined) return notLocal
     const [{ server }, channel, message] = [db.caller, argument(args, 0), argument(args, 1)]
-    db.afterWrite(() => server.publish(channel, message, kind), channel.length + message.length)
+    db.inCommitOrder(() => server.publish(channel, message, kind), channel.length + message.length)
     return integerReply(server.broker.receiverCount(channel, kind, db.collections))
   }
 })

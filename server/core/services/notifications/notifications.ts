@@ -164,11 +164,13 @@ export class Notifications implements Observer {
       this.#publish(event)
       // Each member answers reads, and reports their misses to its own subscribers.
       if (name !== 'keymiss' && this.#members.size > 0 && this.#unsent.push(event) === 1)
-        queueMicrotask(() => this.#send())
+        queueMicrotask(() => this.sendEvents())
     })
   }
 
-  #send(): void {
+  /** Sends the events so far to the other members. It has to precede a published message, which would overtake them. */
+  sendEvents(): void {
+    if (this.#unsent.length === 0) return
     const events = this.#unsent.splice(0)
     for (const [id, { flags }] of this.#members) {
       const wanted = events.filter((event) => flags.includes(classOf(event.name)))

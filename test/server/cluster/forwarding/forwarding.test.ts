@@ -5,7 +5,7 @@ import type { Users } from '../../../../server/core/auth/users.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { expectReply } from '../../support/ask.ts'
 import { randomOf } from '../../support/random.ts'
-import { respOf } from '../../support/raw-client.ts'
+import { type RawClient, respOf } from '../../support/raw-client.ts'
 import type { FakeClock } from '../../support/served.ts'
 import { turns } from '../../support/turns.ts'
 import { useCheapHashes, usersWith } from '../../support/users.ts'
@@ -375,4 +375,23 @@ test('a forwarded transaction returns the replies of range reads', async () => {
   const ask = await group.connect(follower)
   for (const line of ['MULTI', 'MSET a 1 b 2', 'KEYS *', 'KEYS c*', 'RANGE a b', 'DBSIZE']) await ask(line)
   expect(await ask('EXEC')).toBe('*5 +OK *2 $1 a $1 b *0 *2 $1 a $1 1 :2')
+})
+
+test('the messages of forwarded transactions go out once, in the order of the commits', async () => {
+  const { leader, follower, other, connect } = await start()
+  const [subscriber, ...writers] = await Promise.all([follower, other, leader, follower].map((id) => connect(id)))
+  const message = (text: string) => `*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n${text}\r\n`
+  await expectReply(subscriber as RawClient, 'SUBSCRIBE c', '*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n')
+  const replies = await Promise.all(
+    writers.map(async (writer, i) => {
+      writer.send(Buffer.concat([respOf('MULTI'), respOf('INCR', 'n'), respOf('PUBLISH', 'c', `${i}`), respOf('EXEC')]))
+      const [place, receivers] = (await writer.bytes(35)).toString().match(/(?<=:)\d/g) ?? []
+      return { i, place: Number(place), receivers }
+    })
+  )
+  expect(replies.map(({ receivers }) => receivers)).toEqual(['0', '0', '1'])
+  const wanted = replies.sort((a, b) => a.place - b.place).map(({ i }) => message(`${i}`))
+  await expectReply(writers[1] as RawClient, 'PUBLISH c x', ':0\r\n')
+  const all = [...wanted, message('x')].join('')
+  expect((await subscriber?.bytes(all.length))?.toString()).toBe(all)
 })

@@ -145,6 +145,22 @@ test('OBJECT IDLETIME counts the seconds since the last read or write', async ()
   expect([await admin('OBJECT IDLETIME a'), await admin('OBJECT IDLETIME b')]).toEqual([':7', ':2'])
 })
 
+test('a script that begins again finds the idle times as they were before it', async () => {
+  const clock = new FakeClock()
+  const { admin } = await start({ clock })
+  const idle = "redis.call('OBJECT','IDLETIME','a')"
+  await admin('SET a 1')
+  clock.pass(5)
+  // The helper divides its line at spaces.
+  const code =
+    `local before = ${idle} redis.call('GET','a') for i = 1, 20000 do redis.call('PING') end return {before, ${idle}}`.replaceAll(
+      ' ',
+      '\t'
+    )
+  expect(await admin(`EVAL ${code} 0`)).toBe('*2 :5 :0')
+  expect(await admin('OBJECT IDLETIME a')).toBe(':0')
+})
+
 test('INFO counts the keys of each database, and those that expire', async () => {
   const { admin } = await start()
   for (const line of ['SET a 1', 'SELECT 5', 'SET a 1', 'SET b 1 EX 9999']) await admin(line)

@@ -45,6 +45,7 @@ export class Client {
   pushes: { readonly after: number; readonly value: readonly Value[] }[] = []
   receivedBytes = 0
   isClosed = false
+  hasEnded = false
   readonly #socket: MemorySocket
   #input = ''
   #wake = (): void => {}
@@ -78,6 +79,12 @@ export class Client {
   forget(): void {
     this.replies = []
     this.pushes = []
+  }
+
+  /** Ends its side, and goes on reading. */
+  end(): void {
+    this.hasEnded = true
+    this.#socket.end()
   }
 
   close(): void {

@@ -1,5 +1,5 @@
 // ColdKeys: makes a seeded share of a store's keys and pages behave as if they were on disk. A read of one throws a
-// CacheMiss until it is fetched, which takes up to three turns of the event loop.
+// CacheMiss until it is fetched, which takes some turns of the event loop.
 import { setImmediate } from 'node:timers/promises'
 import { textOf } from '../../../../../lib/base/key-text.ts'
 import { CacheMiss, type Source } from '../../../../../lib/base/source.ts'
@@ -17,6 +17,7 @@ export class ColdKeys {
   onMiss = (): void => {}
   #percent = 0
   #salt = 0
+  #turnsMax = 3
   readonly #fetched = new Set<string>()
 
   constructor({ databases, reads }: DatabaseStore) {
@@ -38,7 +39,8 @@ export class ColdKeys {
   }
 
   /** Chooses the cold keys anew. */
-  cool(percent: number, salt = 0): void {
+  cool(percent: number, salt = 0, turnsMax = 3): void {
+    this.#turnsMax = turnsMax
     this.#percent = percent
     this.#salt = salt
     this.#fetched.clear()
@@ -90,7 +92,7 @@ export class ColdKeys {
 
   async #fetch(name: string): Promise<void> {
     this.fetches++
-    for (let turns = 1 + ((this.#hashOf(name) >>> 8) % 3); turns > 0; turns--) await setImmediate()
+    for (let turns = 1 + ((this.#hashOf(name) >>> 8) % this.#turnsMax); turns > 0; turns--) await setImmediate()
     this.#fetched.add(name)
     this.fetches--
   }

@@ -51,12 +51,19 @@ function countedBytes(seed: number): (count: number) => Uint8Array {
   }
 }
 
+export interface Prepared {
+  /** The id of each connection's client session, or ''. */
+  readonly sessionIds: readonly string[]
+  /** A cursor of SCAN that any request may continue. */
+  readonly cursor: string
+}
+
 export class Host {
   readonly store: DatabaseStore
   readonly server: Server
   readonly cold: ColdKeys
   readonly own: OwnWrites
-  readonly clients: readonly Client[]
+  readonly clients: Client[]
   /** For the requests of the test itself. */
   readonly control: Client
   readonly subscriber: Client
@@ -96,8 +103,8 @@ export class Host {
     return new Host(await DatabaseStore.open(path, { clock: clock.dateMs }), clock, plan, commands)
   }
 
-  /** Stores the first data, and prepares the connections. Returns the id of each connection's client session, or ''. */
-  async setUp({ first, connections, features, keyspaceEvents }: Plan): Promise<string[]> {
+  /** Stores the first data, and prepares the connections. */
+  async setUp({ first, connections, features, keyspaceEvents }: Plan): Promise<Prepared> {
     const ask = async (client: Client, words: Words): Promise<string> => {
       const [reply] = await client.ask(words)
       if (isError(reply)) throw new Error(`${shown(words.join(' '))} has failed: ${reply}`)
@@ -115,8 +122,18 @@ export class Host {
     }
     if (keyspaceEvents !== '') await ask(this.subscriber, ['PSUBSCRIBE', '*'])
     if (features.has('monitor')) await ask(this.monitor, ['MONITOR'])
+    const [page] = await this.control.ask(['SCAN', '0', 'COUNT', '1'])
     await this.quiet()
-    return sessionIds
+    return { sessionIds, cursor: String(page?.[1]).slice(1) }
+  }
+
+  /** Replaces the connections that have closed in the round. */
+  async reconnect({ pipelines }: Round, { connections }: Plan): Promise<void> {
+    for (const { connection } of pipelines.filter(({ closes }) => closes)) {
+      const client = this.#connect(connections[connection]?.isRestricted)
+      this.clients.splice(connection, 1, client)[0]?.close()
+      if (connections[connection]?.version === 3) await client.ask(['HELLO', '3'])
+    }
   }
 
   /** Moves the clock, and lets the server report the keys that have expired. Its own writes are held back. */
@@ -137,7 +154,8 @@ export class Host {
     const before = this.#activity
     await setImmediate()
     if (this.#faults.length > 0) throw this.#faults[0]
-    if (this.#all.some(({ isClosed }) => isClosed)) throw new Error('The server has closed a connection.')
+    if (this.#all.some(({ isClosed, hasEnded }) => isClosed && !hasEnded))
+      throw new Error('The server has closed a connection.')
     return this.#activity === before && this.cold.fetches + this.own.running === 0
   }
 

@@ -5,19 +5,11 @@ import { commands } from '../../../../../server/core/commands/table.ts'
 import { type Client, isError, isNil, type Value } from './client.ts'
 import type { Host } from './host.ts'
 import type { Pipeline, Plan, Round } from './plan.ts'
-import type { Attempt } from './trace.ts'
 import { checkSame, Violation } from './violation.ts'
 
-/** A script that only reads a snapshot takes effect at that snapshot, and publishes at its end. */
-const lateMessagesOf = (attempts: readonly Attempt[]): string[] =>
-  attempts
-    .filter(({ isFinal, hasCommitted, batch }) => isFinal && !hasCommitted && batch.snapshotTick !== undefined)
-    .flatMap(({ text }) => [...text.matchAll(/ PUBLISH news (\d+)/g)].map(([, message]) => `$news,$${message}`))
-
-export function compareNotifications(together: Host, alone: Host, attempts: readonly Attempt[]): void {
-  const late = new Set(lateMessagesOf(attempts))
-  // A read publishes at once, and a write only when it is stored. Keys that expire together have no order.
-  const isUnordered = (line: string): boolean => /[:$](keymiss|expired)\b/.test(line) || late.has(line)
+export function compareNotifications(together: Host, alone: Host): void {
+  // A read and a plain PUBLISH publish at once, and a write only when it is stored. Keys that expire together have no order.
+  const isUnordered = (line: string): boolean => /[:$](keymiss|expired|plain)\b/.test(line)
   const linesOf = ({ subscriber }: Host): string[] => subscriber.replies.map((message) => message.slice(3).toString())
   const [found, wanted] = [linesOf(together), linesOf(alone)]
   const ordered = (lines: string[]) => lines.filter((line) => !isUnordered(line))
@@ -31,6 +23,8 @@ export function compareMonitors(together: Host, alone: Host): void {
   const linesOf = ({ monitor }: Host): string[] =>
     monitor.replies
       .map(String)
+      // A discarded attempt uses up numbers of cursors.
+      .map((line) => line.replace(/"SCAN" "\d+"/, 'SCAN'))
       .filter((line) => !/\] "(B[LRZ]\w+|CLIENT)"/.test(line))
       .sort()
   checkSame('the messages are equal', 'the sorted lines of MONITOR', linesOf(together), linesOf(alone))

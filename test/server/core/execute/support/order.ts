@@ -4,6 +4,7 @@
 // Some requests get no place. Those that use no data, such as SELECT or a refused one, can run at any time between their
 // neighbours. A plain GET leaves no trace on the fast path, so the reference looks for a moment between its neighbours
 // at which the key has the value of its reply.
+import { acceptsCount, keysOf } from '../../../../../server/base/protocol/description.ts'
 import { commands } from '../../../../../server/core/commands/table.ts'
 import { isError, isNil, type Value, type Words } from './client.ts'
 import type { Plan, Request } from './plan.ts'
@@ -46,10 +47,41 @@ export function orderOf(answered: readonly Answered[], trace: Trace, plan: Plan)
     const isTracking = plan.connections[pipeline.connection]?.tracking !== undefined
     return new Matching(pipeline, trace, !isTracking).steps()
   })
+  checkCloses(steps as RequestStep[])
   for (const attempt of trace.attempts)
     if (typeof attempt.owner === 'string' && attempt.isFinal)
       steps.push({ kind: 'own', place: trace.placeOf(attempt), name: attempt.owner })
   return steps.sort((one, other) => one.place - other.place)
+}
+
+/** The keys that a request names for writing, or the requests of its transaction. */
+function writtenKeysOf({ pipeline: { requests, replies }, index }: RequestStep): string[] {
+  if (isError(replies[index])) return []
+  const isExec = requests[index]?.words[0] === 'EXEC'
+  const start = isExec ? requests.findLastIndex(({ words }, at) => at < index && words[0] === 'MULTI') : index
+  return requests.slice(start, index + 1).flatMap(({ words }) => {
+    const [name = '', ...rest] = innerOf(words)
+    const [command, args] = [commands.get(name), rest.map((word) => Buffer.from(word))]
+    const writes = command !== undefined && (name === 'EVAL' || command.flags.includes('write'))
+    return writes && acceptsCount(command, args) ? keysOf(command, args).map(String) : []
+  })
+}
+
+/** A write that is sent after the close of a connection follows that connection's writes of its keys. */
+function checkCloses(steps: readonly RequestStep[]): void {
+  const taken = steps.filter(({ kind }) => kind === 'write' || kind === 'other')
+  for (const old of taken.filter(({ pipeline }) => pipeline.closes)) {
+    const keys = writtenKeysOf(old)
+    const early = taken.find(
+      (step) =>
+        step.pipeline.sentTick > old.pipeline.closedTick &&
+        step.place < old.place &&
+        writtenKeysOf(step).some((key) => keys.includes(key))
+    )
+    if (early === undefined) continue
+    const sentence = `${describe(early.pipeline, early.index)} has overtaken ${describe(old.pipeline, old.index)}.`
+    throw new Violation('a closed connection is not overtaken', sentence)
+  }
 }
 
 class Matching {
@@ -90,7 +122,7 @@ class Matching {
   }
 
   #runs([name]: Words): boolean {
-    return name !== 'SELECT' && !(name === 'GET' && this.#ignoresGets)
+    return name !== 'SELECT' && name !== 'PUBLISH' && !(name === 'GET' && this.#ignoresGets)
   }
 
   #matchRequest(index: number, words: Words): void {

@@ -2,6 +2,8 @@
 // to the same few keys. A pipeline is made of *phrases*, such as a run of one command or a transaction.
 import { type Random, randomOf } from '../../../support/random.ts'
 import type { Words } from './client.ts'
+import type { Prepared } from './host.ts'
+import { isBlocking } from './order.ts'
 import {
   chance,
   type Feature,
@@ -29,10 +31,12 @@ export class Pipelines {
   readonly #random: Random
   readonly #requests: Requests
   readonly #sessions: readonly Session[]
+  readonly #cursor: string
   /** The keys of the round. */
   #subjects: Subject[] = []
 
-  constructor(plan: Plan, sessionIds: readonly string[]) {
+  constructor(plan: Plan, { sessionIds, cursor }: Prepared) {
+    this.#cursor = cursor
     this.#plan = plan
     this.#random = randomOf(plan.seed ^ 0x5bd1e995)
     this.#requests = new Requests(this.#random, plan)
@@ -76,7 +80,8 @@ export class Pipelines {
     const names = ['removal', ...evictions.map(({ name }) => name)]
     return {
       pipelines,
-      coldPercent: this.#has('cold keys') ? random.pick([0, 10, 40, 100]) : 0,
+      coldPercent: this.#has('cold keys') || this.#has('slow reads') ? random.pick([0, 10, 40, 100]) : 0,
+      readTurnsMax: this.#has('slow reads') ? 30 : 3,
       evictions,
       releases: new Map(names.map((name) => [name, 1 + random.below(connections.length)]))
     }
@@ -86,10 +91,16 @@ export class Pipelines {
     const random = this.#random
     const phrase = [...first]
     while (phrase.length < lengthMin) phrase.push(...this.#phrase(this.#sessions[connection] as Session))
+    const requests = phrase.map((one) => ('words' in one ? one : { words: one }))
+    // A close ends a wait without a reply, and tracking with the connection.
+    const mayClose =
+      this.#plan.connections[connection]?.tracking === undefined && !requests.some(({ words }) => isBlocking(words))
+    const closes = mayClose && this.#has('closes', 35)
     return {
       connection,
-      requests: phrase.map((one) => ('words' in one ? one : { words: one })),
-      turn: chance(random, 75) ? 0 : random.below(5),
+      requests,
+      closes,
+      turn: chance(random, this.#has('closes') && !closes ? 30 : 75) ? 0 : random.below(5),
       percent: chance(random, 90) ? 100 : random.below(100)
     }
   }
@@ -100,6 +111,8 @@ export class Pipelines {
     if (session.id !== '' && chance(random, 40)) return this.#inSession(session)
     if (subject.type === 'queue' && chance(random, 25)) return [this.#blocking()]
     if (this.#has('transactions', 12)) return this.#transaction()
+    if (this.#has('notifications', 4)) return [this.#requests.exactly('PUBLISH plain U', subject)]
+    if (this.#has('cursors', 10)) return [this.#script(subject, kind, true)]
     if (this.#has('databases', 8)) return [['SELECT', String(random.pick(this.#plan.databases))]]
     if (this.#has('databases', 3)) return [this.#ofWholeDatabase()]
     if (chance(random, 25)) return this.#run(subject, this.#requests.template(subject, kind), 2 + random.below(8))
@@ -161,7 +174,8 @@ export class Pipelines {
       if (mayThrow && this.#has('failures', 6)) return this.#requests.failing(one, own)
       if (this.#has('long requests', 1)) return this.#requests.working(one, own, true)
       if (this.#has('databases', 8)) return this.#requests.exactly('SELECT D', one)
-      if (kind === 'writes' && this.#has('notifications', 8)) return this.#requests.exactly('PUBLISH news U', one)
+      if (this.#has('cursors', 25)) return ['SCAN', this.#cursor]
+      if (kind === 'writes' && this.#has('notifications', 20)) return this.#requests.exactly('PUBLISH news U', one)
       return this.#requests.any(one, own)
     })
     return this.#requests.script(calls, kind, subject)
@@ -175,6 +189,7 @@ export class Pipelines {
       const subject = this.#subject()
       if (this.#has('databases', 4)) return this.#requests.exactly('SELECT D', subject)
       if (this.#has('databases', 3)) return this.#ofWholeDatabase()
+      if (this.#has('notifications', 25)) return this.#requests.exactly('PUBLISH news U', subject)
       return this.#single(subject, this.#kind())
     })
     return [...watch, ['MULTI'], ['TEST.MARK', this.#requests.serial()], ...queued, ['EXEC']]

@@ -20,7 +20,10 @@ const allFeatures = [
   'sessions',
   'tracking',
   'notifications',
-  'monitor'
+  'monitor',
+  'closes',
+  'cursors',
+  'slow reads'
 ] as const
 export type Feature = (typeof allFeatures)[number]
 
@@ -61,12 +64,16 @@ export interface Pipeline {
   readonly turn: number
   /** This percentage of its bytes is sent in that turn, and the rest in the next. */
   readonly percent: number
+  /** The client then ends its side, and connects again for the next round. */
+  readonly closes: boolean
 }
 
 export interface Round {
   /** At most one for each connection. */
   readonly pipelines: readonly Pipeline[]
   readonly coldPercent: number
+  /** A read of the disk takes up to so many turns. */
+  readonly readTurnsMax: number
   readonly evictions: readonly { readonly name: string; readonly database: number; readonly keys: Words }[]
   /** By the name of a write of the server itself: it enters the store's queue after so many other decisions. */
   readonly releases: ReadonlyMap<string, number>
@@ -121,6 +128,7 @@ function firstRequestsOf(random: Random, { features, types, databases }: Omit<Pl
       }
     }
   }
+  if (features.has('cursors')) first.push(['MSET', 'a:0', '0', 'a:1', '1'])
   return first
 }
 

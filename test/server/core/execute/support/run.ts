@@ -95,9 +95,14 @@ class Comparison {
     this.#hosts.push(await Host.open(join(directory, 'alone'), plan, commandsOfTest(true)))
     const [together, alone] = this.#hosts as [Host, Host]
     trace.observe(together)
-    const sessionIds = await together.setUp(plan)
-    checkSame('the replies are equal', 'the ids of the sessions', sessionIds, await alone.setUp(plan))
-    const pipelines = new Pipelines(plan, sessionIds)
+    const prepared = await together.setUp(plan)
+    checkSame(
+      'the replies are equal',
+      'the sessions and the cursor',
+      [JSON.stringify(prepared)],
+      [JSON.stringify(await alone.setUp(plan))]
+    )
+    const pipelines = new Pipelines(plan, prepared)
     const invalidations = new Invalidations(plan)
     let hasDiscarded = false
     for (let requests = 0; requests < requestsMin; ) {
@@ -110,11 +115,12 @@ class Comparison {
       const steps = orderOf(answered, trace, plan)
       await replay.run(steps, trace.lateTick)
       hasDiscarded ||= replay.hasDiscarded
-      compareNotifications(together, alone, trace.attempts)
+      compareNotifications(together, alone)
       if (!replay.hasDiscarded) compareMonitors(together, alone)
       invalidations.compare(together, alone, round)
       for (const { replies } of answered) requests += replies.length
       this.#countRound(answered, steps)
+      for (const host of this.#hosts) await host.reconnect(round, plan)
     }
     const counters = [await countersOf(together), await countersOf(alone)] as const
     checkSame('the data is equal', 'the data', await dataOf(together, plan), await dataOf(alone, plan))
@@ -139,6 +145,9 @@ class Comparison {
       this.#count(name, items.filter(holds).length)
     this.#count('requests', all.length)
     count('pipelines of over 64 requests', answered, ({ requests }) => requests.length > 64)
+    count('closed connections', answered, ({ closes }) => closes)
+    count('published messages', all, ([name]) => name === 'PUBLISH')
+    count('scripts that scan', attempts, ({ text }) => text.includes(' 2 SCAN '))
     count('requests that throw', all, ([, reply]) => String(reply).startsWith('-ERR failure'))
     count('refusals of the unique index', all, ([, reply]) => String(reply).startsWith('-DUPLICATE'))
     count('aborted transactions', all, ([name, reply]) => name === 'EXEC' && isNil(reply))

@@ -91,11 +91,20 @@ export const dumpTemplates: Readonly<Record<string, string>> = {
   '+stream': 'XINFO STREAM K FULL COUNT 0'
 }
 
-/** ARGV has a serial number, and then for each call the number of its words and these words. */
+/** ARGV has a serial number, and then for each call the number of its words and these words. SCAN takes up to four steps. */
 const scriptOf = (call: string, end: string): string => `local replies, at = {}, 2
 while at <= #ARGV do
   local count = tonumber(ARGV[at])
-  replies[#replies + 1] = redis.${call}(unpack(ARGV, at + 1, at + count))
+  if ARGV[at + 1] == 'SCAN' then
+    local cursor = ARGV[at + 2]
+    for step = 1, 4 do
+      local page = redis.call('SCAN', cursor, 'COUNT', 1)
+      cursor, replies[#replies + 1] = page[1], page[2]
+      if cursor == '0' then break end
+    end
+  else
+    replies[#replies + 1] = redis.${call}(unpack(ARGV, at + 1, at + count))
+  end
   at = at + count + 1
 end
 ${end}`

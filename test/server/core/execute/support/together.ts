@@ -10,6 +10,8 @@ export interface Answered extends Pipeline {
   readonly id: number
   readonly replies: readonly Value[]
   readonly sentTick: number
+  /** From this tick on, the server knows that the client has closed. */
+  readonly closedTick: number
   /** By the index of a blocking request: when the test has ended its wait. */
   readonly unblockTicks: ReadonlyMap<number, number>
 }
@@ -31,11 +33,19 @@ export async function runTogether(host: Host, trace: Trace, round: Round, salt: 
     for (const [name, count] of round.releases) if (count === decisions) release(name)
   }
   trace.beginRound()
-  cold.cool(round.coldPercent, salt)
+  cold.cool(round.coldPercent, salt, round.readTurnsMax)
   const all = round.pipelines.map((pipeline) => {
     const client = host.clients[pipeline.connection] as Client
     const { caller, replies } = client
-    return { ...pipeline, client, id: caller.id, replies, sentTick: 0, unblockTicks: new Map<number, number>() }
+    return {
+      ...pipeline,
+      client,
+      id: caller.id,
+      replies,
+      sentTick: 0,
+      closedTick: Infinity,
+      unblockTicks: new Map<number, number>()
+    }
   })
   for (let turn = 0; all.some((one) => turn <= one.turn + 1); turn++) {
     for (const one of all) {
@@ -43,6 +53,8 @@ export async function runTogether(host: Host, trace: Trace, round: Round, salt: 
       sendPart(one.client, one, turn)
     }
     await host.turn()
+    for (const one of all)
+      if (one.closedTick === Infinity && one.client.caller.link.isDraining) one.closedTick = trace.tick()
   }
   for (let quietTurns = 0; ; ) {
     quietTurns = (await host.turn()) ? quietTurns + 1 : 0
@@ -64,9 +76,10 @@ export async function runTogether(host: Host, trace: Trace, round: Round, salt: 
   return all
 }
 
-function sendPart(client: Client, { requests, turn: firstTurn, percent }: Pipeline, turn: number): void {
+function sendPart(client: Client, { requests, turn: firstTurn, percent, closes }: Pipeline, turn: number): void {
   if (turn !== firstTurn && (turn !== firstTurn + 1 || percent === 100)) return
   const text = requests.map(({ words }) => encode(words)).join('')
   const cut = Math.ceil((text.length * percent) / 100)
   client.send(turn === firstTurn ? text.slice(0, cut) : text.slice(cut))
+  if (closes && (percent === 100 || turn !== firstTurn)) client.end()
 }

@@ -1,6 +1,7 @@
 // The guarantees that a run checks, and the error for a violation.
 export type Promised =
   | 'a request takes effect once, in the order of its connection'
+  | 'a closed connection is not overtaken'
   | 'the replies are equal'
   | 'waiters are served first, in their order'
   | 'the messages are equal'

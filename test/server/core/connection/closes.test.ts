@@ -1,0 +1,154 @@
+// What becomes of the requests of a connection that closes, and of the writes that other connections send afterwards.
+import { once } from 'node:events'
+import type { Socket } from 'node:net'
+import { expect, test } from 'vitest'
+import { CacheMiss } from '../../../../lib/base/source.ts'
+import type { Command } from '../../../../server/core/commands/base/command.ts'
+import { commands } from '../../../../server/core/commands/table.ts'
+import { connectTo } from '../../support/ask.ts'
+import { respOf, socketTo } from '../../support/raw-client.ts'
+import { atEnd, databaseStore, FakeClock, served } from '../../support/served.ts'
+import { turns } from '../../support/turns.ts'
+
+const encoded = (...lines: string[]): Buffer => Buffer.concat(lines.map((line) => respOf(...line.split(' '))))
+
+/** A server with COLD.DEL, which waits for the disk until `read` is called, and an old connection to it. */
+async function start() {
+  const del = commands.get('DEL') as Command
+  const disk = { isAsked: false, isRead: false, read: () => {} }
+  const whenRead = new Promise<void>((resolve) => {
+    disk.read = () => {
+      disk.isRead = true
+      resolve()
+    }
+  })
+  const run: Command['run'] = (db, args) => {
+    disk.isAsked = true
+    if (!disk.isRead) throw new CacheMiss(() => whenRead)
+    return (del.run as NonNullable<Command['run']>)(db, args)
+  }
+  const clock = new FakeClock()
+  const all = new Map(commands).set('COLD.DEL', { ...del, name: 'COLD.DEL', run })
+  const server = await served({ store: await databaseStore(), commands: all, clock })
+  const old = socketTo(server.address, true).on('error', () => {})
+  atEnd(() => void old.destroy())
+  atEnd(disk.read)
+  await expect.poll(() => server.view.clients.size).toBe(1)
+  const [caller] = server.view.clients.values()
+  const ask = await connectTo(server.address)
+  const send = async (text: Buffer | string): Promise<void> => {
+    const { counts } = server.view.statistics
+    const total = counts.bytesReceived + text.length
+    old.write(text)
+    await expect.poll(() => counts.bytesReceived).toBe(total)
+  }
+  const whenClosed = () => expect.poll(() => caller?.link.isDraining).toBe(true)
+  const whenServed = () => expect.poll(() => server.view.clients.has(caller?.id as number)).toBe(false)
+  return { server, clock, disk, old, id: String(caller?.id), ask, send, whenClosed, whenServed }
+}
+
+const endings = ['end', 'destroy', 'resetAndDestroy'] as const satisfies (keyof Socket)[]
+const inputs = {
+  'the waiting write': [encoded('COLD.DEL key', 'INCR ran')],
+  'a write behind it': [encoded('COLD.DEL other', 'GET a', 'SET key old', 'INCR ran')],
+  'later input': [encoded('COLD.DEL other'), encoded('SET key old'), encoded('INCR ran')],
+  'a transaction': [encoded('MULTI', 'COLD.DEL key', 'INCR ran'), encoded('EXEC')],
+  'a script without declared keys': [encoded('COLD.DEL other', "EVAL redis.call('DEL','key') 0", 'INCR ran')],
+  'lines of text': ['COLD.DEL other\nPUT key old\nINCR ran\n']
+}
+
+test.each(endings.flatMap((ending) => Object.entries(inputs).map(([name, texts]) => ({ ending, name, texts }))))(
+  'after $ending, $name runs before a newer write of its key',
+  async ({ ending, texts }) => {
+    const { server, disk, old, ask, send, whenClosed, whenServed } = await start()
+    for (const text of texts) await send(text)
+    await expect.poll(() => disk.isAsked).toBe(true)
+    old.resume()[ending]()
+    await whenClosed()
+    const { bytesReceived } = server.view.statistics.counts
+    const newer = ask('SET', 'key', 'new')
+    await expect.poll(() => server.view.statistics.counts.bytesReceived).toBeGreaterThan(bytesReceived)
+    await turns(20)
+    disk.read()
+    await newer
+    await whenServed()
+    expect(await ask('MGET', 'key', 'ran')).toBe('*2\r\n$3\r\nnew\r\n$1\r\n1\r\n')
+  }
+)
+
+test('reads and writes of other keys do not wait, and a client that has ended its input gets its replies', async () => {
+  const { disk, old, ask, send, whenClosed } = await start()
+  await send(encoded('MULTI', 'COLD.DEL key', 'EXEC', 'INCR key'))
+  old.end()
+  await whenClosed()
+  expect([await ask('SET', 'other', '1'), await ask('EXISTS', 'key')]).toEqual(['+OK\r\n', ':0\r\n'])
+  disk.read()
+  expect((await old.toArray()).join('')).toBe('+OK\r\n+QUEUED\r\n*1\r\n:0\r\n:1\r\n')
+})
+
+test('a transaction of a closed connection still depends on its watched keys', async () => {
+  const { disk, old, ask, send, whenClosed, whenServed } = await start()
+  await send(encoded('WATCH watched', 'COLD.DEL other', 'MULTI', 'SET key old', 'EXEC'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  await ask('SET', 'watched', '1')
+  old.resetAndDestroy()
+  await whenClosed()
+  disk.read()
+  await whenServed()
+  expect(await ask('EXISTS', 'key')).toBe(':0\r\n')
+})
+
+test('CLIENT KILL drops the requests that have not run', async () => {
+  const { disk, id, ask, send, whenServed } = await start()
+  await ask('SET', 'key', '1')
+  await send(encoded('COLD.DEL key', 'GET a', 'INCR key'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  await ask('CLIENT', 'KILL', 'ID', id)
+  disk.read()
+  await whenServed()
+  expect(await ask('GET', 'key')).toBe('$1\r\n1\r\n')
+})
+
+test('a request that keeps others waiting for five seconds is the last of its closed connection', async () => {
+  const { clock, disk, old, ask, send, whenClosed, whenServed } = await start()
+  await send(encoded('COLD.DEL other', 'GET a', 'SET key old'))
+  old.resume().end()
+  await whenClosed()
+  let reply: string | undefined
+  void ask('SET', 'key', 'new').then((late) => (reply = late))
+  while (reply === undefined) {
+    clock.pass(1)
+    await turns(5)
+  }
+  disk.read()
+  await whenServed()
+  expect(await ask('GET', 'key')).toBe('$3\r\nnew\r\n')
+})
+
+async function fillReport(ask: Awaited<ReturnType<typeof connectTo>>): Promise<void> {
+  for (let i = 0; i < 24; i++) await ask('RPUSH', 'report', ...Array.from({ length: 100 }, () => '.'.repeat(10_000)))
+}
+
+test('no write waits for a closed connection that does not read, and a reset then drops what was overtaken', async () => {
+  const { old, ask, send, whenClosed, whenServed } = await start()
+  await fillReport(ask)
+  await send(encoded('LRANGE report 0 -1', 'SET key old'))
+  old.end()
+  await whenClosed()
+  await once(old, 'readable')
+  await ask('SET', 'key', 'new')
+  old.destroy()
+  await whenServed()
+  expect(await ask('GET', 'key')).toBe('$3\r\nnew\r\n')
+})
+
+test('an unread sorted reply delays no other sort, and its elements count as unsent replies', async () => {
+  const { server, id, old, ask, send } = await start()
+  await fillReport(ask)
+  await ask('RPUSH', 'numbers', ...Array.from({ length: 10_000 }, (_, i) => String(i)))
+  await send(encoded('SORT_RO report ALPHA'))
+  await once(old, 'readable')
+  expect(await ask('SORT', 'numbers', 'DESC', 'LIMIT', '0', '1')).toBe('*1\r\n$4\r\n9999\r\n')
+  const link = server.view.clients.get(Number(id))?.link as unknown as { outputBytes: number }
+  await expect.poll(() => link.outputBytes).toBeGreaterThan(24_000_000)
+})
