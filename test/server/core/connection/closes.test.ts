@@ -12,7 +12,7 @@ import { turns } from '../../support/turns.ts'
 
 const encoded = (...lines: string[]): Buffer => Buffer.concat(lines.map((line) => respOf(...line.split(' '))))
 
-/** A server with COLD.DEL, which waits for the disk until `read` is called, and an old connection to it. */
+/** A server whose UNLINK waits for the disk until `read` is called, and an old connection to it. */
 async function start() {
   const del = commands.get('DEL') as Command
   const disk = { isAsked: false, isRead: false, read: () => {} }
@@ -28,7 +28,7 @@ async function start() {
     return (del.run as NonNullable<Command['run']>)(db, args)
   }
   const clock = new FakeClock()
-  const all = new Map(commands).set('COLD.DEL', { ...del, name: 'COLD.DEL', run })
+  const all = new Map(commands).set('UNLINK', { ...del, name: 'UNLINK', run })
   const server = await served({ store: await databaseStore(), commands: all, clock })
   const old = socketTo(server.address, true).on('error', () => {})
   atEnd(() => void old.destroy())
@@ -49,12 +49,12 @@ async function start() {
 
 const endings = ['end', 'destroy', 'resetAndDestroy'] as const satisfies (keyof Socket)[]
 const inputs = {
-  'the waiting write': [encoded('COLD.DEL key', 'INCR ran')],
-  'a write behind it': [encoded('COLD.DEL other', 'GET a', 'SET key old', 'INCR ran')],
-  'later input': [encoded('COLD.DEL other'), encoded('SET key old'), encoded('INCR ran')],
-  'a transaction': [encoded('MULTI', 'COLD.DEL key', 'INCR ran'), encoded('EXEC')],
-  'a script without declared keys': [encoded('COLD.DEL other', "EVAL redis.call('DEL','key') 0", 'INCR ran')],
-  'lines of text': ['COLD.DEL other\nPUT key old\nINCR ran\n']
+  'the waiting write': [encoded('UNLINK key', 'INCR ran')],
+  'a write behind it': [encoded('UNLINK other', 'GET a', 'SET key old', 'INCR ran')],
+  'later input': [encoded('UNLINK other'), encoded('SET key old'), encoded('INCR ran')],
+  'a transaction': [encoded('MULTI', 'UNLINK key', 'INCR ran'), encoded('EXEC')],
+  'a script without declared keys': [encoded('UNLINK other', "EVAL redis.call('DEL','key') 0", 'INCR ran')],
+  'lines of text': ['UNLINK other\nPUT key old\nINCR ran\n']
 }
 
 test.each(endings.flatMap((ending) => Object.entries(inputs).map(([name, texts]) => ({ ending, name, texts }))))(
@@ -72,46 +72,46 @@ test.each(endings.flatMap((ending) => Object.entries(inputs).map(([name, texts])
     disk.read()
     await newer
     await whenServed()
-    expect(await ask('MGET', 'key', 'ran')).toBe('*2\r\n$3\r\nnew\r\n$1\r\n1\r\n')
+    expect(await ask('MGET', 'key', 'ran')).toBe('*2 $3 new $1 1')
   }
 )
 
 test('reads and writes of other keys do not wait, and a client that has ended its input gets its replies', async () => {
   const { disk, old, ask, send, whenClosed } = await start()
-  await send(encoded('MULTI', 'COLD.DEL key', 'EXEC', 'INCR key'))
+  await send(encoded('MULTI', 'UNLINK key', 'EXEC', 'INCR key'))
   old.end()
   await whenClosed()
-  expect([await ask('SET', 'other', '1'), await ask('EXISTS', 'key')]).toEqual(['+OK\r\n', ':0\r\n'])
+  expect([await ask('SET', 'other', '1'), await ask('EXISTS', 'key')]).toEqual(['+OK', ':0'])
   disk.read()
   expect((await old.toArray()).join('')).toBe('+OK\r\n+QUEUED\r\n*1\r\n:0\r\n:1\r\n')
 })
 
 test('a transaction of a closed connection still depends on its watched keys', async () => {
   const { disk, old, ask, send, whenClosed, whenServed } = await start()
-  await send(encoded('WATCH watched', 'COLD.DEL other', 'MULTI', 'SET key old', 'EXEC'))
+  await send(encoded('WATCH watched', 'UNLINK other', 'MULTI', 'SET key old', 'EXEC'))
   await expect.poll(() => disk.isAsked).toBe(true)
   await ask('SET', 'watched', '1')
   old.resetAndDestroy()
   await whenClosed()
   disk.read()
   await whenServed()
-  expect(await ask('EXISTS', 'key')).toBe(':0\r\n')
+  expect(await ask('EXISTS', 'key')).toBe(':0')
 })
 
 test('CLIENT KILL drops the requests that have not run', async () => {
   const { disk, id, ask, send, whenServed } = await start()
   await ask('SET', 'key', '1')
-  await send(encoded('COLD.DEL key', 'GET a', 'INCR key'))
+  await send(encoded('UNLINK key', 'GET a', 'INCR key'))
   await expect.poll(() => disk.isAsked).toBe(true)
   await ask('CLIENT', 'KILL', 'ID', id)
   disk.read()
   await whenServed()
-  expect(await ask('GET', 'key')).toBe('$1\r\n1\r\n')
+  expect(await ask('GET', 'key')).toBe('$1 1')
 })
 
 test('a request that keeps others waiting for five seconds is the last of its closed connection', async () => {
   const { clock, disk, old, ask, send, whenClosed, whenServed } = await start()
-  await send(encoded('COLD.DEL other', 'GET a', 'SET key old'))
+  await send(encoded('UNLINK other', 'GET a', 'SET key old'))
   old.resume().end()
   await whenClosed()
   let reply: string | undefined
@@ -122,7 +122,7 @@ test('a request that keeps others waiting for five seconds is the last of its cl
   }
   disk.read()
   await whenServed()
-  expect(await ask('GET', 'key')).toBe('$3\r\nnew\r\n')
+  expect(await ask('GET', 'key')).toBe('$3 new')
 })
 
 async function fillReport(ask: Awaited<ReturnType<typeof connectTo>>): Promise<void> {
@@ -139,7 +139,7 @@ test('no write waits for a closed connection that does not read, and a reset the
   await ask('SET', 'key', 'new')
   old.destroy()
   await whenServed()
-  expect(await ask('GET', 'key')).toBe('$3\r\nnew\r\n')
+  expect(await ask('GET', 'key')).toBe('$3 new')
 })
 
 test('an unread sorted reply delays no other sort, and its elements count as unsent replies', async () => {
@@ -148,7 +148,7 @@ test('an unread sorted reply delays no other sort, and its elements count as uns
   await ask('RPUSH', 'numbers', ...Array.from({ length: 10_000 }, (_, i) => String(i)))
   await send(encoded('SORT_RO report ALPHA'))
   await once(old, 'readable')
-  expect(await ask('SORT', 'numbers', 'DESC', 'LIMIT', '0', '1')).toBe('*1\r\n$4\r\n9999\r\n')
+  expect(await ask('SORT', 'numbers', 'DESC', 'LIMIT', '0', '1')).toBe('*1 $4 9999')
   const link = server.view.clients.get(Number(id))?.link as unknown as { outputBytes: number }
   await expect.poll(() => link.outputBytes).toBeGreaterThan(24_000_000)
 })

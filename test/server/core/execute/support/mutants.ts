@@ -89,6 +89,27 @@ export const turnMutants: readonly TurnMutant[] = [
     'store/queue.ts',
     'this.#lock = decision.lock',
     'this.#lock = undefined'
+  ),
+  mutant(
+    'lets writes overtake a closed connection',
+    ['a closed connection is not overtaken'],
+    'connection/write-order.ts',
+    'this.#all.last > this.#passed',
+    'false'
+  ),
+  mutant(
+    'publishes the messages of a transaction after its commit',
+    ['the messages are equal'],
+    'execute/transaction.ts',
+    'publishes = true',
+    'publishes = false'
+  ),
+  mutant(
+    'uses up a cursor in a discarded attempt',
+    results,
+    'services/cursors.ts',
+    '() => this.#forget(step.made)',
+    '() => this.#forget([from])'
   )
 ]
 
