@@ -81,7 +81,7 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
   if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
   if (!isHeavy(first)) return run()
   const before = calculating
-  let leave = noop
+  let leave: () => void = noop
   calculating = new Promise<void>((resolve) => {
     leave = resolve
   })
