@@ -80,6 +80,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   #isServing = false
   /** The bytes sent and the requests decoded up to the last tick. */
   #progress = 0
+  /** The number of groups of requests that are answered. */
+  #groups = 0
   #stage: Stage = stages.open
   /** Input has arrived since the last tick. */
   #isActive = false
@@ -227,7 +229,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
-    this.#order.tick()
+    this.#order.tick(this.#groups)
     const exceeded = this.#timeouts.exceeded(
       {
         isAuthenticated: this.caller.isAuthenticated,
@@ -397,9 +399,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       const isHeld = hold?.holds(this.caller) === true
       if (isHeld && isPaused(requests.next, 'WRITE', this.caller))
         return writer.write() ?? this.#waitReading(hold.wait(this.caller))
-      const earlier = this.#order.mayWait ? this.#order.waitFor(requests.next) : undefined
+      const { mayWait } = this.#order
+      const earlier = mayWait ? this.#order.waitFor(requests.next) : undefined
       if (earlier !== undefined) return writer.write() ?? earlier
-      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined || this.#order.mayWait)
+      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined || mayWait)
       if (next === undefined) return 'replies'
       this.#take(next)
     }
@@ -416,7 +419,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   #take(replies: Reply[]): void {
     if (this.#stage === stages.ended) return
-    this.#order.answered()
+    this.#groups++
     if (this.language === 'resp' && cutAtUnsent(replies, this.#stage)) this.close()
     if (this.caller.repliesToDrop === 0) this.#writer.add(replies, this.#answering.bytes, this.#answering.isRead)
     else {

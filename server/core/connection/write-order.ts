@@ -38,6 +38,7 @@ export class WriteOrder {
   #awaited: number | undefined
   #writes: Writes | undefined
   #delayTicks = 0
+  #groups = 0
 
   constructor(connection: Ordered) {
     this.#connection = connection
@@ -73,10 +74,6 @@ export class WriteOrder {
     this.#closed?.changed()
   }
 
-  answered(): void {
-    this.#delayTicks = 0
-  }
-
   /** The connection has closed while it is served. `isStalled`: it waits for its client to take replies. */
   close(isStalled: boolean): void {
     this.#closed ??= this.#all.add(() => this.#writesLeft())
@@ -88,7 +85,10 @@ export class WriteOrder {
     if (this.#closed?.isStalled === false) this.close(true)
   }
 
-  tick(): void {
+  /** `groups` counts the groups of requests that are answered. */
+  tick(groups: number): void {
+    if (groups !== this.#groups) this.#delayTicks = 0
+    this.#groups = groups
     if (this.#closed?.isAwaited !== true) return
     if (this.#awaited === undefined && ++this.#delayTicks === delayTicksMax) this.#connection.close()
     this.#closed.changed()
