@@ -34,6 +34,14 @@ export function campaign<T>(name: string, sizes: Sizes<T>): T {
   return size
 }
 
+/** `campaign` for a number of consecutive seeds. VARVE_SEEDS sets another number. */
+export function seedCountOf(name: string, sizes: Sizes<number>): number {
+  const given = process.env['VARVE_SEEDS']
+  if (!given) return campaign(name, sizes)
+  if (!/^[1-9]\d*$/.test(given)) throw new Error(`VARVE_SEEDS must be a whole number above 0, not "${given}"`)
+  return campaign(name, { short: Number(given), long: Number(given) })
+}
+
 /** The short form runs the same cases every time, so that its verdict does not depend on chance. */
 const fixedSeed = (name: string): number => createHash('sha256').update(name).digest().readUInt32LE()
 

@@ -4,13 +4,13 @@ import { expect, test, vi } from 'vitest'
 import { ok } from '../../../../server/base/protocol/reply.ts'
 import { accessOf, fullAccess, type Grant, parseGrant } from '../../../../server/core/auth/access.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
-import { campaign, isLong, report, seedOf } from '../../../support/campaign.ts'
+import { isLong, report, seedCountOf, seedOf } from '../../../support/campaign.ts'
 import { atEnd, databaseStore, served } from '../../support/served.ts'
 import { Client, isError, type Words } from './support/client.ts'
 import { commandsOfTest } from './support/commands.ts'
 import { runTurns } from './support/run.ts'
 
-const seeds = campaign('turns', { short: 8, long: 2_000 })
+const seeds = seedCountOf('turns', { short: 8, long: 2_000 })
 const firstSeed = seedOf('turns')
 
 async function clientsOf(count: number, commands = commandsOfTest(false)): Promise<Client[]> {
