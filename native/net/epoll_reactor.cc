@@ -98,8 +98,12 @@ void EpollReactor::Handle(uint32_t number, uint32_t events, Output* output) {
     if (!Read(number, output)) return;
     // The end comes with the last bytes, so that no pop is made for a client that has left.
     const size_t count = output->result.bytes - before;
-    const bool has_ended = (events & EPOLLRDHUP) != 0 && !has_failed;
-    if (has_ended && count > 0 && count < kReadMin && !Read(number, output)) return;
+    // A Unix socket reports a plain close with EPOLLHUP, which the next poll turns into kGone.
+    const bool has_ended = (events & (EPOLLRDHUP | EPOLLERR)) == EPOLLRDHUP;
+    if (has_ended && count > 0 && count < kReadMin) {
+      if (Read(number, output)) connection.Watch(&epoll_, number);
+      return;
+    }
   }
   // While the connection is reading, Read reports the error, after the last received bytes.
   if (has_failed && !connection.is_reading()) {

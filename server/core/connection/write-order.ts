@@ -25,8 +25,10 @@ export interface Ordered {
   close(): void
 }
 
-/** A request of a closed connection may keep others waiting for so many ticks. The requests behind it then do not run. */
+/** A request of a closed connection may keep others waiting for so many ticks. It then runs only if it has begun to write. */
 const delayTicksMax = 5
+/** The same for all its requests together. */
+const totalTicksMax = 30
 
 export class WriteOrder {
   readonly #connection: Ordered
@@ -38,6 +40,8 @@ export class WriteOrder {
   #awaited: number | undefined
   #writes: Writes | undefined
   #delayTicks = 0
+  #totalTicks = 0
+  #isOverdue = false
   #groups = 0
 
   constructor(connection: Ordered) {
@@ -90,7 +94,9 @@ export class WriteOrder {
     if (groups !== this.#groups) this.#delayTicks = 0
     this.#groups = groups
     if (this.#closed?.isAwaited !== true) return
-    if (this.#awaited === undefined && ++this.#delayTicks === delayTicksMax) this.#connection.close()
+    if (this.#awaited === undefined)
+      this.#isOverdue ||= ++this.#delayTicks === delayTicksMax || ++this.#totalTicks === totalTicksMax
+    if (this.#isOverdue) this.#connection.close()
     this.#closed.changed()
   }
 
@@ -102,8 +108,8 @@ export class WriteOrder {
   #writesLeft(): Writes {
     const connection = this.#connection
     const { keys, hasOthers } = writesOf(connection.unanswered(), connection.caller)
-    // A script may run for any time.
-    if (this.#delayTicks >= delayTicksMax) return { keys, hasOthers: false }
+    // A script may run for any time. `checkConnected` keeps it from writing later, but not on another member.
+    if (this.#isOverdue && !connection.caller.forwardsWrites) return { keys, hasOthers: false }
     return { keys, hasOthers: hasOthers || (connection.goesOn && connection.hasUndecoded) }
   }
 }

@@ -64,9 +64,9 @@ export const abandoned: Reply = errorReply(
   'The query was stopped, because its connection is closing. Keep it open until the reply.'
 )
 
-/** Keeps a delayed request from running after the server has closed its connection, as for CLIENT KILL. */
+/** Keeps a delayed request from running after the server has given up its connection, because newer writes may have passed it. */
 export function checkConnected({ link }: Runner['caller']): void {
-  if (link.isGone && link.goesOn !== true) throw new Error('The request did not run, because its connection is closed.')
+  if (!(link.goesOn ?? !link.isGone)) throw new Error('The request did not run, because its connection is closed.')
 }
 
 /** Calls `use` when the first request of the job may run. Scripts and heavy commands have to wait for others of their kind. */
@@ -158,6 +158,7 @@ export class SlicedExecution {
   }
 
   async #write(source: Source, storeWrites: Commit): Promise<Reply[]> {
+    checkConnected(this.#job.caller)
     const { store } = this.#job.caller.server
     const execution = new Execution(this.#job, new Workspace(source), 'locked')
     const isolation = source instanceof Isolation ? source : undefined

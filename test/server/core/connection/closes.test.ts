@@ -1,11 +1,17 @@
 // What becomes of the requests of a connection that closes, and of the writes that other connections send afterwards.
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import { connect } from 'node:tls'
 import { expect, test } from 'vitest'
 import { CacheMiss } from '../../../../lib/base/source.ts'
+import { ok } from '../../../../server/base/protocol/reply.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
+import { scratch } from '../../../support/directory.ts'
+import { needsReactor, needsUnixSockets, skipUnless } from '../../../support/skip.ts'
 import { connectTo } from '../../support/ask.ts'
+import { makeCertificates } from '../../support/certificates.ts'
 import { respOf, socketTo } from '../../support/raw-client.ts'
 import { atEnd, databaseStore, FakeClock, served } from '../../support/served.ts'
 import { turns } from '../../support/turns.ts'
@@ -13,7 +19,7 @@ import { turns } from '../../support/turns.ts'
 const encoded = (...lines: string[]): Buffer => Buffer.concat(lines.map((line) => respOf(...line.split(' '))))
 
 /** A server whose UNLINK waits for the disk until `read` is called, and an old connection to it. */
-async function start() {
+async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
   const del = commands.get('DEL') as Command
   const disk = { isAsked: false, isRead: false, read: () => {} }
   const whenRead = new Promise<void>((resolve) => {
@@ -28,14 +34,49 @@ async function start() {
     return (del.run as NonNullable<Command['run']>)(db, args)
   }
   const clock = new FakeClock()
-  const all = new Map(commands).set('UNLINK', { ...del, name: 'UNLINK', run })
-  const server = await served({ store: await databaseStore(), commands: all, clock })
-  const old = socketTo(server.address, true).on('error', () => {})
+  // Like a long script, it waits in a sliced execution, and writes a key that it does not name.
+  const slow: Command = {
+    ...(commands.get('FLUSHDB') as Command),
+    name: 'SLOW',
+    *run(db) {
+      yield Promise.resolve()
+      disk.isAsked = true
+      yield whenRead
+      db.put(Buffer.from('key'), Buffer.from('old'), undefined, 'set')
+      return ok
+    }
+  }
+  const step: Command = {
+    ...slow,
+    name: 'STEP',
+    *run() {
+      yield Promise.resolve()
+      yield new Promise<void>((resolve) => clock.after(1_000, resolve))
+      return ok
+    }
+  }
+  const all = new Map(commands)
+    .set('UNLINK', { ...del, name: 'UNLINK', run })
+    .set('SLOW', slow)
+    .set('STEP', step)
+  const socket = transport === 'tcp' ? undefined : { path: join(scratch(), 's') }
+  const tls = transport === 'tls' ? makeCertificates(scratch()).first : undefined
+  const server = await served({
+    store: await databaseStore(),
+    commands: all,
+    clock,
+    ...(socket && { socket }),
+    ...(tls && { tls })
+  })
+  const old: Socket = tls
+    ? connect({ host: '127.0.0.1', port: server.address.port, rejectUnauthorized: false })
+    : socketTo(socket ?? server.address, true)
+  old.on('error', () => {})
   atEnd(() => void old.destroy())
   atEnd(disk.read)
   await expect.poll(() => server.view.clients.size).toBe(1)
   const [caller] = server.view.clients.values()
-  const ask = await connectTo(server.address)
+  const ask = await connectTo(socket ?? server.address)
   const send = async (text: Buffer | string): Promise<void> => {
     const { counts } = server.view.statistics
     const total = counts.bytesReceived + text.length
@@ -124,6 +165,72 @@ test('a request that keeps others waiting for five seconds is the last of its cl
   await whenServed()
   expect(await ask('GET', 'key')).toBe('$3 new')
 })
+
+test('a request that has kept others waiting for five seconds does not undo their writes', async () => {
+  const { clock, disk, old, ask, send, whenClosed } = await start()
+  await send(encoded('SLOW'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  old.end()
+  await whenClosed()
+  let reply: string | undefined
+  void ask('SET', 'key', 'new').then((late) => (reply = late))
+  while (reply === undefined) {
+    clock.pass(1)
+    await turns(5)
+  }
+  disk.read()
+  expect((await old.toArray()).join('')).toContain('did not run')
+  expect(await ask('GET', 'key')).toBe('$3 new')
+})
+
+test('many requests of a closed connection keep others waiting for a bounded time', async () => {
+  const { clock, old, ask, send, whenClosed } = await start()
+  await send(encoded(...Array.from({ length: 500 }, () => 'STEP'), 'SET ran 1'))
+  old.resume().end()
+  await whenClosed()
+  let reply: string | undefined
+  void ask('SET', 'key', 'new').then((late) => (reply = late))
+  while (reply === undefined || !old.destroyed) {
+    clock.pass(1)
+    await turns(20)
+  }
+  expect(await ask('EXISTS', 'ran')).toBe(':0')
+})
+
+test.runIf(skipUnless(...needsUnixSockets)).each(['end', 'destroy'] as const)(
+  'after %s with TLS, the remaining writes run before a newer one',
+  async (ending) => {
+    const { disk, old, ask, send, whenClosed, whenServed } = await start('tls')
+    await send(encoded('UNLINK key', 'GET a', 'INCR ran'))
+    await expect.poll(() => disk.isAsked).toBe(true)
+    old.resume()[ending]()
+    await whenClosed()
+    const newer = ask('SET', 'key', 'new')
+    await turns(20)
+    disk.read()
+    await newer
+    await whenServed()
+    expect(await ask('MGET', 'key', 'ran')).toBe('*2 $3 new $1 1')
+  }
+)
+
+// Only the addon's reactor reads the end together with the last bytes.
+test.runIf(skipUnless(...needsReactor))(
+  'the close of a Unix socket counts in the turn of its last request',
+  async () => {
+    const { disk, old, ask, whenServed } = await start('unix')
+    await ask('SET', 'key', 'old')
+    old.write(encoded('UNLINK key'))
+    old.destroy()
+    const newer = ask('SET', 'key', 'new')
+    await expect.poll(() => disk.isAsked).toBe(true)
+    await turns(20)
+    disk.read()
+    await newer
+    await whenServed()
+    expect(await ask('GET', 'key')).toBe('$3 new')
+  }
+)
 
 async function fillReport(ask: Awaited<ReturnType<typeof connectTo>>): Promise<void> {
   for (let i = 0; i < 24; i++) await ask('RPUSH', 'report', ...Array.from({ length: 100 }, () => '.'.repeat(10_000)))
