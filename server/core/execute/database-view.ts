@@ -213,6 +213,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.caller.server.activity.usage.noteRead(key, this)
   }
 
+  noteEdited(key: Buffer, value: Buffer): void {
+    this.caller.server.activity.usage.noteEdited(key, value, this.isNested ? this.workspace : undefined)
+  }
+
   idleSeconds(key: Key, entry: Entry): number | undefined {
     return this.caller.server.activity.usage.idleSeconds(key, entry, this.isNested ? this : undefined)
   }

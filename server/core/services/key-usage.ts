@@ -1,6 +1,7 @@
 // KeyUsage: notes which keys the commands use. With an evicting policy it passes the uses to the evictor. Otherwise they
 // serve only OBJECT IDLETIME, and a small table of times is enough.
-import { keyHash, tableHash } from '../../../lib/internal/base.ts'
+import { keyHash, noop, tableHash } from '../../../lib/internal/base.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../../base/protocol/description.ts'
 import type { Entry, Store } from '../store/store.ts'
 import { hashOf } from './eviction/eviction.ts'
@@ -38,6 +39,8 @@ export class KeyUsage implements Observer {
   #isAsked = false
   /** The short values that APPEND and SETRANGE made last, by key. */
   readonly #edited = new Map<string, string>()
+  /** For each workspace, the keys whose notes its rollback restores. */
+  readonly #undoneNames = new WeakMap<object, Set<string>>()
   /** When they were executed last. */
   readonly #longRequests = new WeakMap<Arguments, number>()
 
@@ -147,10 +150,29 @@ export class KeyUsage implements Observer {
     return this.#now - Math.max(this.#allAccessed, this.#accessed[cellOf(key, 0, key.length)] as number)
   }
 
-  noteEdited(key: Buffer, value: Buffer): void {
+  /** `within` is the workspace of a script or transaction, whose repetition must find the notes as they were before it. */
+  noteEdited(key: Buffer, value: Buffer, within?: Pick<Workspace, 'afterWrite'>): void {
     if (value.length > embeddedBytesMax || key.length > editedKeyBytesMax) return
+    const name = key.toString('latin1')
+    if (within !== undefined) this.#planUndo(name, within)
+    this.#setEdited(name, value.toString('latin1'))
+  }
+
+  #planUndo(name: string, workspace: Pick<Workspace, 'afterWrite'>): void {
+    const names = this.#undoneNames.get(workspace) ?? new Set<string>()
+    if (names.has(name) || names.size === editedMax) return
+    this.#undoneNames.set(workspace, names.add(name))
+    const before = this.#edited.get(name)
+    workspace.afterWrite(noop, () => {
+      names.delete(name)
+      if (before === undefined) this.#edited.delete(name)
+      else this.#setEdited(name, before)
+    })
+  }
+
+  #setEdited(name: string, value: string): void {
     if (this.#edited.size === editedMax) this.#edited.clear()
-    this.#edited.set(key.toString('latin1'), value.toString('latin1'))
+    this.#edited.set(name, value)
   }
 
   isEdited(key: Buffer, value: Uint8Array): boolean {

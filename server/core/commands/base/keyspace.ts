@@ -114,6 +114,8 @@ export interface Keyspace {
   afterWrite(call: () => void, bytes?: number): void
   /** `afterWrite` for a message, which must not follow that of a later commit even if the request writes nothing. */
   inCommitOrder(call: () => void, bytes: number): void
+  /** @see KeyUsage.noteEdited */
+  noteEdited(key: Buffer, value: Buffer): void
   /** @see KeyUsage.idleSeconds */
   idleSeconds(key: Key, entry: Entry): number | undefined
   /** Reports the memory that the command keeps until its client has taken the whole reply. */

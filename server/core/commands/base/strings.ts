@@ -70,7 +70,7 @@ export function prepareBits(db: Keyspace, bitmap: Bitmap, length: number): Steps
 export function* saveBits(db: Keyspace, bitmap: Bitmap): Steps<void> {
   const { plain, isChanged } = bitmap
   yield* bitmap.save()
-  if (isChanged && plain !== undefined) db.caller.server.activity.usage.noteEdited(bitmap.key as Buffer, plain)
+  if (isChanged && plain !== undefined) db.noteEdited(bitmap.key as Buffer, plain)
 }
 
 /** Overwrites bytes of a paged string, and replies with its length. */

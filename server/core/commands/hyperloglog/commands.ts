@@ -62,7 +62,7 @@ function save(db: Keyspace, key: Buffer, sketch: Sketch, expiresAt: number | und
   sketch.outdateCount()
   const { value } = sketch
   db.put(key, value, expiresAt, 'pfadd')
-  db.caller.server.activity.usage.noteEdited(key, value)
+  db.noteEdited(key, value)
 }
 
 const pfadd: Command = {
@@ -137,7 +137,7 @@ function countOne(db: Keyspace, key: Buffer): Reply {
   // A count that has overflowed marks itself as outdated, and must not be written each time.
   if (caches && !sketch.value.equals(entry.value)) {
     db.refresh(key, sketch.value, entry.expiresAt)
-    server.activity.usage.noteEdited(key, sketch.value)
+    db.noteEdited(key, sketch.value)
   }
   return integerReply(count)
 }

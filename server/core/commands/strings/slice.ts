@@ -108,5 +108,5 @@ export const setrange: Command = {
 /** Notes the new value for OBJECT ENCODING. */
 function putEdited(db: Keyspace, key: Buffer, value: Buffer, expiresAt: number | undefined, event: string): void {
   db.put(key, value, expiresAt, event)
-  db.caller.server.activity.usage.noteEdited(key, value)
+  db.noteEdited(key, value)
 }

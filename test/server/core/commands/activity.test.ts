@@ -161,6 +161,18 @@ test('a script that begins again finds the idle times as they were before it', a
   expect(await admin('OBJECT IDLETIME a')).toBe(':0')
 })
 
+test('a script that begins again finds the encoding as it was before it', async () => {
+  const { admin } = await start()
+  await admin('SET a x')
+  await admin('APPEND a y')
+  const code = `local before = redis.call('OBJECT','ENCODING','a')
+    for i = 1, 2 do redis.call('APPEND','a','z') end
+    for i = 1, 20000 do redis.call('PING') end
+    return before`
+  expect(await admin('EVAL', code, 0)).toBe('$3 raw')
+  expect([await admin('GET a'), await admin('OBJECT ENCODING a')]).toEqual(['$4 xyzz', '$3 raw'])
+})
+
 test('INFO counts the keys of each database, and those that expire', async () => {
   const { admin } = await start()
   for (const line of ['SET a 1', 'SELECT 5', 'SET a 1', 'SET b 1 EX 9999']) await admin(line)
