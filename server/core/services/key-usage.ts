@@ -1,6 +1,7 @@
 // KeyUsage: notes which keys the commands use. With an evicting policy it passes the uses to the evictor. Otherwise they
 // serve only OBJECT IDLETIME, and a small table of times is enough.
-import { keyHash, tableHash } from '../../../lib/internal/base.ts'
+import { keyHash, noop, tableHash } from '../../../lib/internal/base.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../../base/protocol/description.ts'
 import type { Entry, Store } from '../store/store.ts'
 import { hashOf } from './eviction/eviction.ts'
@@ -15,6 +16,17 @@ const longArgumentsMin = 1_000
 const editedMax = 1_000
 const editedKeyBytesMax = 1_024
 
+const deferredMax = 100_000
+
+/** The uses of a script or transaction, by `nameOf`, that count only when it cannot be repeated any more. */
+interface Deferred {
+  readonly scriptRun: number
+  readonly uses: Map<string, readonly [key: Uint8Array, database: number]>
+}
+
+const nameOf = (key: Uint8Array, { database }: ObservedKeyspace): string =>
+  `${database} ${Buffer.from(key).toString('latin1')}`
+
 export class KeyUsage implements Observer {
   readonly #nowMs: () => number
   readonly #quota: Quota
@@ -27,8 +39,13 @@ export class KeyUsage implements Observer {
   #isAsked = false
   /** The short values that APPEND and SETRANGE made last, by key. */
   readonly #edited = new Map<string, string>()
+  /** For each workspace, the keys whose notes its rollback restores. */
+  readonly #undoneNames = new WeakMap<object, Set<string>>()
   /** When they were executed last. */
   readonly #longRequests = new WeakMap<Arguments, number>()
+
+  /** Only a run that has asked for an idle time defers its uses. Its repetition would otherwise find them. */
+  #deferred: WeakMap<ObservedKeyspace, Deferred> | undefined
 
   constructor(nowMs: () => number, quota: Quota, library?: Store['library']) {
     this.#library = library
@@ -68,7 +85,26 @@ export class KeyUsage implements Observer {
   }
 
   #access(key: Uint8Array, db: ObservedKeyspace): void {
-    this.#evictorsOf(db.database)?.touch(hashOf(key))
+    const deferred = this.#deferred?.get(db)
+    if (deferred?.scriptRun === db.scriptRun && deferred.uses.size < deferredMax)
+      deferred.uses.set(nameOf(key, db), [key, db.database])
+    else this.#touch(key, db.database, db)
+  }
+
+  #deferredOf(db: ObservedKeyspace): Deferred {
+    this.#deferred ??= new WeakMap()
+    const known = this.#deferred.get(db)
+    if (known?.scriptRun === db.scriptRun) return known
+    const deferred: Deferred = { scriptRun: db.scriptRun, uses: new Map() }
+    this.#deferred.set(db, deferred)
+    db.afterWrite(() => {
+      for (const [key, database] of deferred.uses.values()) this.#touch(key, database, db)
+    })
+    return deferred
+  }
+
+  #touch(key: Uint8Array, database: number, db: ObservedKeyspace): void {
+    this.#evictorsOf(database)?.touch(hashOf(key))
     if (this.#quota.eviction === undefined) this.#accessed[db.tableHashOf(key) >>> cellShift] = this.#now
   }
 
@@ -104,19 +140,39 @@ export class KeyUsage implements Observer {
     } else if (idleSeconds !== undefined) eviction?.evictor.usage.setIdle(hashOf(key), 1_000 * idleSeconds)
   }
 
-  /** Undefined if the policy is by frequency. */
-  idleSeconds(key: Uint8Array, { sequence }: Entry): number | undefined {
+  /** Undefined if the policy is by frequency. `within` is the script or transaction that asks. */
+  idleSeconds(key: Uint8Array, { sequence }: Entry, within?: ObservedKeyspace): number | undefined {
     const { eviction } = this.#quota
     if (eviction?.countsFrequency) return undefined
+    if (within !== undefined && this.#deferredOf(within).uses.has(nameOf(key, within))) return 0
     if (eviction !== undefined) return Math.floor(eviction.evictor.usage.idleMs(hashOf(key), sequence) / 1_000)
     this.#isAsked = true
     return this.#now - Math.max(this.#allAccessed, this.#accessed[cellOf(key, 0, key.length)] as number)
   }
 
-  noteEdited(key: Buffer, value: Buffer): void {
+  /** `within` is the workspace of a script or transaction, whose repetition must find the notes as they were before it. */
+  noteEdited(key: Buffer, value: Buffer, within?: Pick<Workspace, 'afterWrite'>): void {
     if (value.length > embeddedBytesMax || key.length > editedKeyBytesMax) return
+    const name = key.toString('latin1')
+    if (within !== undefined) this.#planUndo(name, within)
+    this.#setEdited(name, value.toString('latin1'))
+  }
+
+  #planUndo(name: string, workspace: Pick<Workspace, 'afterWrite'>): void {
+    const names = this.#undoneNames.get(workspace) ?? new Set<string>()
+    if (names.has(name) || names.size === editedMax) return
+    this.#undoneNames.set(workspace, names.add(name))
+    const before = this.#edited.get(name)
+    workspace.afterWrite(noop, () => {
+      names.delete(name)
+      if (before === undefined) this.#edited.delete(name)
+      else this.#setEdited(name, before)
+    })
+  }
+
+  #setEdited(name: string, value: string): void {
     if (this.#edited.size === editedMax) this.#edited.clear()
-    this.#edited.set(key.toString('latin1'), value.toString('latin1'))
+    this.#edited.set(name, value)
   }
 
   isEdited(key: Buffer, value: Uint8Array): boolean {
