@@ -51,7 +51,7 @@ const secret = (summary: string, reader = secretText): Key<string | undefined> =
 const milliseconds = integer(0, 2 ** 31 - 1)
 
 const eventClasses: Reader<string> = {
-  what: 'letters from KEAg$xnm that include K or E',
+  what: 'letters from Ag$lshzxeKEtmdnoc that include K or E',
   read: (value) => (typeof value === 'string' && /^(?=.*[KE])[Ag$lshzxeKEtmdnoc]+$/.test(value) ? value : undefined)
 }
 

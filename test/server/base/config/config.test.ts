@@ -133,7 +133,7 @@ describe('valid configurations', () => {
       'a whole number from 500 to 60000': ['2000', '2000'],
       'three octal digits such as 660': ['660', '660'],
       'true or false': ['true', 'true'],
-      'letters from KEAg$xnm that include K or E': ['Ex', 'Ex'],
+      'letters from Ag$lshzxeKEtmdnoc that include K or E': ['Ex', 'Ex'],
       'a list': ['[{ host: a, port: 1 }]', 'a:1'],
       'host:port': ['"a:1"', 'a:1'],
       'a size with a unit such as 64MiB': ['1KiB', '1KiB'],
