@@ -45,7 +45,7 @@ export class KeyUsage implements Observer {
   executing({ command, args }: ObservedRequest, db: ObservedKeyspace): void {
     if (db.isRepeated || !command.touchesKeys || (db.caller.isNoTouch && command.name !== 'TOUCH')) return
     if (this.#quota.eviction !== undefined && overwrites.has(command.name)) return
-    if (command.keys === oneKey) this.#access(argument(args, 0), db)
+    if (command.keys === oneKey && command.keysIn === undefined) this.#access(argument(args, 0), db)
     else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key, db)
   }
 

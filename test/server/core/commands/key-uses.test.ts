@@ -1,7 +1,7 @@
 // Which commands count as a use of a key. A command that is in no list fails the test.
 import { expect, test, vi } from 'vitest'
 import { encodedKeyHash } from '../../../../lib/base/hash.ts'
-import { commandNamed } from '../../../../server/base/protocol/description.ts'
+import { commandNamed, keysOf } from '../../../../server/base/protocol/description.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
 import type { Eviction } from '../../../../server/core/services/eviction/eviction.ts'
 import { askLines, connectTo } from '../../support/ask.ts'
@@ -51,6 +51,11 @@ const examples: Readonly<Record<string, string>> = {
   'VARVE.COUNT WHERE n >= 1': '',
   'VARVE.EXPLAIN WHERE n >= 1': '',
   'SORT_RO list BY h*->n GET j* GET #': 'list h1 j1',
+  'SORT list STORE sorted': 'list sorted',
+  'GEORADIUS places 0 0 1 km STORE near': 'places near',
+  'GEORADIUSBYMEMBER places a 1 km STOREDIST near': 'places near',
+  'XREAD STREAMS s1 s2 0 0': 's1 s2',
+  "EVAL return(redis.call('zunionstore','sum',2,'z1','z2')) 0": 'sum z1 z2',
   'SET j1 other NX GET': 'j1',
   'SET j1 other NX': '',
   "EVAL return(redis.call('get','j1')) 1 j2": 'j1',
@@ -107,6 +112,32 @@ test('a command uses the keys that it names, unless it overwrites or inspects th
     if (hashes.has(encodedKeyHash('1'))) using.push(name)
   }
   expect(using).toEqual(usingTheirKeys)
+})
+
+test('a command uses each of several keys, wherever it stands among the arguments', async () => {
+  const { ask, usedBy } = await start()
+  const [unused, withSeveral] = [new Set<string>(), new Set<string>()]
+  for (const name of usingTheirKeys) {
+    const command = commandNamed(commands, name) as NonNullable<ReturnType<typeof commandNamed>>
+    const first = name.split('|')
+    const count = Math.abs(command.arity) - first.length
+    const forms = [Array(count).fill('1'), ...(command.arity < 0 ? [Array(count + 2).fill('2')] : [])]
+    for (const form of name in argumentsOf ? [words(argumentsOf[name] as string)] : forms) {
+      for (const at of form.keys()) {
+        const request = [...first, ...form.with(at, 'own')]
+        const keys = keysOf(
+          command,
+          request.slice(1).map((word) => Buffer.from(word))
+        ).map(String)
+        if (!keys.includes('own') || keys.length === 1) continue
+        withSeveral.add(name)
+        await ask('MSET 1 1 2 1 own 1')
+        if (!(await usedBy(request.join(' '))).hashes.has(encodedKeyHash('own'))) unused.add(request.join(' '))
+      }
+    }
+  }
+  expect([...unused]).toEqual([])
+  expect([...withSeveral]).toEqual(expect.arrayContaining(words('MGET ZUNIONSTORE ZINTERCARD BITOP BLMPOP COPY')))
 })
 
 test('a transaction uses only the keys that its commands use', async () => {
