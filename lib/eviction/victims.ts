@@ -57,6 +57,8 @@ export class Hand {
   #probesLeftBytes = 0
   /** The average bytes that an eviction frees for each byte of its victim. Index entries raise it above 1. */
   #freedPerByte = 1
+  /** Under a random policy: the share of the bytes that has exceeded the bound, and how many of those are left. */
+  #excess = { share: 0, leftBytes: 0 }
   #spaceIndex = 0
   #start: Uint8Array | null = null
 
@@ -79,6 +81,7 @@ export class Hand {
       const { sequence, hash, expiresAt } = entry
       victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubEntries, hash, pageNumber, expiresAt })
       this.#probesLeftBytes -= bytes
+      this.#excess.leftBytes -= bytes
       left -= bytes
     }
     return victims
@@ -87,6 +90,7 @@ export class Hand {
   dropCandidates(): void {
     this.#candidates = []
     this.#probesLeftBytes = 0
+    this.#excess.leftBytes = 0
   }
 
   /** Finds the candidates in the next page of keys. With `takesAll`, each evictable key is one. */
@@ -165,11 +169,20 @@ export class Hand {
   }
 
   #rankMax(rankOf: Ranking): number {
-    const { sample, maxBytes } = this.#context
     const ranks = this.#probes.map((key) => rankOf(key, key.bytes + (key.collection?.bytes ?? 0)))
     const evictable = Float64Array.from(ranks.filter(Number.isFinite)).sort()
-    const wanted = Math.max(candidateShare * evictable.length, (1 - maxBytes / sample.bytes) * ranks.length - 1)
+    const wanted = Math.max(candidateShare * evictable.length, this.#excessShare() * ranks.length - 1)
     return evictable[Math.floor(wanted)] ?? Number.MAX_VALUE
+  }
+
+  /** Under a random policy it stays until the excess is evicted. Otherwise the keys that come first would lose more. */
+  #excessShare(): number {
+    const { sample, maxBytes, policy } = this.#context
+    const share = 1 - maxBytes / sample.bytes
+    if (!policy.endsWith('-random')) return share
+    if (this.#excess.leftBytes <= 0 || share > this.#excess.share)
+      this.#excess = { share, leftBytes: sample.bytes - maxBytes }
+    return this.#excess.share
   }
 }
 

@@ -212,3 +212,20 @@ test('a thinned tick history places a write within 1 % of its age', () => {
   for (const tick of [10, 20_000, 49_000, 49_990])
     expect(Math.abs(history.tickOfWrite(tick ** 2 + 1) - tick)).toBeLessThan((50_000 - tick) / 100)
 })
+
+test.each([
+  ['writes go on', 0],
+  ['the data is far above the bound', 8_000]
+])('allkeys-random takes about the same share of each group of names when %s', async (_, atOnce) => {
+  const { db, evictor } = await hosted({ policy: 'allkeys-random', maxBytes: 400_000 })
+  const prefixes = ['a', `b${':'.repeat(60)}`, 'y', 'z']
+  for (let first = 0; first < 8_000; first += atOnce || 200) {
+    const keys = Array.from({ length: atOnce || 200 }, (_, i) => `${prefixes[i % 4]}${first + i}`)
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v'.repeat(100 - key.length) })))
+    await evictor.settled()
+  }
+  const left = await db.keys().all()
+  const shares = prefixes.map((prefix) => (4 * left.filter((key) => key.startsWith(prefix)).length) / left.length)
+  expect(left.length).toBeLessThan(4_400)
+  for (const share of shares) expect(Math.abs(share - 1), `${shares}`).toBeLessThan(0.15)
+})
