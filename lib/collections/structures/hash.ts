@@ -100,11 +100,11 @@ export class StoredHash extends Table<HashField> {
 
   get(field: Uint8Array): Buffer | undefined {
     const value = this.valueOfMember(field)
-    return value === undefined || this.#isHidden(field) ? undefined : value
+    return value === undefined || this.isHidden(field) ? undefined : value
   }
 
   override has(field: Uint8Array): boolean {
-    return super.has(field) && !this.#isHidden(field)
+    return super.has(field) && !this.isHidden(field)
   }
 
   /** Undefined if the field does not expire, or is missing. */
@@ -193,11 +193,6 @@ export class StoredHash extends Table<HashField> {
     return { elements: fields.filter(({ expiresAt }) => !this.#hasPassed(expiresAt)), cursor: scanned.cursor }
   }
 
-  override pick(where: number, which: number): Pair | undefined {
-    const pair = super.pick(where, which)
-    return pair === undefined || this.#isHidden(pair[0]) ? undefined : pair
-  }
-
   override copyFrom(source: this): Steps<void> {
     return super.copyFrom(source.withExpiries())
   }
@@ -273,7 +268,7 @@ export class StoredHash extends Table<HashField> {
     return atMs !== undefined && atMs <= (this.#expiring ?? this.store).nowMs
   }
 
-  #isHidden(field: Uint8Array): boolean {
+  protected override isHidden(field: Uint8Array): boolean {
     const expiring = this.#expiring
     return expiring !== undefined && expiring.hidden > 0 && this.#hasPassed(expiring.times.timeOf(field))
   }

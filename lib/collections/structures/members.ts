@@ -23,11 +23,9 @@ import {
 
 const inKeyBytesMax = 200
 const memberAt = subEntryPrefixBytes + 4
-const hashes = 2 ** 32
+export const hashCount: number = 2 ** 32
 const filterBytesMax = 2 ** 20
 const pageBytesMax = 256 * 2 ** 10
-/** A random member is chosen in a window of hashes that holds this many on average. */
-const windowMembers = 8
 
 /** A signed 32-bit integer. It is a part of the stored format. */
 export function hashOf(seed: number, bytes: Uint8Array): number {
@@ -190,7 +188,7 @@ export class Members {
 
   /** The keys of all members; undefined if there are more than `countMax`, or if they cannot be read at once. */
   fewKeys(countMax: number): Buffer[] | undefined {
-    const range = { ...this.#range(0, hashes), values: false }
+    const range = { ...this.range(0, hashCount), values: false }
     try {
       const { entries, rest } = this.#store.pageSubEntries(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
       return rest === undefined ? entries.map(([key]) => key) : undefined
@@ -203,31 +201,14 @@ export class Members {
 
   /** About `count` members from the cursor on. Members with the same hash come together. */
   scan(cursor: number, count: number): Scanned<Pair> {
-    if (cursor >= hashes) return { elements: [], cursor: 0 }
+    if (cursor >= hashCount) return { elements: [], cursor: 0 }
     const limits = { entriesMax: count + 1, bytesMax: pageBytesMax }
-    const { entries, rest } = this.#store.pageSubEntries(this.#range(cursor, hashes), limits)
+    const { entries, rest } = this.#store.pageSubEntries(this.range(cursor, hashCount), limits)
     if (rest === undefined) return { elements: pairsOf(entries), cursor: 0 }
     const last = uint32At(rest.gte as Uint8Array, subEntryPrefixBytes)
     const before = entries.slice(0, entries.findLastIndex(([key]) => uint32At(key, subEntryPrefixBytes) < last) + 1)
     if (before.length > 0) return { elements: pairsOf(before), cursor: last }
-    return { elements: pairsOf(this.#first(this.#range(last, last + 1), hashes)), cursor: (last + 1) % hashes }
-  }
-
-  /**
-   * One attempt to find a random member, by two numbers from 0 to below 1. It chooses a window and a place in it, and fails
-   * if the window has fewer members. So members with few neighbours are not preferred.
-   */
-  pick(size: number, where: number, which: number): Pair | undefined {
-    const isSmall = size <= 2 * windowMembers
-    const width = (hashes * windowMembers) / size
-    const start = where * (hashes + width) - width
-    const range = isSmall
-      ? this.#range(0, hashes)
-      : this.#range(Math.max(0, Math.ceil(start)), Math.ceil(start + width))
-    const place = Math.floor(which * (isSmall ? size : 2 * windowMembers))
-    const key = this.#first({ ...range, values: false }, place + 1)[place]?.[0]
-    const stored = key && this.#store.getSubEntry(key, true)
-    return key && stored && pairOf(key, stored)
+    return { elements: pairsOf(this.#all(this.range(last, last + 1))), cursor: (last + 1) % hashCount }
   }
 
   #stored(key: Buffer, wantsValue: boolean): Buffer | undefined {
@@ -253,20 +234,20 @@ export class Members {
     return ((filter[bit >>> 3] as number) & (1 << (bit & 7))) !== 0
   }
 
-  #first(range: PageRange, count: number): Pair[] {
+  #all(range: PageRange): Pair[] {
     const found: Pair[] = []
-    for (let rest: PageRange | undefined = range; rest !== undefined && found.length < count; ) {
-      const entriesMax = Math.min(count - found.length, 2 * windowMembers)
-      const page = this.#store.pageSubEntries(rest, { entriesMax, bytesMax: pageBytesMax })
+    for (let rest: PageRange | undefined = range; rest !== undefined; ) {
+      const page = this.#store.pageSubEntries(rest, { entriesMax: 16, bytesMax: pageBytesMax })
       found.push(...page.entries)
       rest = page.rest
     }
     return found
   }
 
-  #range(from: number, to: number): PageRange {
+  /** The keys with the hashes from `from` to below `to`. */
+  range(from: number, to: number): PageRange {
     const bound = (hash: number): Uint8Array => {
-      if (hash >= hashes) return subEntriesOfKind(this.#id, this.#kind).lt
+      if (hash >= hashCount) return subEntriesOfKind(this.#id, this.#kind).lt
       const key = subEntryKey(this.#id, this.#kind, 4)
       writeUint32(key, subEntryPrefixBytes, hash)
       return key
@@ -279,7 +260,7 @@ const bitOf = (filter: Uint8Array, hash: number): number => (hash >>> 2) % (8 * 
 
 const isDigest = (key: Buffer): boolean => ((key[memberAt - 1] as number) & 1) === 1
 
-function pairOf(key: Buffer, stored: Buffer): Pair {
+export function pairOf(key: Buffer, stored: Buffer): Pair {
   if (!isDigest(key)) return [viewOf(key, memberAt), stored]
   const end = 4 + uint32At(stored, 0)
   return [stored.subarray(4, end), stored.subarray(end)]

@@ -2,23 +2,33 @@
 
 import type { Steps } from '../../base/source.ts'
 import { bulkMin, type Collection } from './collection.ts'
-import { damaged } from './head.ts'
 import { inMemoryMax, ScoreArray } from './score-array.ts'
-import { drain, type Reader, readerOf, readerOver } from './store.ts'
+import { type CollectionStore, drain, fetched, type Reader, readerOver } from './store.ts'
+
+/** Each call chooses one of the stored elements. It returns undefined if that is hidden. */
+export type Picker<Element> = () => Steps<Element | undefined>
+
+export const pickerByRank =
+  <Element>(store: CollectionStore, size: number, at: (rank: number) => Element | undefined): Picker<Element> =>
+  () => {
+    // The rank stays until its read has succeeded, so that a fetch is not in vain.
+    const rank = Math.floor(store.random() * size)
+    return fetched(store, () => at(rank))
+  }
 
 export interface Sampled<Element> extends Collection<Element> {
-  /** One attempt to choose an element by two random numbers; undefined if it has failed. */
-  pick(where: number, which: number): Element | undefined
+  /** REQUIRES: it is not empty. */
+  picker(): Picker<Element>
   memberOf(element: Element): Buffer
   hold(held: ScoreArray, element: Element): void
   /** The element that `hold` was given after `index` others. */
   heldAt(held: ScoreArray, index: number): Element
 }
 
-/** About every second attempt succeeds, unless elements are hidden. */
+/** After so many picks in vain, one pass finds an element. It also notices if the head counts elements that are missing. */
 const failuresMax = 1_000
 /** To pick an element takes about as long as to read this many in a row. */
-const pickCost = 32
+export const pickCost = 32
 /** The most picks that are remembered in order to avoid repetitions. */
 const rememberedMax = 50_000
 
@@ -52,28 +62,41 @@ function* pickedInMemory<Element>(from: Sampled<Element>, count: number): Steps<
 }
 
 function picked<Element>(from: Sampled<Element>, count: number, isDistinct: boolean): Reader<Element> {
-  const { store } = from
-  const seen = isDistinct ? new Set<string>() : undefined
-  let [left, failures] = [count, 0]
-  // The numbers stay until their attempt has read what it needs, so that a fetch is not in vain.
-  let numbers: [number, number] | undefined
-  return readerOf(store, () => {
-    if (left === 0) return undefined
-    numbers ??= [store.random(), store.random()]
-    const element = from.pick(...numbers)
-    numbers = undefined
-    store.spend(1)
-    const name = element === undefined || seen === undefined ? '' : from.memberOf(element).toString('latin1')
-    if (element === undefined || seen?.has(name) === true) {
-      if (++failures >= failuresMax * (1 + from.hiddenCount / from.size))
-        throw damaged(from.key, 'it has fewer members than its head counts')
-      return []
-    }
+  const state: Picks<Element> = { from, left: count, pick: undefined, seen: isDistinct ? new Set() : undefined }
+  return () => nextPicked(state)
+}
+
+interface Picks<Element> {
+  readonly from: Sampled<Element>
+  readonly seen: Set<string> | undefined
+  left: number
+  pick: Picker<Element> | undefined
+}
+
+function* nextPicked<Element>(picks: Picks<Element>): Steps<Element[] | undefined> {
+  const { from, seen } = picks
+  if (picks.left === 0) return undefined
+  picks.left--
+  picks.pick ??= from.picker()
+  for (let failures = 0; ; failures++) {
+    if (from.store.isSliceOver) yield
+    from.store.spend(1)
+    const isInVain = failures >= failuresMax * (1 + from.hiddenCount / from.size)
+    const element = yield* isInVain ? oneSelected(from) : picks.pick()
+    if (element === undefined) continue
+    const name = seen === undefined ? '' : from.memberOf(element).toString('latin1')
+    if (seen?.has(name) === true) continue
     seen?.add(name)
-    failures = 0
-    left--
     return [element]
+  }
+}
+
+function* oneSelected<Element>(from: Sampled<Element>): Steps<Element | undefined> {
+  let found: Element | undefined
+  yield* drain(selected(from, 1), (element) => {
+    found = element
   })
+  return found
 }
 
 /** Selection sampling: one pass, in which each element is taken with the chance that is left for it. */

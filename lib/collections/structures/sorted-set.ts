@@ -7,7 +7,7 @@ import { bulkMin, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
-import { sample } from './random.ts'
+import { type Picker, pickerByRank, sample } from './random.ts'
 import { ScoreArray } from './score-array.ts'
 import { itemOf, Position, positionAfter, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
 import { clearedMin, type Ranks, Sequence } from './sequence.ts'
@@ -344,8 +344,8 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   /** @see Sampled */
-  pick(where: number): Scored | undefined {
-    return this.at(Math.floor(where * this.size))
+  picker(): Picker<Scored> {
+    return pickerByRank(this.store, this.size, (rank) => this.at(rank))
   }
 
   hold(held: ScoreArray, { member, score }: Scored): void {

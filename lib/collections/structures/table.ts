@@ -6,11 +6,12 @@ import { packedMax } from './b-tree.ts'
 import { Collection, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { bytesAt, endOf, isAt, sizeOfItem, withGap, without, writeItem } from './items.ts'
+import { MemberPicker } from './member-picker.ts'
 import { allocatePage } from './memory.ts'
 import type { Pages } from './pages.ts'
-import { sample } from './random.ts'
+import { type Picker, pickerByRank, sample } from './random.ts'
 import type { ScoreArray } from './score-array.ts'
-import type { CollectionStore, Reader, Scanned } from './store.ts'
+import { type CollectionStore, fetched, type Reader, type Scanned } from './store.ts'
 
 /** Redis returns the members of a compact collection in a certain order, which only a packed one can keep. */
 const compactMax = { size: 512, bytes: 8192 } as const
@@ -101,16 +102,28 @@ export abstract class Table<Element> extends Collection<Element> {
   }
 
   /** @see Sampled */
-  pick(where: number, which: number): Element | undefined {
+  picker(): Picker<Element> {
+    const { store } = this
     const size = this.size + this.hiddenCount
-    if (this.id !== undefined) {
-      const pair = this.members.pick(size, where, which)
-      return pair && this.elementOf(pair)
-    }
+    if (this.id === undefined) return pickerByRank(store, size, (rank) => this.#visible(this.#packedAt(rank)))
+    const picker = new MemberPicker(store, this.key, this.members, size)
+    return () => this.#pickWith(picker)
+  }
+
+  *#pickWith(picker: MemberPicker): Steps<Element | undefined> {
+    const pair = yield* picker.pick()
+    return this.hiddenCount === 0 ? this.elementOf(pair) : yield* fetched(this.store, () => this.#visible(pair))
+  }
+
+  #packedAt(rank: number): Pair {
     let at = 0
-    for (let left = Math.floor(where * size); left > 0; left--) at = this.#endOf(at)
+    for (let left = rank; left > 0; left--) at = this.#endOf(at)
     this.store.spend(this.size >>> 7)
-    return this.elementOf(this.#pairAt(at))
+    return this.#pairAt(at)
+  }
+
+  #visible(pair: Pair): Element | undefined {
+    return this.isHidden(pair[0]) ? undefined : this.elementOf(pair)
   }
 
   hold(held: ScoreArray, element: Element): void {
@@ -141,6 +154,11 @@ export abstract class Table<Element> extends Collection<Element> {
 
   protected get pages(): Pages | undefined {
     return undefined
+  }
+
+  /** @see hiddenCount */
+  protected isHidden(_member: Uint8Array): boolean {
+    return false
   }
 
   /** Where a new member goes in the content. */

@@ -65,24 +65,29 @@ export class MemoryStore implements CollectionStore {
     this.#read()
     this.#sorted ??= [...this.subEntries.keys()].sort()
     const [from, to] = [textOf(range.gte as Uint8Array), textOf(range.lt as Uint8Array)]
-    let [low, high] = [0, this.#sorted.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#sorted[middle] as string) < from) low = middle + 1
-      else high = middle
+    const sorted = this.#sorted
+    const positionOf = (key: string): number => {
+      let [low, high] = [0, sorted.length]
+      while (low < high) {
+        const middle = (low + high) >>> 1
+        if ((sorted[middle] as string) < key) low = middle + 1
+        else high = middle
+      }
+      return low
     }
+    const [start, end] = [positionOf(from), positionOf(to)]
     // A real page may end early.
     const count = this.coldShare > 0 ? 1 + Math.floor(this.random() * entriesMax) : entriesMax
-    const entries = this.#sorted
-      .slice(low, low + count)
-      .filter((key) => key < to)
-      .map(
-        (key) =>
-          [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.subEntries.get(key)] as [
-            Buffer,
-            Buffer
-          ]
-      )
+    const keys = range.reverse
+      ? sorted.slice(Math.max(start, end - count), end).reverse()
+      : sorted.slice(start, Math.min(end, start + count))
+    const entries = keys.map(
+      (key) =>
+        [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.subEntries.get(key)] as [
+          Buffer,
+          Buffer
+        ]
+    )
     return { entries, rest: entries.length < count ? undefined : rangeAfter(range, entries.at(-1)?.[0] as Buffer) }
   }
 
