@@ -107,6 +107,8 @@ export interface Source {
   countUpTo?(space: number, range: Range, keysMax: number): number | undefined
   /** `count` at once, from what earlier counts have found. Undefined if the range is new to them, or has changed. */
   recallCount?(space: number, range: Range): number | undefined
+  /** A position in the range with about `rank` keys before it, or fewer. It is a guess from the last `count`, and reads nothing. */
+  boundNear?(space: number, range: Range, rank: number): Uint8Array | undefined
   /**
    * Visits the first values of a range, much faster than a page returns them. Undefined if only a page can read the
    * first one, as when it needs the disk. REQUIRES: the space has no heads. @internal

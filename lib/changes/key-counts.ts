@@ -9,6 +9,7 @@ import { textOf } from '../base/key-text.ts'
 import type { Range } from '../base/source.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
+  boundNear,
   Changes,
   type CountRequest,
   type KeyCount,
@@ -73,6 +74,11 @@ export class KeyCounts implements KeyCounter {
     if (counts?.known === undefined || counts.known.lineage !== this.#history.lineage) return undefined
     if (counts.known.end.sequence < moment.sequence) counts.known = this.#withRecentWrites(counts.known, space)
     return counts.known.end.sequence < moment.sequence ? undefined : recall(counts.known.sections, range, moment)
+  }
+
+  boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {
+    const known = this.#spaces.get(space)?.known
+    return known && boundNear(known.sections, range, rank)
   }
 
   /** The tables were replaced. */

@@ -37,6 +37,8 @@ export interface KeyCounter {
   count(request: CountRequest): Promise<KeyCount>
   countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined>
   recall(space: number, range: Range, moment: Moment): Recalled | undefined
+  /** @see Source.boundNear */
+  boundNear(space: number, range: Range, rank: number): Uint8Array | undefined
 }
 
 export type Moment = Pick<CountContext, 'sequence' | 'nowMs'>
@@ -215,6 +217,23 @@ export function recall(sections: readonly RangeSection[], range: Range, moment: 
     return true
   }
   return add(sections, undefined) ? recalled : undefined
+}
+
+/** The start of the last counted range that has at most `rank` keys of `range` before it, if that lies within `range`. */
+export function boundNear(sections: readonly RangeSection[], range: Range, rank: number): Uint8Array | undefined {
+  const { gte, lt } = boundsOf(range)
+  let left = rank
+  for (const section of sections.slice(positionOf(sections, gte))) {
+    if (section.start >= gte && section.keys <= left) {
+      left -= section.keys
+      continue
+    }
+    for (const { start, keys } of section.parts.slice(positionOf(section.parts, gte))) {
+      if (keys > left) return start > gte && (lt === undefined || start < lt) ? bytesOf(start) : undefined
+      left -= keys
+    }
+  }
+  return undefined
 }
 
 const rangeOf = (gte: string, lt: string | undefined): Range =>

@@ -48,7 +48,7 @@ import { putMarker } from '../store/shard-state.ts'
 import { needsLock, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { CommandCollections } from './collections.ts'
-import { countKeys } from './counting.ts'
+import { countKeys, keyAtRank } from './counting.ts'
 import type { Execution } from './execution.ts'
 import { CommandIndexes } from './indexes.ts'
 import { abortMove } from './slots.ts'
@@ -279,6 +279,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   count(): Steps<number> {
     checkAllSlots(this.ownership)
     return countKeys(this, this.execution)
+  }
+
+  keyAt(rank: number): Steps<Buffer | undefined> {
+    return keyAtRank(this, rank)
   }
 
   put(key: Key, value: Uint8Array, expiresAt?: number, event = 'set'): void {

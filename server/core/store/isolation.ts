@@ -138,6 +138,10 @@ export class Isolation implements Source {
     return this.snapshot.page(database, range, limits)
   }
 
+  boundNear(database: number, range: Range, rank: number): Uint8Array | undefined {
+    return this.snapshot.boundNear?.(database, range, rank)
+  }
+
   count(database: number, range: Range): Promise<number> {
     footprintAt(this.#read, database).addRange(range)
     return (this.snapshot as Required<Source>).count(database, range)

@@ -246,6 +246,11 @@ export class StoredSource implements Source {
     return keys
   }
 
+  boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {
+    const id = this.#idOf(space)
+    return id === undefined ? undefined : this.#context.keyCounts.boundNear(id, range, rank)
+  }
+
   visitValues(space: number, range: Range, visit: ValueVisitor): Visited | undefined {
     const id = this.#idOf(space)
     if (id === undefined || isEmpty(range)) return { count: 0, rest: undefined }

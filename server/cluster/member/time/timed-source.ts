@@ -113,6 +113,10 @@ export class TimedSource implements Snapshot {
     return this.#source.recallCount?.(space, range)
   }
 
+  boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {
+    return this.#source.boundNear?.(space, range, rank)
+  }
+
   visitValues(space: number, range: Range, visit: ValueVisitor): Visited | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.visitValues?.(space, range, visit)

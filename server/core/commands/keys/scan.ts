@@ -128,43 +128,9 @@ export const randomkey: Command = {
   arity: 1,
   flags: ['read'],
   group: 'generic',
-  summary: 'A random key. Above 1 000 keys, those after a gap are more likely.',
-  run: randomKeyOf
-}
-
-const fewKeys = 1_000
-/**
- * The number of keys after a random position from which one is drawn. This compensates for uneven gaps between keys.
- */
-const candidatesMax = 64
-
-function* randomKeyOf(db: Keyspace): Steps<Reply> {
-  const { random } = db.caller.server
-  const oneOf = (keys: readonly Buffer[]): Reply => valueOrMissing(keys[Math.floor(random() * keys.length)])
-  const first = yield* someKeys(db, { limit: fewKeys })
-  const lowest = first[0]
-  if (lowest === undefined || first.length < fewKeys) return oneOf(first)
-  const [highest = lowest] = yield* someKeys(db, { limit: 1, reverse: true })
-  const near = yield* someKeys(db, { limit: candidatesMax, gte: between(lowest, highest, random) })
-  return oneOf(near.length > 0 ? near : first)
-}
-
-/**
- * A random position between two keys: their common prefix followed by six bytes that are drawn between those of the
- * keys.
- */
-function between(first: Buffer, last: Buffer, random: () => number): Buffer {
-  let common = 0
-  while (common < first.length && first[common] === last[common]) common++
-  const from = sixBytes(first, common)
-  const number = from + Math.floor(random() * (sixBytes(last, common) - from + 1))
-  const tail = Buffer.alloc(6)
-  tail.writeUIntBE(number, 0, 6)
-  return Buffer.concat([first.subarray(0, common), tail])
-}
-
-function sixBytes(key: Buffer, at: number): number {
-  const bytes = Buffer.alloc(6)
-  key.copy(bytes, 0, at, at + 6)
-  return bytes.readUIntBE(0, 6)
+  summary: 'A random key.',
+  *run(db) {
+    const count = yield* db.count()
+    return valueOrMissing(count === 0 ? undefined : yield* db.keyAt(Math.floor(db.collections.random() * count)))
+  }
 }

@@ -195,15 +195,13 @@ test('other events are handled while DBSIZE counts', async () => {
   expect(turns).toBeGreaterThanOrEqual(3)
 })
 
-test('RANDOMKEY can return any key without reading all of them', async () => {
-  const drawn = new Set<string>()
-  for (let i = 0; i < 50; i++) {
-    caller.server.random = () => i / 50
-    drawn.add(textOf(await ask('RANDOMKEY')))
-    expect(entriesRead).toBeLessThan(1_100)
+test('RANDOMKEY finds the key of each rank without reading all of them', async () => {
+  const all = textsOf(await ask('KEYS', '*'))
+  for (const rank of [0, 999, 1_000, 1_023, 1_024, 1_025, 2_000, all.length - 1]) {
+    caller.server.random = () => (rank + 0.5) / all.length
+    expect(textOf(await ask('RANDOMKEY'))).toBe(all[rank])
+    expect(entriesRead).toBeLessThanOrEqual(rank < 1_000 ? 1_000 : 64)
   }
-  expect(drawn.size).toBeGreaterThan(5)
-  for (const key of drawn) expect(textsOf(await ask('KEYS', key === '' ? '*' : key))).toContain(key)
 })
 
 const entriesOf = (reply: Reply): string[] =>
