@@ -5,6 +5,7 @@
 // But a client that scans and deletes leaves the rest crowded together, mostly at an end of the hashes. So the picker
 // first looks for a crowd, and narrows the window to fit it. If attempts would cost more than to read all keys, it
 // does that once, and then chooses by rank.
+import { textOf } from '../../base/key-text.ts'
 import type { PageRange, Pair, Steps } from '../../base/source.ts'
 import { damaged } from './head.ts'
 import { hashCount, type Members, pairOf } from './members.ts'
@@ -18,6 +19,14 @@ const perWindow = { average: 8, places: 16, max: 20 } as const
 const plausibleMin = 6
 const stretchesMax = 4_096
 const pageMax = { entries: 256, bytes: 256 * 2 ** 10 } as const
+/** A crowd is remembered if it narrows the window by this factor, which chance hardly does. */
+const narrowingMin = 4
+const crowdsMax = 1_024
+/**
+ * The hash at which a window has met a crowd, by the name of its collection. A few reads seldom meet a small crowd, so
+ * later pickers look there too. It is only a hint, which each of them checks.
+ */
+const crowds = new Map<string, number>()
 
 export class MemberPicker {
   readonly #store: CollectionStore
@@ -63,9 +72,22 @@ export class MemberPicker {
     return (this.#wasted + expected) * pickCost < this.#size && this.#width >= 2
   }
 
-  /** Looks for a crowd at both ends, and elsewhere while too many members are unaccounted for. */
+  get #name(): string {
+    return textOf(this.#members.range(0, 0).gte as Uint8Array)
+  }
+
+  get #isCrowded(): boolean {
+    return this.#width * narrowingMin <= this.#evenWidth
+  }
+
+  /** Looks for a crowd where one was met, at both ends, and elsewhere while too many members are unaccounted for. */
   *#probe(): Steps<void> {
     this.#isProbed = true
+    const known = crowds.size === 0 ? undefined : crowds.get(this.#name)
+    if (known !== undefined) {
+      yield* this.#window(known)
+      if (!this.#isCrowded) crowds.delete(this.#name)
+    }
     let lacking = 0
     for (const isAtEnd of [true, false]) {
       let keys: Buffer[] | undefined
@@ -92,6 +114,10 @@ export class MemberPicker {
     if (keys.length <= perWindow.max) return keys
     const span = (hashIn(keys[perWindow.max] as Buffer) - hashIn(keys[0] as Buffer)) >>> 0
     this.#width = Math.max(1, (span * perWindow.average) / perWindow.max)
+    if (this.#isCrowded) {
+      crowds.set(this.#name, hashIn(keys[0] as Buffer) >>> 0)
+      if (crowds.size > crowdsMax) crowds.delete(crowds.keys().next().value as string)
+    }
     return undefined
   }
 

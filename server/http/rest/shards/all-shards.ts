@@ -51,21 +51,6 @@ const scan: Spread = async (words, shards) => {
   return [own !== '0' ? cursorOf(index, own) : index + 1 < owners.length ? cursorOf(index + 1, '0') : '0', reply[1]]
 }
 
-/** A shard is chosen in proportion to its keys. For a user who may not count them, all shards have the same chance. */
-const randomKey: Spread = async (words, shards) => {
-  const counts = await merged((replies) => replies)([Buffer.from('DBSIZE')], shards)
-  return merged((keys) => {
-    const weights = keys.map((key, i) =>
-      key === null ? 0 : Math.max(1, Array.isArray(counts) ? Number(counts[i]) || 0 : 1)
-    )
-    let left = shards.random() * weights.reduce((sum, weight) => sum + weight, 0)
-    return keys.find((_, i) => {
-      left -= weights[i] as number
-      return left < 0
-    })
-  })(words, shards)
-}
-
 const same = merged(([first]) => first)
 
 export const forAllShards: ReadonlyMap<string, Spread> = new Map(
@@ -73,7 +58,10 @@ export const forAllShards: ReadonlyMap<string, Spread> = new Map(
     SCAN: scan,
     KEYS: merged<Buffer[]>((lists) => ([] as Buffer[]).concat(...lists)),
     DBSIZE: merged<number>((counts) => counts.reduce((sum, count) => sum + count, 0)),
-    RANDOMKEY: randomKey,
+    RANDOMKEY: merged((replies, shards) => {
+      const keys = replies.filter((key) => key !== null)
+      return keys[Math.floor(shards.random() * keys.length)]
+    }),
     FLUSHDB: same,
     FLUSHALL: same,
     'SCRIPT EXISTS': merged<number[]>((lists) => lists[0]?.map((_, i) => Number(lists.every((list) => list[i] === 1)))),

@@ -9,7 +9,6 @@ import { suspensionAdvice } from '../../../../server/base/topology/shards/suspen
 import { commands as table } from '../../../../server/core/commands/table.ts'
 import { Share } from '../../../../server/http/rest/limits.ts'
 import type { Ask } from '../../../../server/http/rest/runner.ts'
-import { forAllShards } from '../../../../server/http/rest/shards/all-shards.ts'
 import { type Borrower, MemberPool } from '../../../../server/http/rest/shards/member-pool.ts'
 import { ShardRouter } from '../../../../server/http/rest/shards/router.ts'
 import { atEnd } from '../../../support/cleanup.ts'
@@ -143,16 +142,4 @@ test('a command waits as long as its member answers probes', async () => {
   expect(blocked.readableEnded).toBe(false)
   vi.advanceTimersToNextTimer()
   expect(await replies).toMatchObject([{ code: 'OUTCOME_UNKNOWN' }])
-})
-
-test.each<[string, ReplyValue[], string]>([
-  ['in proportion to its keys', [90, 0, 10], 'aaaaaaaaac'],
-  ['evenly if the user may not count', [new ReplyError('NOPERM')], 'aaaaaccccc']
-])('RANDOMKEY chooses a shard %s', async (_, counts, expected) => {
-  const map = { shards: ['a', 'b', 'c'].map((id) => ({ id })), ranges: [] } as never
-  const askShard = async (id: string, [name]: readonly Buffer[]) =>
-    String(name) === 'DBSIZE' ? (counts['abc'.indexOf(id)] as ReplyValue) : id === 'b' ? null : Buffer.from(id)
-  const draw = (_: unknown, i: number) =>
-    forAllShards.get('RANDOMKEY')?.([Buffer.from('RANDOMKEY')], { map, askShard, random: () => (i + 0.5) / 10 })
-  expect((await Promise.all(Array.from({ length: 10 }, draw))).join('')).toBe(expected)
 })
