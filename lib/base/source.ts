@@ -88,6 +88,12 @@ export interface Visited {
   readonly rest: Range | undefined
 }
 
+/** What tables hold of a range, with deleted and overwritten entries. */
+export interface TableShare {
+  readonly entries: number
+  readonly bytes: number
+}
+
 export interface Source {
   /** The time by which entries have expired, in milliseconds since 1970. */
   readonly nowMs: number
@@ -109,6 +115,10 @@ export interface Source {
   recallCount?(space: number, range: Range): number | undefined
   /** A position in the range with about `rank` keys before it, or fewer. It is a guess from the last `count`, and reads nothing. */
   boundNear?(space: number, range: Range, rank: number): Uint8Array | undefined
+  /** An estimate, which reads nothing. @internal */
+  tableShare?(space: number, range: Range): TableShare | undefined
+  /** The position that follows about so many entries of `tableShare`; undefined if it has fewer. @internal */
+  tableBound?(space: number, range: Range, entries: number): Uint8Array | undefined
   /**
    * Visits the first values of a range, much faster than a page returns them. Undefined if only a page can read the
    * first one, as when it needs the disk. REQUIRES: the space has no heads. @internal

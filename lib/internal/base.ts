@@ -75,6 +75,7 @@ export {
   type Range,
   type Source,
   type Steps,
+  type TableShare,
   type ValueVisitor,
   type Visited
 } from '../base/source.ts'

@@ -49,7 +49,7 @@ function* startBefore(db: Keyspace, rank: number): Steps<{ gte: Uint8Array | und
     : { gte, skipped: skipped + before }
 }
 
-const readableRanges = ({ caller: { access } }: Keyspace): readonly Range[] =>
+export const readableRanges = ({ caller: { access } }: Keyspace): readonly Range[] =>
   readsAllKeys(access) ? [{}] : grantedRanges(access)
 
 const countIn = (db: Keyspace, ranges: readonly Range[]): Steps<number | undefined> =>

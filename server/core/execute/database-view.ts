@@ -48,9 +48,10 @@ import { putMarker } from '../store/shard-state.ts'
 import { needsLock, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { CommandCollections } from './collections.ts'
-import { countKeys, keyAtRank } from './counting.ts'
+import { countKeys } from './counting.ts'
 import type { Execution } from './execution.ts'
 import { CommandIndexes } from './indexes.ts'
+import { drawKey } from './random-key.ts'
 import { abortMove } from './slots.ts'
 
 /** A longer array is sent in chunks where that is possible. */
@@ -281,8 +282,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return countKeys(this, this.execution)
   }
 
-  keyAt(rank: number): Steps<Buffer | undefined> {
-    return keyAtRank(this, rank)
+  randomKey(): Steps<Buffer | undefined> {
+    return drawKey(this)
   }
 
   put(key: Key, value: Uint8Array, expiresAt?: number, event = 'set'): void {

@@ -18,6 +18,7 @@ import {
   type PageRange,
   type Range,
   type Source,
+  type TableShare,
   textOf
 } from '../../../lib/internal/base.ts'
 import { catalogKey } from '../../../lib/internal/indexes.ts'
@@ -136,6 +137,14 @@ export class Isolation implements Source {
   page(database: number, range: PageRange, limits: PageLimits): Page {
     if (database !== systemDatabase) footprintAt(this.#read, database).addRange(range)
     return this.snapshot.page(database, range, limits)
+  }
+
+  tableShare(database: number, range: Range): TableShare | undefined {
+    return this.snapshot.tableShare?.(database, range)
+  }
+
+  tableBound(database: number, range: Range, entries: number): Uint8Array | undefined {
+    return this.snapshot.tableBound?.(database, range, entries)
   }
 
   boundNear(database: number, range: Range, rank: number): Uint8Array | undefined {

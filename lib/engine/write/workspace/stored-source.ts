@@ -22,6 +22,7 @@ import {
   type Pair,
   type Range,
   type Source,
+  type TableShare,
   type ValueVisitor,
   type Visited
 } from '../../../base/source.ts'
@@ -37,6 +38,7 @@ import { PageReader } from '../../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
+import { TableLayout } from '../../read/table-layout.ts'
 import { visitValues } from '../../read/visit.ts'
 import type { FileGc } from '../../tree/file-gc.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
@@ -244,6 +246,16 @@ export class StoredSource implements Source {
       keys += counted
     }
     return keys
+  }
+
+  tableShare(space: number, range: Range): TableShare | undefined {
+    const id = this.#idOf(space)
+    return id === undefined ? undefined : new TableLayout(this.#context.tree, id, range).share
+  }
+
+  tableBound(space: number, range: Range, entries: number): Uint8Array | undefined {
+    const id = this.#idOf(space)
+    return id === undefined ? undefined : new TableLayout(this.#context.tree, id, range).boundAfter(entries)
   }
 
   boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {

@@ -13,6 +13,7 @@ import type {
   PageRange,
   Range,
   Source,
+  TableShare,
   ValueVisitor,
   Visited
 } from '../../../../lib/internal/base.ts'
@@ -111,6 +112,14 @@ export class TimedSource implements Snapshot {
   recallCount(space: number, range: Range): number | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.recallCount?.(space, range)
+  }
+
+  tableShare(space: number, range: Range): TableShare | undefined {
+    return this.#source.tableShare?.(space, range)
+  }
+
+  tableBound(space: number, range: Range, entries: number): Uint8Array | undefined {
+    return this.#source.tableBound?.(space, range, entries)
   }
 
   boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {

@@ -93,8 +93,8 @@ export interface Keyspace {
   page(range: PageRange, limits: PageLimits): Page
   /** The number of keys that the user may read. */
   count(): Steps<number>
-  /** The key that follows `rank` of them. REQUIRES: `count` has just returned more. */
-  keyAt(rank: number): Steps<Buffer | undefined>
+  /** One of them, each with about the same chance. */
+  randomKey(): Steps<Buffer | undefined>
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
   put(key: Key, value: Uint8Array, expiresAt?: number, event?: string): void
   /**

@@ -130,7 +130,6 @@ export const randomkey: Command = {
   group: 'generic',
   summary: 'A random key.',
   *run(db) {
-    const count = yield* db.count()
-    return valueOrMissing(count === 0 ? undefined : yield* db.keyAt(Math.floor(db.collections.random() * count)))
+    return valueOrMissing(yield* db.randomKey())
   }
 }

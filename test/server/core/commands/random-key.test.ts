@@ -1,5 +1,6 @@
 // RANDOMKEY gives each key the same chance, whatever the names and the earlier deletes are.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { KeyCounts } from '../../../../lib/changes/key-counts.ts'
 import { askLines, connectTo } from '../../support/ask.ts'
 import { databaseStore, served } from '../../support/served.ts'
 
@@ -52,4 +53,34 @@ test('among the keys that the user may read', async () => {
   expect(await ask('ACL SETUSER ada on >secret-of-ada +@all ~job:* ~user:*')).toBe('+OK')
   expect(await ask('AUTH ada secret-of-ada')).toBe('+OK')
   await expectEven(skewed.filter((key) => /^(job|user):/.test(key)))
+})
+
+test('a large database is not counted, and its keys have about the same chance', async () => {
+  const store = await databaseStore()
+  const groups = ['a:', `job:${'long:'.repeat(4)}`, 'job:m', 'old:', 'user:', 'zz']
+  const [size, value] = [90_000, Buffer.from('1')]
+  for (const group of groups)
+    await store.write(named(size, (i) => group + i).map((key) => ({ type: 'put', key: Buffer.from(key), value })))
+  await store.database.compact()
+  const count = vi.spyOn(KeyCounts.prototype, 'count')
+  let seed = 1
+  const random = () => {
+    seed = (seed * 48_271) % 2_147_483_647
+    return seed / 2_147_483_647
+  }
+  const ask = await connectTo((await served({ store, random })).address)
+  const draws = async (length: number) => askLines(ask.peer, ...named(length, () => 'RANDOMKEY'))
+  await ask('DELRANGE old: old;')
+  const drawn = await draws(500)
+  for (const group of groups) {
+    const hits = drawn.filter((reply) => reply.includes(group)).length
+    if (group === 'old:') expect(hits).toBe(0)
+    else expect(Math.abs(hits - 100), group).toBeLessThan(50)
+  }
+  expect(new Set(drawn).size).toBeGreaterThan(490)
+  expect(count).not.toHaveBeenCalled()
+  await ask('FLUSHDB')
+  expect(await ask('RANDOMKEY')).toBe('$-1')
+  await ask('MSET b 1 y 1')
+  expect(new Set(await draws(30)).size).toBe(2)
 })
