@@ -17,9 +17,9 @@ const attemptsMax = 24
 const lastKeysMax = 16_384
 
 export function* drawKey(db: Keyspace): Steps<Buffer | undefined> {
-  const { source, space } = db.workspace.beneath(db.database)
+  const { workspace, database } = db
   const ranges = readableRanges(db)
-  const shares = ranges.map((range) => source.tableShare?.(space, range) ?? { entries: 0, bytes: 0 })
+  const shares = ranges.map((range) => workspace.tableShare(database, range) ?? { entries: 0, bytes: 0 })
   const total = (name: 'entries' | 'bytes'): number => shares.reduce((sum, share) => sum + share[name], 0)
   if (total('entries') <= countedMax.entries && total('bytes') <= countedMax.bytes) {
     const count = yield* db.count()
@@ -43,10 +43,10 @@ export function* drawKey(db: Keyspace): Steps<Buffer | undefined> {
 
 /** The window that ends after so many entries of the range. */
 function* windowBefore(db: Keyspace, range: Range, end: number): Steps<Range> {
-  const { source, space } = db.workspace.beneath(db.database)
+  const { workspace, database } = db
   const locate = (): Range => {
-    const gte = end > perWindow.entries ? source.tableBound?.(space, range, end - perWindow.entries) : undefined
-    const lt = source.tableBound?.(space, range, end)
+    const gte = end > perWindow.entries ? workspace.tableBound(database, range, end - perWindow.entries) : undefined
+    const lt = workspace.tableBound(database, range, end)
     return { ...range, ...(gte && { gte }), ...(lt && { lt }) }
   }
   // The bounds are rough until a read has loaded that part of the indexes.

@@ -24,6 +24,7 @@ import {
   putFlags,
   type Range,
   type Source,
+  type TableShare,
   type ValueVisitor,
   type Visited
 } from '../../../base/source.ts'
@@ -253,6 +254,14 @@ export class Workspace implements Source {
 
   recallCount(space: number, range: Range): number | undefined {
     return this.writes.length === 0 ? this.#source.recallCount?.(this.#inSource(space), range) : undefined
+  }
+
+  tableShare(space: number, range: Range): TableShare | undefined {
+    return this.#source.tableShare?.(this.#inSource(space), range)
+  }
+
+  tableBound(space: number, range: Range, entries: number): Uint8Array | undefined {
+    return this.#source.tableBound?.(this.#inSource(space), range, entries)
   }
 
   visitValues(space: number, range: Range, visit: ValueVisitor): Visited | undefined {
