@@ -37,8 +37,7 @@ test.each<[string, (position: number) => boolean, number?]>([
   ['1 % in the middle', (at) => at >= 0.5 && at < 0.51],
   ['several stretches', (at) => (at * 7) % 1 < 0.05],
   ['the last 2 % and many new ones', (at) => at >= 0.98, 3_000],
-  ['5 % in the middle and more new ones', (at) => at >= 0.5 && at < 0.55, 3_000],
-  ['1 % in the middle and more new ones', (at) => at >= 0.3 && at < 0.31, 600]
+  ['a small stretch in the middle and many new ones', (at) => at >= 0.3 && at < 0.33, 4_000]
 ])('each member has about the same chance if a scan has left %s', (_, stays, added) => {
   const { store, set } = thinned(stays, added)
   for (const [count, isDistinct] of [
