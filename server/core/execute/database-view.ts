@@ -51,6 +51,7 @@ import { CommandCollections } from './collections.ts'
 import { countKeys } from './counting.ts'
 import type { Execution } from './execution.ts'
 import { CommandIndexes } from './indexes.ts'
+import { drawKey } from './random-key.ts'
 import { abortMove } from './slots.ts'
 
 /** A longer array is sent in chunks where that is possible. */
@@ -290,6 +291,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   count(): Steps<number> {
     checkAllSlots(this.ownership)
     return countKeys(this, this.execution)
+  }
+
+  randomKey(): Steps<Buffer | undefined> {
+    return drawKey(this)
   }
 
   put(key: Key, value: Uint8Array, expiresAt?: number, event = 'set'): void {
