@@ -137,6 +137,9 @@ export class CacheMiss {
   }
 }
 
+/** The miss of a read that needs the disk. Other misses wait for earlier writes, a long copy or a new format. */
+export class DiskMiss extends CacheMiss {}
+
 /** Long work as a generator. It yields nothing between two slices, or what it has to wait for. */
 export type Steps<Result> = Generator<CacheMiss | Promise<unknown> | undefined, Result, void>
 

@@ -63,6 +63,7 @@ export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter }
 export {
   atOnce,
   CacheMiss,
+  DiskMiss,
   type Entries,
   type Entry,
   type Neighbourhood,

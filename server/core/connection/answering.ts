@@ -29,7 +29,7 @@ import type { Requests } from './requests.ts'
 const longReadsMax = 4
 /** The largest factor by which a group may have more reads than the one before it. */
 const growthMax = 8
-/** So many GETs leave a burst together, so that their keys are loaded from the disk at the same time. */
+/** So many GETs leave a burst together. */
 const singlesMax = 32
 
 /** The part of a connection that takes the replies. */

@@ -11,6 +11,7 @@ import { assert } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'
 import { type Connection, endAndLinger } from '../../base/net/connection.ts'
 import { type Servable, turn } from '../../base/net/turn.ts'
+import type { CommandRequest } from '../../base/protocol/description.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
@@ -147,6 +148,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable {
   /** Whether the input goes on behind the decoded requests, as that of a long pipeline does. */
   get expectsInput(): boolean {
     return this.hasInput || this.#socket.isPaused() || this.#reader.decoder.isUnfinished
+  }
+
+  upcoming(countMax: number): readonly CommandRequest[] {
+    return this.#requests?.peek(countMax) ?? []
   }
 
   get codec(): Codec | undefined {

@@ -2,6 +2,7 @@
 // consecutive requests that one job can execute. Requests are never reordered, so a client reads its own writes.
 
 import { assert } from '../../../lib/internal/base.ts'
+import type { CommandRequest } from '../../base/protocol/description.ts'
 import { type Decoded, ownCopies } from '../../base/protocol/request.ts'
 import { type Burst, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
@@ -62,6 +63,19 @@ export class Requests {
     }
     this.#ahead = count === group.length ? [] : group.splice(count)
     return group
+  }
+
+  /** The next requests, except bursts of SETs. It takes none. */
+  peek(countMax: number): CommandRequest[] {
+    if (this.#language === 'line') return []
+    const found: CommandRequest[] = this.#ahead.slice(0, countMax)
+    for (let at = this.#at; at < this.#decoded.length && found.length < countMax; at++) {
+      const item = this.#decoded[at] as Decoded
+      if (item.kind === 'request') found.push(item)
+      else if (item.kind === 'burst' && item.name === 'GET')
+        found.push(...requestsOf({ ...item, count: Math.min(item.count, item.from + countMax - found.length) }))
+    }
+    return found
   }
 
   /** Drops the requests that are taken, and copies the bytes of the others, so that no shared buffer is kept. */

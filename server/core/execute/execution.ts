@@ -5,7 +5,7 @@
 // yields after each slice. In a short attempt (attempt.ts) a job gives up after four slices. A sliced execution
 // (sliced-execution.ts) lets the event loop continue after each.
 
-import { CacheMiss, fillsHeap, fullHeapText, sliceUnits } from '../../../lib/internal/base.ts'
+import { CacheMiss, DiskMiss, fillsHeap, fullHeapText, sliceUnits } from '../../../lib/internal/base.ts'
 import { type Collection, isPaged } from '../../../lib/internal/collections.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
@@ -33,8 +33,9 @@ import { letsScriptGoOn, removesOrMoves, reserveFlagsOf } from './reserve.ts'
  * - `snapshot`: it only reads, from a snapshot.
  * - `streaming`: like `snapshot`, and it sends its reply in chunks while it runs.
  * - `locked`: it holds the write lock, and may write.
+ * - `rehearsing`: like `locked`, but without the lock, and its writes are discarded (rehearsal.ts).
  */
-export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
+export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked' | 'rehearsing'
 
 export const shortUnitsMax: number = 4 * sliceUnits
 /** A query runs many functions, so its slices take long until V8 has optimized them. */
@@ -99,6 +100,10 @@ export function* retrying<Result = Reply>(
     }
   }
 }
+
+/** Whether a short attempt can be repeated after it. A request does not count as long because it needs the disk. */
+export const isShortMiss = (awaited: unknown): awaited is CacheMiss =>
+  awaited instanceof DiskMiss || (awaited instanceof CacheMiss && !awaited.isLong)
 
 export class Execution {
   readonly mode: Mode
@@ -330,7 +335,7 @@ export class Execution {
       if (step.done === true) return step.value
       const awaited = step.value
       if (awaited === undefined && this.#nextSlice()) step = steps.next()
-      else step = steps.throw(awaited instanceof CacheMiss && !awaited.isLong ? awaited : tooLong)
+      else step = steps.throw(isShortMiss(awaited) ? awaited : tooLong)
     }
   }
 }

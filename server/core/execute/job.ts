@@ -4,13 +4,15 @@
 //
 //   from        event                                            to
 //   preparing   its commands have what they need, such as Lua    queued
-//   queued      CacheMiss of a write or a script                 loading, or snapshot if that has happened too often
+//   queued      CacheMiss                                        loading, or snapshot if that does not pay
 //   queued      `wantsWrite`                                     writing
 //   queued      `tooLong`; any other error of a read             snapshot
 //   loading     the disk has been read                           queued
 //   writing     the store refuses the write                      queued, as a read
 //   snapshot    `needsLock`; a request of a client session       locked
 //   snapshot    `needsStreaming`                                 streaming
+//   locked      `needsDisk`, up to twice                         rehearsing
+//   rehearsing  the request has run, and its result is dropped   locked
 //   locked      a Conflict with a program that shares the data   snapshot, up to five times
 //   any         `fenced`                                         fenced
 //   fenced      the move of the slot has gone on                 preparing
@@ -18,26 +20,26 @@
 //
 // `queued` means in the store's queue (store/queue.ts) or in a read batch (read-batch.ts). In all other states the jobs of
 // other clients overtake it. Those of its own client cannot, because a client has one job at a time. The states
-// `snapshot`, `streaming` and `locked` are the modes of a sliced execution (sliced-execution.ts).
+// `snapshot`, `streaming`, `locked` and `rehearsing` are the modes of a sliced execution (sliced-execution.ts).
 
 import { setImmediate } from 'node:timers/promises'
-import { assert, CacheMiss, type Source } from '../../../lib/internal/base.ts'
+import { assert, CacheMiss, DiskMiss, type Source } from '../../../lib/internal/base.ts'
 import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
-import { keysOf } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { type AdmittedRequest, isHeavy } from '../commands/base/command.ts'
 import { FenceWait, SlotError } from '../commands/base/slots.ts'
 import { addsData } from '../services/quota.ts'
 import { Conflict } from '../store/isolation.ts'
-import { fenced, needsLock, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
+import { fenced, needsDisk, needsLock, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
 import { type Decided, type Deciding, type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
 import { errorReplyTo } from './errors.ts'
-import type { Waiting } from './execution.ts'
+import { isShortMiss, type Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
+import { loadAhead } from './rehearsal.ts'
 import { runScript } from './scripts.ts'
 import { checkConnected, inSlices, type Output, type SlicedExecution, type SlicedJob } from './sliced-execution.ts'
 
@@ -49,18 +51,20 @@ type State =
   | 'snapshot'
   | 'streaming'
   | 'locked'
+  | 'rehearsing'
   | 'fenced'
   | 'answered'
 type Replies = Reply[] | Promise<Reply[]>
 
-/** When the first request needs the disk, the keys of up to so many requests are loaded with it. */
-const loadedKeysMax = { read: 32, write: 1_000 } as const
 /** The work that a job may waste on attempts that need the disk. Each adds `loadUnits`, so there are a few hundred at most. */
 const wastedUnitsMax = 100_000
 const loadUnits = 200
 /** A read-only script gets so many further attempts, because only one script at a time has a sliced execution. */
 const scriptLoadsMax = 8
 const conflictsMax = 5
+/** After these, other writes have changed what it needs or the cache is too small for it, and it reads under the lock. */
+const rehearsalsMax = 2
+const noKeys: readonly Key[] = []
 
 function refuse(): never {
   throw new Error('A command that uses keys needs the flag read or write.')
@@ -103,6 +107,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #begun = 0
   #loads: Loads | undefined
   #conflicts = 0
+  #rehearsals = 0
+  #hasLoadedAhead = false
   #fenceWait: FenceWait | undefined
 
   constructor(requests: readonly AdmittedRequest[], caller: Caller, output?: Output, waiting?: Waiting) {
@@ -139,8 +145,9 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     }
   }
 
+  /** A job loads its keys itself, outside of the queue. */
   get keys(): readonly Key[] {
-    return keysIn(this.requests)
+    return noKeys
   }
 
   get count(): number {
@@ -191,7 +198,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       job.#note(run)
       if (run.failure === undefined) return { result: run.replies }
       // The disk is read while the batch is being stored.
-      job.#load(run.failure.obstacle, workspace)
+      job.#load(run.failure.obstacle)
       return { error: run.failure.obstacle }
     })
     return { outcomes, units: attempted.units }
@@ -296,6 +303,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (obstacle === fenced) return 'fenced'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
     if (state === 'snapshot' && obstacle === needsStreaming) return 'streaming'
+    if (state === 'locked' && obstacle === needsDisk) return 'rehearsing'
     if (obstacle instanceof Conflict)
       return obstacle.isClean && ++this.#conflicts < conflictsMax ? 'snapshot' : 'answered'
     if (state !== 'queued' || this.#begun === 0) return 'answered'
@@ -310,11 +318,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (this.#state === 'loading') return this.#afterLoad()
     if (this.#state === 'writing') return this.#readAsWrite()
     if (this.#state === 'fenced') return this.#afterFence()
+    if (this.#state === 'rehearsing') return this.#rehearse()
     const { output, first } = this
     const isRead = first.kind === 'read'
     const isMiss = obstacle instanceof CacheMiss
-    const ahead = isRead && isMiss ? keysIn(this.requests.slice(1, loadedKeysMax.read)) : []
-    const run = () => inSlices(this, (execution) => this.#runModes(execution, ahead))
+    const run = () => inSlices(this, (execution) => this.#runModes(execution))
     const isLookup = isRead && first.command.keys !== undefined && !isHeavy(first)
     return isLookup && output !== undefined
       ? output.lookUp(obstacle === tooLong || (isMiss && obstacle.isLong), run)
@@ -322,23 +330,43 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   }
 
   /** The modes share one `execution`, because a script keeps its place and its timer over all of them. */
-  async #runModes(execution: SlicedExecution, ahead: readonly Key[]): Promise<Reply[]> {
+  async #runModes(execution: SlicedExecution): Promise<Reply[]> {
     try {
       // A request of a client session always writes the session's record, which must not change after it was checked.
       if (this.first.requestId !== undefined) throw needsLock
-      return await execution.read(ahead)
+      return await execution.read()
     } catch (signal) {
       if (signal !== needsLock && signal !== needsStreaming) throw signal
       this.#state = this.#stateAfter(signal)
     }
-    return this.#state === 'locked' ? execution.write() : execution.stream()
+    return this.#state === 'locked' ? execution.write(this.#yieldsLock) : execution.stream()
+  }
+
+  /** A command without keys, such as the declaration of an index, is not rehearsed. */
+  get #yieldsLock(): boolean {
+    const { keys, keysIn } = this.first.command
+    return (keys ?? keysIn) !== undefined && this.#rehearsals < rehearsalsMax
+  }
+
+  async #rehearse(): Promise<Reply[]> {
+    this.#rehearsals++
+    await this.#loadAhead()
+    await inSlices(this, (execution) => execution.rehearse())
+    this.#state = 'locked'
+    return inSlices(this, (execution) => execution.write(this.#yieldsLock))
+  }
+
+  #loadAhead(): Promise<void> | undefined {
+    if (this.#hasLoadedAhead) return undefined
+    this.#hasLoadedAhead = true
+    return loadAhead(this)
   }
 
   /**
-   * Starts to read what a write or a script has missed. It gives up if the attempts cost too much, or get no further because
+   * Starts to read what the job has missed, and loads ahead. It gives up if the attempts cost too much, or get no further because
    * the cache drops what was read. The snapshot of a sliced execution keeps it.
    */
-  #load(miss: unknown, source?: Source): void {
+  #load(miss: unknown): void {
     if (!(miss instanceof CacheMiss)) return
     const { first, units } = this
     this.#loads ??= { count: 0, wastedUnits: 0, furthest: -1, stalls: 0, running: undefined }
@@ -348,15 +376,12 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     loads.furthest = Math.max(loads.furthest, units)
     loads.running = undefined
     const isWrite = first.kind === 'write'
-    if (miss.isLong || (isWrite && (loads.stalls >= fetchesMax || loads.wastedUnits > wastedUnitsMax))) return
-    if (!isWrite && (loads.count === scriptLoadsMax || !first.command.flags.includes('script'))) return
-    const keys = loads.count++ > 0 ? [] : keysIn(isWrite ? this.requests : [first]).slice(0, loadedKeysMax.write)
-    const load = async () =>
-      Promise.all([
-        miss.fetch(),
-        keys.length > 1 && (source ?? this.caller.reads.latest()).prefetch(this.database, keys)
-      ])
-    loads.running = Promise.allSettled([load()])
+    if (!isShortMiss(miss) || (isWrite && (loads.stalls >= fetchesMax || loads.wastedUnits > wastedUnitsMax))) return
+    // Any other read makes its fetches on a snapshot, where the memory of their results is counted.
+    const fetches = isWrite || (first.command.flags.includes('script') && loads.count++ < scriptLoadsMax)
+    const fetch = async () => fetches && miss.fetch()
+    const ahead = miss instanceof DiskMiss ? this.#loadAhead() : undefined
+    if (fetches || ahead !== undefined) loads.running = Promise.allSettled([fetch(), ahead])
   }
 
   async #afterLoad(): Promise<Reply[]> {
@@ -408,6 +433,3 @@ function bytesOf(args: readonly Buffer[]): number {
 /** The reply of a blocking command is never delayed, because its client may leave meanwhile. */
 const mayAddData = ({ kind, command, args }: AdmittedRequest): boolean =>
   kind === 'write' && command.blocking === undefined && (!command.isWrite || addsData(command, args))
-
-const keysIn = (requests: readonly AdmittedRequest[]): Key[] =>
-  requests.flatMap(({ command, args, reply }) => (reply === undefined ? keysOf(command, args) : []))

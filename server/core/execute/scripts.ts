@@ -19,7 +19,7 @@ import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
 import { type DatabaseView, execute } from './database-view.ts'
 import { retrying, shortUnitsMax } from './execution.ts'
-import { type Popped, withNextKeys } from './read-ahead.ts'
+import { type Popped, withNextKeys } from './next-ids.ts'
 import { noCluster, ScriptSlots } from './slots.ts'
 
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const
@@ -53,7 +53,7 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
     outer.execution.usedSlots?.note('noCluster', invocation.keys)
   }
   const { mode } = outer.execution
-  if (mode !== 'locked' && outer.within === undefined && !isReadOnly) {
+  if (mode !== 'locked' && mode !== 'rehearsing' && outer.within === undefined && !isReadOnly) {
     if ((longStreaks.get(invocation.script) ?? 0) >= longStreakMin) throw mode === 'short' ? tooLong : needsLock
   }
   if (mode === 'short') {
@@ -124,7 +124,11 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
         // The replies of a transaction's scripts wait in memory together.
         execution.bytes += sizeOf([step.value])
         checkSize(execution.bytes, effects)
-        if (execution.hasWritten && execution.totalUnits - unitsBefore > 2 * shortUnitsMax)
+        if (
+          execution.mode === 'locked' &&
+          execution.hasWritten &&
+          execution.totalUnits - unitsBefore > 2 * shortUnitsMax
+        )
           longStreaks.set(invocation.script, streak + 1)
         return calls.ended(step.value)
       }

@@ -8,9 +8,11 @@
 // request is atomic. Reads of other clients go on. The commit checks for the two writers that the lock cannot stop.
 // After a change of the leader the request fails. If a program that shares the database has changed what the request
 // has read (store/isolation.ts), the request starts again.
+//
+// Other clients must not wait for the disk. So a request that needs it under the lock gives the lock up, and is rehearsed.
 
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
+import { CacheMiss, DiskMiss, type Source } from '../../../lib/internal/base.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
@@ -20,13 +22,14 @@ import type { Supervision } from '../lua/scripts.ts'
 import { Conflict, Isolation } from '../store/isolation.ts'
 import { type Commit, underLock } from '../store/long-decisions.ts'
 import { onSnapshot } from '../store/reading.ts'
-import { fenced } from '../store/signals.ts'
+import { fenced, needsDisk } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
-import { type Key, type Snapshot, systemDatabase } from '../store/store.ts'
+import { type Snapshot, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, type Runner, retrying } from './execution.ts'
 import { JobRun } from './job-run.ts'
+import { rehearsalOn, rehearse, standInFor } from './rehearsal.ts'
 
 /** The side of a connection that takes replies, and bounds their memory. */
 export interface Output {
@@ -82,6 +85,9 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
   return result
 }
 
+/** A rehearsal cannot store a part of its writes, so it ends when they have this size. */
+const rehearsedBytesMax = 16 * 2 ** 20
+
 const nothingWritten = 'Nothing was written;'
 
 /** Corrects the refusal of a request that has stored a part. It loses its code, which promises the same to clients. */
@@ -97,20 +103,19 @@ export class SlicedExecution {
   /** A batch with visible writes of the request is stored, so the request cannot start again. */
   #isPartlyStored = false
   #drainingSinceMs: number | undefined
+  /** It holds the write lock, and starts again if it needs the disk. */
+  #yieldsLock = false
 
   constructor(job: SlicedJob, supervision: Supervision | undefined) {
     this.#job = job
     this.#supervision = supervision
   }
 
-  /** The mode `snapshot`. `ahead` are the keys of the next requests, which are loaded meanwhile. */
-  async read(ahead: readonly Key[]): Promise<Reply[]> {
-    const { caller, first, database } = this.#job
+  /** The mode `snapshot`. */
+  async read(): Promise<Reply[]> {
+    const { caller, first } = this.#job
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
-    const run = async (source: Source): Promise<Reply[]> => {
-      const [replies] = await Promise.all([this.#read(source, 'snapshot'), source.prefetch(database, ahead)])
-      return replies
-    }
+    const run = (source: Source): Promise<Reply[]> => this.#read(source, 'snapshot')
     // A job that reads has passed its barrier before its short attempt.
     return onSnapshot(reads, run, first.kind === 'write' ? reads.barrier() : undefined)
   }
@@ -138,8 +143,29 @@ export class SlicedExecution {
     return replies
   }
 
-  /** The mode `locked`. */
-  write(): Promise<Reply[]> {
+  /** The mode `rehearsing`. It has no replies. */
+  async rehearse(): Promise<Reply[]> {
+    const run = (source: Source): Promise<Reply[]> => {
+      const execution = rehearsalOn(source, standInFor(this.#job), 'rehearsing')
+      execution.flush = async () => {
+ if (execution.workspace.bytes > rehearsedBytesMax) throw needsDisk
+}
+      return this.#drive(execution, function* () {
+        yield* rehearse(execution)
+        yield* execution.endCommand() ?? []
+        return []
+      })
+    }
+    return onSnapshot(this.#job.caller.server.store.reads, run).catch(() => {
+      // The real execution meets any other error again.
+      this.#supervision?.signal.throwIfAborted()
+      return []
+    })
+  }
+
+  /** The mode `locked`. With `yieldsLock`, it throws `needsDisk` instead of waiting for the disk, until it has stored a part. */
+  write(yieldsLock: boolean): Promise<Reply[]> {
+    this.#yieldsLock = yieldsLock
     const { caller, isRefusable } = this.#job
     const lock = new WriteLock()
     this.#supervision?.holds(lock)
@@ -160,6 +186,7 @@ export class SlicedExecution {
       const { workspace } = execution
       // The store would free long values after the write, but the request goes on and may still need them.
       workspace.keepValues()
+      this.#yieldsLock = false
       await commit(workspace)
       // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the background.
       this.#isPartlyStored ||= workspace.writes.some(({ space }) => space < systemDatabase)
@@ -212,11 +239,11 @@ export class SlicedExecution {
   }
 
   /** Runs the generator of the request to its end, and waits for whatever it yields. */
-  async #drive(execution: Execution): Promise<Reply[]> {
+  async #drive(execution: Execution, begin = () => this.#steps(execution)): Promise<Reply[]> {
     this.#supervision?.signal.throwIfAborted()
     const steps = retrying({ execution }, () => {
       if (this.#isPartlyStored) throw new Error('The request was interrupted. A part of it is written; check the keys.')
-      return this.#steps(execution)
+      return begin()
     }) as Steps<Reply[]>
     for (let step = steps.next(); ; ) {
       if (step.done === true) {
@@ -234,6 +261,7 @@ export class SlicedExecution {
   /** Waits for a fetch or a promise. `undefined` marks the end of a slice, and waits for the next turn. */
   async #await(awaited: CacheMiss | Promise<unknown> | undefined, execution: Execution): Promise<void> {
     const { caller, first, output } = this.#job
+    if (this.#yieldsLock && awaited instanceof DiskMiss) throw needsDisk
     // A promise stands for work that has begun, such as storing the writes, so it has to be awaited.
     if (!(awaited instanceof Promise)) execution.checkMemory()
     if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
@@ -244,7 +272,7 @@ export class SlicedExecution {
       if (chunks !== undefined && chunks.count > 0) await output?.send(chunks.take())
       await setImmediate()
     }
-    execution.observers = caller.server.observers.activeFor(caller)
+    if (execution.mode !== 'rehearsing') execution.observers = caller.server.observers.activeFor(caller)
     this.#supervision?.signal.throwIfAborted()
     if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
     if (execution.mode !== 'snapshot' || !isQuery(first) || !caller.link.isDraining) return

@@ -26,6 +26,7 @@ import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, runDecision, View, writeDecision } from './decisions.ts'
 import type { Indexes } from './indexes/types.ts'
+import { keysAheadMax, loadEntries } from './load-ahead.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
 import { needsRequests } from './signals.ts'
 import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
@@ -106,8 +107,6 @@ const bytesMax = 256 * 2 ** 10
 const veryLongBytes = 2 ** 20
 /** A batch ends after this much work, in units of about a microsecond. */
 const unitsMax = 4_000
-/** The keys of carried-over decisions are prefetched up to this number. */
-const prefetchedMax = 1_000
 
 export class DecisionQueue {
   /** The size of all calls that have not been passed to the database, also of those that wait for the lock. */
@@ -487,11 +486,11 @@ async function fetchFor(
   const loads: Promise<unknown>[] = []
   try {
     loads.push(fetch())
-    let left = prefetchedMax
+    let left = keysAheadMax
     for (const { decision } of rest) {
       const keys = left > 0 ? decision.keys.slice(0, left) : []
       left -= keys.length
-      if (keys.length > 0) loads.push(source.prefetch(decision.database ?? 0, keys))
+      if (keys.length > 0) loads.push(loadEntries(source, decision.database ?? 0, keys))
     }
     await Promise.all(loads)
     return undefined

@@ -12,6 +12,7 @@ import { isEmpty, rangeAfter } from '../../../base/key-ranges.ts'
 import { textOf } from '../../../base/key-text.ts'
 import {
   CacheMiss,
+  DiskMiss,
   type Entries,
   type Entry,
   type Neighbourhood,
@@ -178,7 +179,7 @@ export class StoredSource implements Source {
 
   #missOf(id: number, key: Uint8Array, wantsValue: boolean, isLong: boolean): CacheMiss {
     const isOverBound = isLong && this.#options.mode === 'bounded'
-    return new CacheMiss(async () => {
+    return new (isLong ? CacheMiss : DiskMiss)(async () => {
       const fetched = await (isOverBound
         ? this.#reader().getLong(id, key, this.#sequence, this.#timeMs)
         : this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue))
@@ -215,7 +216,7 @@ export class StoredSource implements Source {
     } finally {
       reader.close()
     }
-    throw new CacheMiss(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
+    throw new DiskMiss(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
   }
 
   async count(space: number, range: Range): Promise<number> {

@@ -51,6 +51,8 @@ export interface Link {
   readonly isDraining: boolean
   /** The server sends nothing more, although the client may not have closed its side yet. */
   readonly hasEnded: boolean
+  /** The next requests that have arrived behind the running ones. They are not taken. */
+  upcoming?(countMax: number): readonly CommandRequest[]
   /** Sends a message that is no reply to a request. */
   push(message: Reply): void
   /** Closes the connection after the reply is sent. */

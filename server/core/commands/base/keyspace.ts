@@ -5,6 +5,7 @@
 
 import {
   CacheMiss,
+  DiskMiss,
   type Page,
   type PageLimits,
   type PageRange,
@@ -25,6 +26,7 @@ import type { HeldItems } from '../../../base/protocol/held-items.ts'
 import { errorReply, integerReply, type Reply } from '../../../base/protocol/reply.ts'
 import type { Ownership } from '../../../base/topology/shards/ownership.ts'
 import type { Invocation } from '../../lua/host.ts'
+import { keysAheadMax, loadEntries, withLoad } from '../../store/load-ahead.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
 import type { Caller } from './caller.ts'
 
@@ -193,23 +195,25 @@ export interface ValueReply {
   end(): Reply
 }
 
-const prefetchedKeys = 32
-
 /** Visits the keys in order. A visit may be repeated, so it has to read before it has any effect. */
 export function* eachKey(
   db: Keyspace,
   keys: readonly Buffer[],
   visit: (key: Buffer, index: number) => void
 ): Steps<void> {
-  for (let i = 0; i < keys.length; ) {
+  for (let i = 0, loadedEnd = 0; i < keys.length; ) {
     try {
       visit(keys[i] as Buffer, i)
       db.forget()
       i++
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
-      const ahead = keys.slice(i + 1, i + prefetchedKeys)
-      yield new CacheMiss(() => Promise.all([error.fetch(), db.workspace.prefetch(db.database, ahead)]), error.isLong)
+      if (i < loadedEnd || !(error instanceof DiskMiss)) yield error
+      else {
+        loadedEnd = i + keysAheadMax
+        const ahead = keys.slice(i + 1, loadedEnd)
+        yield withLoad(error, () => loadEntries(db.workspace, db.database, ahead))
+      }
     }
     if (db.isSliceOver) yield
   }

@@ -1,7 +1,7 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set, ordered by themselves or by the values of other keys, as in
 // Redis. Sorting needs all elements in memory, so their size is limited.
 
-import { noBytes } from '../../../../lib/internal/base.ts'
+import { DiskMiss, noBytes } from '../../../../lib/internal/base.ts'
 import {
   allocateKey,
   announce,
@@ -25,6 +25,7 @@ import { errorReply, type Reply, valueOrMissing } from '../../../base/protocol/r
 import { requestSetting } from '../../../base/protocol/request.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import { readsAllKeys } from '../../auth/access.ts'
+import { keysAheadMax, loadKeys, withLoad } from '../../store/load-ahead.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse, syntaxError } from '../base/arguments.ts'
@@ -215,12 +216,27 @@ function lookUpAll(
   const elementAt = (i: number): Buffer => elements[Math.floor(i / patterns.length)] as Buffer
   const valueAt = readTogether(db, count, (i) => patternAt(i).stringKeyOf(elementAt(i)))
   let index = 0
+  let loadedEnd = 0
+  const lookUp = (): Buffer | undefined => {
+    try {
+      return patternAt(index).lookUp(db, elementAt(index))
+    } catch (error) {
+      if (!(error instanceof DiskMiss) || index < loadedEnd) throw error
+      loadedEnd = Math.min(count, index + keysAheadMax)
+      const keys: Buffer[] = []
+      for (let i = index; i < loadedEnd; i++) {
+        const key = patternAt(i).keyOf(elementAt(i))
+        if (key !== undefined) keys.push(key)
+      }
+      throw withLoad(error, () => loadKeys(db.caller.server.store.reads, db.database, keys))
+    }
+  }
   // A CacheMiss repeats the read, which then goes on with the values that it has.
   const values: (Buffer | undefined)[] = []
   return readerOf(db.collections, () => {
     for (; index < count && !db.isSliceOver; index++) {
       const known = valueAt(index)
-      const value = known === null ? patternAt(index).lookUp(db, elementAt(index)) : known
+      const value = known === null ? lookUp() : known
       const key = value && patternAt(index).keyOf(elementAt(index))
       if (key !== undefined) db.noteUse(key)
       values.push(value)

@@ -1,7 +1,9 @@
 // Finds the documents that the last writes of a workspace have changed, and derives their index entries in slices.
-import { CacheMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
+
+import { DiskMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
 import { type BeforeNeighbours, Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace, Write } from '../../../../lib/internal/workspace.ts'
+import { keysAheadMax, loadEntries, withLoad } from '../load-ahead.ts'
 import { type Key, systemDatabase } from '../store.ts'
 import { indexSourceOf, WorkspaceSink } from './catalog.ts'
 
@@ -12,8 +14,6 @@ export interface Changed {
 }
 
 const writesPerUnit = 16
-/** When one document needs the disk, so many of the following ones are loaded with it. */
-const prefetchedKeys = 256
 
 /** The record of an expiry changes nothing. Sub-entries do not count, because each change of a hash writes its head. */
 export const changesDocuments = (write: Write): boolean =>
@@ -62,11 +62,11 @@ export function* deriveAll(
   }
   const { source } = workspace.beneath(systemDatabase)
   for (const awaited of derivation.all(counted(), ranges, budget)) {
-    if (!(awaited instanceof CacheMiss) || awaited.isLong || taken <= prefetched) yield awaited
+    if (!(awaited instanceof DiskMiss) || taken <= prefetched) yield awaited
     else {
-      prefetched = taken + prefetchedKeys
+      prefetched = taken + keysAheadMax
       const ahead = keys.slice(taken, prefetched)
-      yield new CacheMiss(() => Promise.all([awaited.fetch(), source.prefetch(database, ahead)]))
+      yield withLoad(awaited, () => loadEntries(source, database, ahead))
     }
   }
 }

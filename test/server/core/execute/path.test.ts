@@ -204,16 +204,3 @@ test('a deferred call that throws closes its own connection, and no other write 
   expect(await Promise.all([client.rest(), other('INCR n')])).toEqual(['', ':1'])
   expect(faults).toMatchObject([{ message: 'it fails late' }])
 })
-
-test('a plain GET that needs the disk loads the keys of the next ones with it', async () => {
-  const { store, connect } = await start()
-  const ask = await connect()
-  const { latest, snapshot } = store.reads
-  const prefetched: string[] = []
-  store.reads.getRespEncoded = () => undefined
-  store.reads.latest = () => (prefetched.length > 0 ? latest() : cold(latest() as Snapshot))
-  store.reads.snapshot = () =>
-    Object.assign(snapshot(), { prefetch: async (_: number, keys: Buffer[]) => prefetched.push(...keys.map(String)) })
-  await ask.peer.ask([...'abc'].map((key) => requestOf('GET', key)))
-  expect(prefetched).toEqual(['b', 'c'])
-})

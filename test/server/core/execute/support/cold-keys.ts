@@ -2,7 +2,7 @@
 // CacheMiss until it is fetched, which takes up to three turns of the event loop.
 import { setImmediate } from 'node:timers/promises'
 import { textOf } from '../../../../../lib/base/key-text.ts'
-import { CacheMiss, type Source } from '../../../../../lib/base/source.ts'
+import { DiskMiss, type Source } from '../../../../../lib/base/source.ts'
 import { hashText } from '../../../../../server/cli/simulation/random.ts'
 import type { DatabaseStore } from '../../../../../server/core/store/stand-alone.ts'
 
@@ -85,7 +85,7 @@ export class ColdKeys {
   #check(name: string, isLong: boolean): void {
     if (!this.#isCold(name)) return
     this.onMiss()
-    throw new CacheMiss(() => this.#fetch(name), isLong)
+    throw new DiskMiss(() => this.#fetch(name), isLong)
   }
 
   async #fetch(name: string): Promise<void> {

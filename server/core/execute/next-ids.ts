@@ -1,20 +1,13 @@
 // The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each
 // job would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are
-// read with it. The fetch stage cannot do that: it knows only declared keys, and never waits for the disk.
-import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
-import {
-  allSubEntriesOf,
-  drain,
-  fewSubEntriesMax,
-  idOf,
-  StoredList,
-  StoredSortedSet,
-  typeOf
-} from '../../../lib/internal/collections.ts'
+// loaded with it (store/load-ahead.ts). No request names them yet.
+import { type CacheMiss, DiskMiss } from '../../../lib/internal/base.ts'
+import { drain, StoredList, StoredSortedSet, typeOf } from '../../../lib/internal/collections.ts'
 import { argument } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
-import { type Reads, systemDatabase } from '../store/store.ts'
+import { loadKeys, withLoad } from '../store/load-ahead.ts'
+import type { Reads } from '../store/store.ts'
 import type { DatabaseView } from './database-view.ts'
 
 /** A call of a command with `popsLast`, and its reply. */
@@ -25,7 +18,6 @@ export interface Popped {
 
 const idsMax = 64
 const keyBytesMax = 1_024
-const partLimits = { entriesMax: fewSubEntriesMax, bytesMax: 64 * 2 ** 10 }
 
 /** The running reads of each store, by the queue. All workers of a queue need the same keys, so they share them. */
 const running = new WeakMap<Reads, Map<string, Promise<unknown>>>()
@@ -39,7 +31,7 @@ export function withNextKeys(
   { request, reply }: Popped
 ): CacheMiss {
   const first = reply.kind === 'array' ? reply.items[0] : reply
-  if (obstacle.isLong || first?.kind !== 'value' || key.length > keyBytesMax) return obstacle
+  if (!(obstacle instanceof DiskMiss) || first?.kind !== 'value' || key.length > keyBytesMax) return obstacle
   const prefix = key.subarray(0, Math.max(0, key.length - first.value.length))
   if (first.value.length === 0 || !key.subarray(prefix.length).equals(first.value)) return obstacle
   const { database, caller } = db
@@ -50,12 +42,12 @@ export function withNextKeys(
   // The reads begin now, because a job that has other replies drops the CacheMiss.
   if (!queues.has(name) && queues.size < queuesMax) {
     const keys = nextIds(db, request).map((id) => Buffer.concat([prefix, id]))
-    const loadAll = () => Promise.allSettled(keys.map((one) => load(reads, database, one)))
+    const loadAll = () => loadKeys(reads, database, keys)
     const end = () => queues.delete(name)
     queues.set(name, Promise.resolve().then(loadAll).then(end))
   }
   const next = queues.get(name)
-  return new CacheMiss(() => Promise.all([obstacle.fetch(), next]))
+  return withLoad(obstacle, async () => next)
 }
 
 /** The elements that the same pop would take next, as far as they can be read at once. */
@@ -75,22 +67,4 @@ function nextIds(db: DatabaseView, { command, args }: AdmittedRequest): Buffer[]
     // The pop that gets this far waits for the page, or reports the error.
   }
   return ids
-}
-
-/** Brings an entry into the cache, and the first sub-entries of a large collection. */
-async function load(reads: Reads, database: number, key: Buffer): Promise<void> {
-  const read = (source: Source): void => {
-    const head = source.get(database, key, false)?.isTyped && source.get(database, key, true)
-    const id = head && idOf(head.value)
-    if (id !== undefined) source.page(systemDatabase, { ...allSubEntriesOf(id), values: false }, partLimits)
-  }
-  // The head and the sub-entries need one fetch each.
-  for (let fetches = 0; fetches < 2; fetches++) {
-    try {
-      return read(reads.latest())
-    } catch (error) {
-      if (!(error instanceof CacheMiss)) throw error
-      await error.fetch()
-    }
-  }
 }

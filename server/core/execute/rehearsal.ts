@@ -1,0 +1,136 @@
+// When a request needs the disk, its job loads ahead (store/load-ahead.ts) for all requests that are known: its own, those
+// of its transaction, and those that follow on its connection. First come the keys that they name. Only a command itself
+// knows which parts of a collection it needs, and only a script which further keys. So such a request is then *rehearsed*:
+// it runs on a workspace that is discarded, and no observer sees it.
+
+import type { Source } from '../../../lib/internal/base.ts'
+import { Workspace } from '../../../lib/internal/workspace.ts'
+import { type Arguments, type CommandRequest, keysOf } from '../../base/protocol/description.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { isSteps, type Steps } from '../commands/base/keyspace.ts'
+import { varveOnce } from '../commands/sessions/session.ts'
+import { firstPageOf, largeHeadOf, loadEntriesIn, type Probe, probeAll } from '../store/load-ahead.ts'
+import { databaseIndexes, type Key } from '../store/store.ts'
+import { admit } from './admit.ts'
+import { DatabaseView, execute } from './database-view.ts'
+import { Execution, type Runner } from './execution.ts'
+import { unwrapOnce } from './once.ts'
+
+/** One load concerns at most so many keys, and so many requests behind those of its job. */
+const keysMax = 16_384
+const upcomingMax = 256
+/** The work of beginning a rehearsal. */
+const rehearsalUnits = 10
+
+/** The arguments of the requests that have had their rehearsal. A second one would get no further. */
+const rehearsed = new WeakSet<Arguments>()
+
+interface Known {
+  readonly request: AdmittedRequest
+  readonly database: number
+  readonly keys: readonly Key[]
+}
+
+/** Undefined if the job knows of no more than the read that it has missed. Never rejects. */
+export function loadAhead(job: Runner): Promise<void> | undefined {
+  const known = knownOf(job)
+  const isSingle = known.length <= 1 && (known[0]?.keys.length ?? 0) <= 1
+  return isSingle ? undefined : load(job, known)
+}
+
+async function load(job: Runner, known: readonly Known[]): Promise<void> {
+  const { reads } = job.caller.server.store
+  const keys = new Map<number, Key[]>()
+  for (const one of known) {
+    const all = keys.get(one.database) ?? []
+    keys.set(one.database, all)
+    for (const key of one.keys) all.push(key)
+  }
+  await Promise.all([...keys].map(([database, all]) => loadEntriesIn(reads, database, all)))
+  const probes: Probe[] = []
+  for (const one of known) {
+    const { command, args } = one.request
+    if (command.group === 'string' || rehearsed.has(args)) continue
+    if (one.keys.length > 1) for (const key of one.keys) probes.push(firstPageOf(one.database, key))
+    // The next attempt of a single request does the same as a rehearsal.
+    if (known.length === 1) continue
+    rehearsed.add(args)
+    probes.push(rehearsalOf(job, one))
+  }
+  await probeAll(reads, probes)
+}
+
+function knownOf(job: Runner): Known[] {
+  const { caller, requests } = job
+  const known: Known[] = []
+  const hasIndexes = caller.server.store.indexes.mayExist
+  let { database } = job
+  let keysLeft = keysMax
+  const add = (request: AdmittedRequest): void => {
+    const { command, args, reply, transaction } = request
+    if (reply !== undefined) return
+    if (transaction !== undefined) for (const inner of transaction.requests) keysLeft > 0 && add(inner)
+    else if (command.name === 'SELECT') database = databaseIndexes[Number(args[0])] ?? database
+    else if (command.run !== undefined && (hasIndexes || !command.isBlind || args.length > 2)) {
+      const keys = keysOf(command, args).slice(0, keysLeft)
+      if (keys.length === 0 && !isScript(request)) return
+      keysLeft -= Math.max(1, keys.length)
+      known.push({ request, database, keys })
+    }
+  }
+  for (const request of requests) if (keysLeft > 0) add(request)
+  for (const sent of caller.link.upcoming?.(upcomingMax) ?? []) if (keysLeft > 0) add(admitAhead(sent, job))
+  return known
+}
+
+/** The request is admitted again when its turn comes. */
+function admitAhead(sent: CommandRequest, { caller }: Runner): AdmittedRequest {
+  const request = admit(sent, caller, 'resp')
+  return request.command.name === varveOnce.name && request.reply === undefined ? unwrapOnce(request, caller) : request
+}
+
+const isScript = ({ command }: AdmittedRequest): boolean => command.flags.includes('script')
+
+function rehearsalOf(job: Runner, { request, database, keys }: Known): Probe {
+  return (source, counter) => {
+    counter.units += keys.length
+    if (!isScript(request) && keys.every((key) => largeHeadOf(source, database, key) === undefined)) return
+    const execution = rehearsalOn(source, { ...standInFor(job), database, first: request, draws: [] }, 'short')
+    try {
+      execution.beginJob(execution.runner, true)
+      execution.finish(rehearse(execution))
+      execution.open.saveAll()
+    } finally {
+      counter.units += rehearsalUnits + execution.totalUnits
+    }
+  }
+}
+
+/** Like the job, but it neither waits for an element nor sends a reply. */
+export const standInFor = ({ caller, database, first, draws, runScript, runImported }: Runner): Runner => ({
+  caller,
+  database,
+  requests: [],
+  first,
+  bytes: 0,
+  isShareable: false,
+  isReplySent: false,
+  isWriteRefused: true,
+  draws,
+  waiting: undefined,
+  runScript,
+  runImported
+})
+
+export function rehearsalOn(source: Source, runner: Runner, mode: 'short' | 'rehearsing'): Execution {
+  const execution = new Execution(runner, new Workspace(source), mode)
+  execution.observers = { ...execution.observers, executing: [], putting: [], notified: [] }
+  execution.beginRequest(undefined, true)
+  return execution
+}
+
+export function* rehearse(execution: Execution): Steps<void> {
+  const { caller, database, first } = execution.runner
+  const outcome = execute(new DatabaseView(execution, caller, database, undefined), first)
+  if (isSteps(outcome)) yield* outcome
+}
