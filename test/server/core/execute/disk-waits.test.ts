@@ -140,6 +140,8 @@ beforeAll(async () => {
 async function opened() {
   const machine = machineWith(files)
   const server = await start(machine)
+  // Its reads would be counted too.
+  server.db.pauseOrphanGcWhile(() => true)
   await server.ask([['SET', 'warm', 'x'.repeat(2 ** 20)], words('SET other 1'), ['EVAL', 'return 1', '0']])
   return { ...server, [Symbol.asyncDispose]: () => server.stop().then(() => machine.release()) }
 }
