@@ -234,6 +234,12 @@ export class Bitmap {
   deleteSubEntries(): void {
     const { store, id } = this
     if (id === undefined) return
+    if (this.#pages <= fewSubEntriesMax && this.#pages === Math.ceil(this.length / bitmapPageBytes)) {
+      // No page is left out, so their keys are known without a read.
+      for (let number = 0; number < this.#pages; number++) store.delSubEntry(pageKey(id, number))
+      store.delSubEntry(ownerKey(id))
+      return
+    }
     const range = { ...bitmapPagesBetween(id, 0, this.length), values: false }
     const few = this.#pages <= fewSubEntriesMax ? store.pageSubEntries(range, scanLimits) : undefined
     if (few === undefined || few.rest !== undefined) deleteAllSubEntries(store, id)

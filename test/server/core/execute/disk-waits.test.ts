@@ -84,9 +84,12 @@ async function start(machine: Machine) {
     return work
   }
   const server = await run(Server.listen({ store, port: 0, onFault: (error) => faults.push(error) }))
-  const [client, other] = [await RawClient.connect(server.address), await RawClient.connect(server.address)]
-  const send = (peer: RawClient, lines: readonly Line[]) => peer.ask(lines.map((line) => requestOf(...line)))
-  const ask = (lines: readonly Line[]) => run(send(client, lines))
+  const client = await RawClient.connect(server.address)
+  /** The other client has no socket, whose delays would let the disk go on. */
+  const key = Buffer.from('other')
+  const writeAndRead = () => store.write([{ type: 'put', key, value: key }]).then(() => store.getEntries([key]))
+  const send = (lines: readonly Line[]) => client.ask(lines.map((line) => requestOf(...line)))
+  const ask = (lines: readonly Line[]) => run(send(lines))
   const waits = () => native.memoryWaits(machine.fs)
 
   /** The disk goes on only when the other client has its replies, or has waited for them for many turns. */
@@ -95,9 +98,9 @@ async function start(machine: Machine) {
     const before = waits()
     let others = 0
     let asked: Promise<unknown> | undefined
-    const replies = await run(send(client, lines), async () => {
+    const replies = await run(send(lines), async () => {
       const since = waits()
-      asked ??= send(other, [words('SET other 1'), words('GET other')]).then(() => {
+      asked ??= writeAndRead().then(() => {
         others = Math.max(others, waits() - since)
         asked = undefined
       })
@@ -110,7 +113,6 @@ async function start(machine: Machine) {
 
   async function stop(): Promise<void> {
     client.close()
-    other.close()
     await run(server.stop().then(() => store.close()))
     expect(faults).toEqual([])
   }
@@ -142,7 +144,7 @@ async function opened() {
   const server = await start(machine)
   // Its reads would be counted too.
   server.db.pauseOrphanGcWhile(() => true)
-  await server.ask([['SET', 'warm', 'x'.repeat(2 ** 20)], words('SET other 1'), ['EVAL', 'return 1', '0']])
+  await server.ask([['SET', 'warm', 'x'.repeat(2 ** 20)], ['EVAL', 'return 1', '0']])
   return { ...server, [Symbol.asyncDispose]: () => server.stop().then(() => machine.release()) }
 }
 
