@@ -148,8 +148,8 @@ export class SlicedExecution {
     const run = (source: Source): Promise<Reply[]> => {
       const execution = rehearsalOn(source, standInFor(this.#job), 'rehearsing')
       execution.flush = async () => {
- if (execution.workspace.bytes > rehearsedBytesMax) throw needsDisk
-}
+        if (execution.workspace.bytes > rehearsedBytesMax) throw needsDisk
+      }
       return this.#drive(execution, function* () {
         yield* rehearse(execution)
         yield* execution.endCommand() ?? []

@@ -103,7 +103,10 @@ const withShortPages = (source: Source): Source => ({
   nowMs: source.nowMs,
   get: (space, key, wantsValue) => source.get(space, key, wantsValue),
   page: (space, range, { entriesMax, bytesMax }) => {
-    const limits = { entriesMax: Math.min(entriesMax, pageMax.entriesMax), bytesMax: Math.min(bytesMax, pageMax.bytesMax) }
+    const limits = {
+      entriesMax: Math.min(entriesMax, pageMax.entriesMax),
+      bytesMax: Math.min(bytesMax, pageMax.bytesMax)
+    }
     try {
       return source.page(space, range, limits)
     } catch (error) {

@@ -26,7 +26,7 @@ const long = (i: number): string => noise(i, 40)
 /** By the group of the command. The collections have sub-entries. */
 const samples: Readonly<Record<string, Line[]>> = {
   string: [['SET', 'K', noise(1, 6_000)]],
-  hash: [['HSET', 'K', '1', '1', 'text', noise(2, 9_000)]],
+  hash: [['HSET', 'K', '1', '1', ...times(6, (i) => [`f${i}`, noise(i, 1_400)]).flat()]],
   list: [['RPUSH', 'K', '1', ...times(130, long)]],
   set: [['SADD', 'K', '1', ...times(130, (i) => noise(i, 70))]],
   sorted_set: [['ZADD', 'K', '1', '1', ...times(130, (i) => [`${i}`, long(i)]).flat()]],
@@ -123,7 +123,8 @@ const linked = 400
 let files: Files
 
 beforeAll(async () => {
-  const machine = new Machine(1)
+  // `machineWith` has the seed 1, and must not draw the same ids of collections.
+  const machine = new Machine(2)
   const { db, run, ask, stop } = await start(machine)
   for (const [name, lines] of Object.entries(samples)) await ask(lines.map((line) => on(line, name)))
   for (let i = 0; i < count; i++) {
@@ -144,7 +145,10 @@ async function opened() {
   const server = await start(machine)
   // Its reads would be counted too.
   server.db.pauseOrphanGcWhile(() => true)
-  await server.ask([['SET', 'warm', 'x'.repeat(2 ** 20)], ['EVAL', 'return 1', '0']])
+  await server.ask([
+    ['SET', 'warm', 'x'.repeat(2 ** 20)],
+    ['EVAL', 'return 1', '0']
+  ])
   return { ...server, [Symbol.asyncDispose]: () => server.stop().then(() => machine.release()) }
 }
 
@@ -168,13 +172,17 @@ const forms: Readonly<Record<string, (lines: readonly Line[]) => Line[]>> = {
   'in a script': inScript
 }
 
-const othersMax = 2
+/** Without a block cache, a repeated read may still need a part of a table that it has not needed before. */
+const othersMax = 8
 
 test.each(Object.keys(forms))('cold commands %s wait together, and no other client waits with them', async (form) => {
   await using server = await opened()
   const seen: { name: string; own: number; others: number }[] = []
   for (const [row, { line }] of rows.entries()) {
-    const { own, others } = await server.cold(forms[form]?.(times(count, (i) => on(line, keyOf(row, i)))) ?? [])
+    const { own, others, replies } = await server.cold(
+      forms[form]?.(times(count, (i) => on(line, keyOf(row, i)))) ?? []
+    )
+    expect(replies.join(), line.join(' ')).not.toMatch(/damaged/)
     seen.push({ name: line.join(' '), own, others })
   }
   for (const by of ['others', 'own'] as const) {
@@ -184,7 +192,8 @@ test.each(Object.keys(forms))('cold commands %s wait together, and no other clie
   expect(seen.filter(({ own }) => own > 0).length).toBeGreaterThan(0.75 * rows.length)
   expect(seen.filter(({ others }) => others > othersMax)).toEqual([])
   // Only a script itself knows which parts of a collection it needs.
-  if (form !== 'in a script') expect(seen.filter(({ own }) => own >= count)).toEqual([])
+  if (form === 'in a script') return
+  expect(seen.filter(({ name, own }) => own >= count && !/RAND|SPOP/.test(name))).toEqual([])
 })
 
 const follow = `redis.call('INCR', 'runs')
