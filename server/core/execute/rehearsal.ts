@@ -39,6 +39,8 @@ export function loadAhead(job: Runner): Promise<void> | undefined {
 }
 
 async function load(job: Runner, known: readonly Known[]): Promise<void> {
+  // The caller may be within a decision, where no other source can be opened.
+  await undefined
   const { reads } = job.caller.server.store
   const keys = new Map<number, Key[]>()
   for (const one of known) {

@@ -1,6 +1,6 @@
 // Tests requests that need the disk, on a store whose fetches end only when the test lets them.
 import { describe, expect, test, vi } from 'vitest'
-import { CacheMiss } from '../../../../lib/base/source.ts'
+import { DiskMiss } from '../../../../lib/base/source.ts'
 import { StoredSource } from '../../../../lib/engine/write/workspace/stored-source.ts'
 import { Lua } from '../../../../server/core/lua/lua.ts'
 import { WriteLock } from '../../../../server/core/store/write-lock.ts'
@@ -28,7 +28,7 @@ function coolDisk() {
   const spy = vi.spyOn(StoredSource.prototype, 'get').mockImplementation(function (this: StoredSource, ...args) {
     if (!isCold(args[1])) return get.apply(this, args)
     const name = nameOf(args[1])
-    throw new CacheMiss(async () => {
+    throw new DiskMiss(async () => {
       const error = await new Promise<Error | undefined>((resolve) => waiting.push(resolve))
       if (error !== undefined) throw error
       warm.add(name)
@@ -137,6 +137,7 @@ describe('a script that pops an id and reads its key', () => {
     const { ask, connect, runs, disk } = await backlog(`RPUSH queue ${ids.join(' ')}`)
     const replies = [ask, await connect()].map((one) => one('EVAL', scriptOf("redis.call('LPOP', 'queue')"), 0))
     while (runs.mock.calls.length < 2) await new Promise(setImmediate)
+    await disk.pending(2 + 64)
     expect(disk.waiting.length).toBe(2 + 64)
     disk.waiting.splice(10, 1)[0]?.(new Error('damaged'))
     expect((await disk.serve(Promise.all(replies))).result.sort()).toEqual(['$3 id0', '$3 id1'])
