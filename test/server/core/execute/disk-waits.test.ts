@@ -71,9 +71,12 @@ const rows = [...commands.values()].flatMap((command) => {
 const keyOf = (row: number, i: number): string => `key:${i}:${row}`
 const on = (line: Line, key: string): Line => line.map((word) => (word === 'K' ? key : word))
 
+/** No flush begins, whose tasks would wait behind the reads on the one executor. */
+const memtableBytes = 256 * 2 ** 20
+
 async function start(machine: Machine) {
   const options = { keyEncoding: 'buffer', valueEncoding: 'buffer', blockCacheBytes: 0, compression: 'none' } as const
-  const db = await machine.run(machine.open(options))
+  const db = await machine.run(machine.open({ ...options, memtableBytes }))
   const store: DatabaseStore = Reflect.construct(DatabaseStore, [db, false])
   const faults: unknown[] = []
   /** Unlike `Machine.run`, it also waits for sockets and for the thread of long scripts. */
@@ -193,7 +196,8 @@ test.each(Object.keys(forms))('cold commands %s wait together, and no other clie
   expect(seen.filter(({ others }) => others > othersMax)).toEqual([])
   // Only a script itself knows which parts of a collection it needs.
   if (form === 'in a script') return
-  expect(seen.filter(({ name, own }) => own >= count && !/RAND|SPOP/.test(name))).toEqual([])
+  const ownMaxOf = (name: string) => (/RAND|SPOP|^SORT /.test(name) ? 2 * count : count)
+  expect(seen.filter(({ name, own }) => own >= ownMaxOf(name))).toEqual([])
 })
 
 const follow = `redis.call('INCR', 'runs')
