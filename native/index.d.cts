@@ -208,7 +208,8 @@ declare namespace native {
   function createCache(bytes: number): Cache
   /** Without `cache`, the engine gets a block cache of its own with the capacity `cacheBytes`. */
   function createEngine(executor: Executor, fs: FileSystem, cacheBytes: number, cache?: Cache): Engine
-  function setCacheBytes(engine: Engine, bytes: number): void
+  /** The room beyond `blockBytes` is only for parts of indexes and filters. */
+  function setCacheBytes(engine: Engine, bytes: number, blockBytes?: number): void
   type EngineStats = structures.EngineStats
   function engineStats(engine: Engine): EngineStats
 
@@ -229,6 +230,23 @@ declare namespace native {
     id: Uint8Array,
     pooling?: Pooling
   ): Job<{ table: Table; pinnedBytes: number; properties: TableProperties }>
+  /** A table without range tombstones, as the manifest describes it. */
+  interface ListedTable
+    extends Pick<TableProperties, 'entries' | 'values' | 'blocks' | 'sequenceFirst' | 'sequenceLast'>,
+      Pick<TableProperties, 'dataBytes' | 'filterBytes' | 'fileBytes' | 'referredBytes' | 'keyFirst' | 'keyLast'> {
+    readonly path: string
+    readonly number: number
+    readonly id: Uint8Array
+    readonly pooling: Pooling
+  }
+  /**
+   * Lane `read`. Makes tables that are loaded by their first read. It only looks at the size of each file, and opens
+   * those that are not pooled. The result is undefined where that fails, or the size differs: `openTable` tells why.
+   */
+  function listTables(
+    engine: Engine,
+    request: { readonly tables: readonly ListedTable[] }
+  ): Job<({ table: Table; pinnedBytes: number } | undefined)[]>
   /** How many views, scans and jobs use the table. */
   function tableUses(table: Table): number
   /**
@@ -243,12 +261,14 @@ declare namespace native {
   /**
    * Sets the memtables and tables that reads and writes use. `frozen` and level 0 are sorted from newest to oldest.
    * The value files are a further level. With a new `memtable`, blocks until all earlier writeJobs have ended.
+   * `kept` has two numbers for each level: how many tables of the engine's present view precede and follow the given ones.
    */
   function setView(
     engine: Engine,
     memtable: Memtable,
     frozen: readonly Memtable[],
-    levels: readonly (readonly Table[])[]
+    levels: readonly (readonly Table[])[],
+    kept?: readonly number[]
   ): void
   /** Gives a read-only engine the log and the visible sequence of another one. */
   function adoptWal(engine: Engine, other: Engine): void

@@ -13,7 +13,7 @@
 import native from '#native'
 import { noBytes, noop } from '../../base/empty.ts'
 import { asRewritten, VarveError } from '../../base/errors.ts'
-import { currentName, join, parseName, tableName, walName } from '../../disk/files.ts'
+import { currentName, join, parseName, walName } from '../../disk/files.ts'
 import { attempt, type Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { Time } from '../../engine/log/time.ts'
@@ -23,7 +23,8 @@ import { carriedOver, lineageOf } from '../../engine/tree/lineage.ts'
 import type { LsmTree, OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { manifestNameIn } from '../../engine/tree/manifest.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
-import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { openTableNow, withDescriptorNeed } from '../../engine/tree/open-tables.ts'
+import { emptyVersion, identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { PositionFile } from './position-file.ts'
 
 export interface MirrorContext {
@@ -65,6 +66,8 @@ export class Mirror {
   #stamp: number | undefined
   /** The name and length of the manifest that was read last. */
   #manifest = ''
+  /** The version that was read last, which the tree may not have yet. */
+  #version = emptyVersion
   /** Reads may have seen the entries up to this index. */
   #shownIndex = 0
   #steps: Steps | undefined
@@ -159,7 +162,9 @@ export class Mirror {
         this.#closeTail()
         errors = failed === this.#manifest ? errors + 1 : 1
         failed = this.#manifest
-        if (errors === sameErrorsMax) throw asRewritten(error, this.#context.directory)
+        if (errors < sameErrorsMax) continue
+        const { directory } = this.#context
+        throw withDescriptorNeed(asRewritten(error, directory), directory, this.#version)
       }
     }
   }
@@ -171,12 +176,13 @@ export class Mirror {
     const bytes = this.#disk.readFileNow(path)
     this.#manifest = `${path} ${bytes.length}`
     const version = yield* this.#manifests.steps(path, bytes)
+    this.#version = version
     if (version === tree.version) return
     const present = new Set(tree.openFiles().map(identityOf))
     const tables = new Map<number, OpenedTable>()
     for (const file of version.levels.flat()) {
       const isOpen = present.has(identityOf(file))
-      tables.set(file.number, isOpen ? tree.table(file.number) : this.#openTable(file))
+      tables.set(file.number, isOpen ? tree.table(file.number) : this.#openTable(version, file))
       if (!isOpen) yield
     }
     this.#install(version, tables)
@@ -184,13 +190,11 @@ export class Mirror {
     this.#closeOpened()
   }
 
-  #openTable(file: TableFile): OpenedTable {
+  #openTable(version: Version, file: TableFile): OpenedTable {
     const { engine, directory } = this.#context
     const earlier = this.#opened.get(identityOf(file))
     if (earlier !== undefined) return earlier
-    const path = join(directory, tableName(file.number))
-    const { table, pinnedBytes } = attempt(() => native.openTableNow(engine, path, file.number, file.id))
-    const opened = { handle: table, pinnedBytes }
+    const opened = openTableNow(engine, directory, version, file)
     this.#opened.set(identityOf(file), opened)
     return opened
   }

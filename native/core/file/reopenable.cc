@@ -119,6 +119,14 @@ ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<F
   if (mode == OpenMode::kRead) pool_->Add(this);
 }
 
+ReopenableFile::ReopenableFile(std::shared_ptr<FileSystem> fs, std::string path, FileRank rank)
+    : File(std::move(path)),
+      fs_(std::move(fs)),
+      pool_(DescriptorPool::Of(*fs_)),
+      rank_(rank),
+      state_(0),
+      mode_(OpenMode::kRead) {}
+
 ReopenableFile::~ReopenableFile() {
   VARVE_ASSERT((state_.load(std::memory_order_relaxed) & ~kOpen) == 0);
   pool_->Remove(this);
@@ -169,6 +177,7 @@ Status ReopenableFile::ReopenAndPin() const {
     return Status::Corruption("the file was removed while it was in use").At(path(), 0);
   }
   VARVE_TRY(status);
+  if (is_random_.load()) opened->AdviseRandom();
   if (!expected.empty()) {
     std::string found(expected.size(), '\0');
     size_t read = 0;
@@ -243,6 +252,13 @@ Status ReopenableFile::Size(uint64_t* size) const {
 void ReopenableFile::StartRead(uint64_t offset, uint64_t size) const {
   if (!Pin()) return;
   file_->StartRead(offset, size);
+  Unpin();
+}
+
+void ReopenableFile::AdviseRandom() {
+  is_random_.store(true);
+  if (!Pin()) return;
+  file_->AdviseRandom();
   Unpin();
 }
 

@@ -87,6 +87,8 @@ class ReopenableFile final : public File {
   // `file` is open in `fs`. `mode` is kRead or kReadWrite.
   ReopenableFile(std::shared_ptr<FileSystem> fs, std::unique_ptr<File> file, OpenMode mode,
                  FileRank rank = FileRank::kMinor);
+  // A file that is only read, and has not been opened yet.
+  ReopenableFile(std::shared_ptr<FileSystem> fs, std::string path, FileRank rank);
   ~ReopenableFile() override;
 
   // Closes a file that is written. Returns false if it is in a call. `start`: its first bytes, by
@@ -109,6 +111,7 @@ class ReopenableFile final : public File {
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
   void StartRead(uint64_t offset, uint64_t size) const override;
+  void AdviseRandom() override;  // also for later descriptors
   Status WriteDirect(const DirectWrite& write) override;
   int DirectDescriptor() override;
   Status CheckName() const override;
@@ -136,8 +139,9 @@ class ReopenableFile final : public File {
   // kOpen, which changes under mutex_, plus the number of pins.
   mutable std::atomic<uint32_t> state_{kOpen};
   mutable std::atomic<bool> was_used_{false};  // since the pool has last looked at the file
-  mutable std::mutex mutex_;                   // protects the next three members
-  mutable std::unique_ptr<File> file_;         // null while it is closed; a pin allows reading it
+  std::atomic<bool> is_random_{false};
+  mutable std::mutex mutex_;            // protects the next three members
+  mutable std::unique_ptr<File> file_;  // null while it is closed; a pin allows reading it
   OpenMode mode_;
   std::string start_;
   // The pool's mutex protects this member.

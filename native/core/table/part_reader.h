@@ -1,16 +1,18 @@
 // PartReader: provides the parts of one table's index and filter (table/parts.h). They come from the
 // cache, the page cache or the disk, as the tier allows.
 //
-// Thread safety: any thread, after Open. It must outlive the pins that it has filled.
+// Thread safety: any thread, after Attach. It must outlive the pins that it has filled.
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 
 #include "core/block/cache.h"
 #include "core/entry/cursor.h"
 #include "core/file/file.h"
+#include "core/table/derived_summary.h"
 #include "core/table/parts.h"
 #include "core/util/prefetch.h"
 
@@ -28,10 +30,7 @@ struct IndexPins {
   PartPin<IndexPart> part;
 };
 
-// WholeSections with their memory.
-struct LoadedSections : WholeSections {
-  AlignedBytes index_memory, filter_memory;
-};
+class TableReader;
 
 class PartReader {
  public:
@@ -41,6 +40,7 @@ class PartReader {
 
   // Everything must outlive the reader. `cache` may be null.
   struct Table {
+    const TableReader* reader;  // is loaded before the first part is read
     const File* file;
     const crc32c::Seed* seed;
     const TableLayout* layout;
@@ -53,11 +53,12 @@ class PartReader {
   PartReader(const PartReader&) = delete;
   PartReader& operator=(const PartReader&) = delete;
   ~PartReader();  // removes the parts from the cache
-  // Reads nothing. REQUIRES: the layout has the section "index".
-  Status Open(const Table& table, uint64_t blocks);
+  // The layout may still be empty.
+  void Attach(const Table& table, uint32_t blocks);
+  // The last step of loading the table. Reads nothing. REQUIRES: the layout has the section "index".
+  Status FindSections();
 
   uint32_t blocks() const { return blocks_; }
-  size_t pinned_bytes() const { return filter_.parts() * sizeof(PartSlot); }
 
   // Sets *block to the first block whose separator is >= (key, trailer) and pins its part, or sets
   // it to blocks(). Starts loading the block if it is cached.
@@ -78,8 +79,12 @@ class PartReader {
     if (pins->summary || pins->summary.Find(&summary_)) return Status::Ok();
     return LoadSummary(tier, fill, pins);
   }
+  // For a sequential reader: starts the read of the kGroupParts index parts that include this one.
+  static constexpr uint32_t kGroupParts = 32;
+  void StartGroup(const TableSummary& summary, uint32_t number) const;
 
-  bool has_filter() const { return filter_.lines != 0; }
+  // False until the table is loaded.
+  bool has_filter() const { return has_filter_.load(std::memory_order_acquire); }
   enum class Match : uint8_t { kNo, kMaybe, kNotCached };
   // The next three REQUIRE has_filter().
   Match MatchCached(uint64_t hash) const {
@@ -98,12 +103,16 @@ class PartReader {
                     filter_.OffsetOf(line));
   }
 
-  // Reads, verifies and parses the sections "index" and "filter".
-  Status ReadWhole(ReadTier tier, LoadedSections* whole) const;
-  // Checks that the stored parts, as they are on disk, say the same as `whole`.
-  Status Verify(const WholeSections& whole) const;
+  // Caches the parts of a new table as far as there is free room. It gives up on an error.
+  void Warm() const;
+  // Verifies the sections "index" and "filter", and that the stored parts say the same. It takes
+  // nothing from the cache, and passes each part of the index to `visit`.
+  Status Verify(const std::function<Status(const IndexPart&)>& visit) const;
+  // Verifies the checksum of any section, without holding it whole.
+  Status VerifySection(int number) const;
 
  private:
+  SummarySource SourceFor(ReadTier tier) const;
   const TableSection& section(int number) const {
     return table_.layout->sections[static_cast<size_t>(number)];
   }
@@ -115,7 +124,17 @@ class PartReader {
   Status PinPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const;
   Status LoadSummary(ReadTier tier, CacheFill fill, IndexPins* pins) const;
   Status LoadPart(uint32_t number, ReadTier tier, CacheFill fill, IndexPins* pins) const;
+  Status LoadFilterPart(const TableSummary& summary, uint32_t number, ReadTier tier, CacheFill fill,
+                        PartPin<FilterPart>* pin) const;
   Status ReadSummary(ReadTier tier, BlockLife life, std::unique_ptr<TableSummary>* summary) const;
+  Status ReadPlainSummary(ReadTier tier, BlockLife life,
+                          std::unique_ptr<TableSummary>* summary) const;
+  Status ParseSummary(Slice bytes, int from, BlockLife life,
+                      std::unique_ptr<TableSummary>* summary) const;
+  // Compares the blocks of `plain` with those of the stored parts. *part is the last one read.
+  Status CompareStored(const IndexPart& plain, const TableSummary& stored,
+                       std::unique_ptr<IndexPart>* part) const;
+  Status StoredPartsDiffer() const;
   Status ReadPart(const IndexPart::Source& source, ReadTier tier,
                   std::unique_ptr<IndexPart>* part) const;
   Status ReadPlainPart(const IndexPart::Source& source, ReadTier tier,
@@ -129,6 +148,7 @@ class PartReader {
   std::unique_ptr<PartSlot[]> filter_slots_;
   mutable std::atomic<uint32_t> probes_{0};  // set before the first filter part is cached
   uint32_t blocks_ = 0;
+  std::atomic<bool> has_filter_{false};
   mutable PartSlot summary_;
   mutable std::mutex summary_mutex_;  // lets one waiting reader at a time load the summary
   Table table_{};

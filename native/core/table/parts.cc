@@ -25,10 +25,9 @@ Status MalformedPart() { return Status::Corruption("a part of the table's index 
 uint32_t PartEnd(const TableIndex& index, uint32_t first) {
   uint32_t end = first + 1;
   size_t key_bytes = index.separator_key(first).size();
-  for (; end < index.blocks() && end - first < kPartBlocksMax; ++end) {
-    if (key_bytes >= kPartKeyBytes && end - first >= kPartBlocksMin) break;
-    // In the summary's index a part stands for one block, whose size has 32 bits.
-    if (index.block_offset(end + 1) - index.block_offset(first) > UINT32_MAX) break;
+  for (; end < index.blocks(); ++end) {
+    const uint64_t data_bytes = index.block_offset(end + 1) - index.block_offset(first);
+    if (IsPartFull(end - first, key_bytes, data_bytes)) break;
     key_bytes += index.separator_key(end).size();
   }
   return end;
@@ -65,39 +64,13 @@ std::array<FileRange, 3> RangesOf(const TableSection& index, PlainSpan all, Plai
            {separators + part.separators_start, part.separators_end - part.separators_start}}};
 }
 
-uint32_t PlainChecksum(const WholeSections& whole, const crc32c::Seed& seed, uint32_t first,
-                       uint32_t end) {
-  const auto span = [&index = whole.index](uint32_t from, uint32_t to) {
-    return PlainSpan{from, to, index.separator_offset(from), index.separator_offset(to)};
-  };
-  const auto ranges =
-      RangesOf(whole.index_section, span(0, whole.index.blocks()), span(first, end));
-  uint32_t checksum = PartChecksum(seed, ranges[0].offset, Slice());
-  for (const FileRange& range : ranges) {
-    const char* const bytes =
-        whole.index_bytes.data() + (range.offset - whole.index_section.offset);
-    checksum = crc32c::Extend(checksum, bytes, range.size);
-  }
-  return checksum;
-}
-
-void PutFilterChecksums(const WholeSections& whole, const crc32c::Seed& seed, std::string* to) {
+void PutFilterChecksums(const WholeSections& whole, const crc32c::Seed& seed, SummaryBuilder* to) {
   const FilterShape shape(whole.filter_section);
   for (uint32_t part = 0; part < shape.parts(); ++part) {
     const auto [offset, size] = shape.RangeOf(part);
     const Slice lines = whole.filter_bytes.substr(offset - whole.filter_section.offset, size);
-    PutFixed32(to, PartChecksum(seed, offset, lines));
+    to->AddFilterPart(PartChecksum(seed, offset, lines));
   }
-}
-
-// Makes a part that is followed by a copy of `bytes`, and points *bytes to the copy.
-template <class Part>
-std::unique_ptr<Part> NewPartWith(Slice* bytes, BlockLife life) {
-  std::unique_ptr<Part> part(new (CachedPart::Room{bytes->size(), life}) Part());
-  char* const copy = reinterpret_cast<char*>(part.get()) + sizeof(Part);
-  std::memcpy(copy, bytes->data(), bytes->size());
-  *bytes = Slice(copy, bytes->size());
-  return part;
 }
 
 }  // namespace
@@ -126,6 +99,40 @@ Status WholeSections::Parse(uint64_t data_end) {
   return Filter::Parse(filter_bytes, &filter);
 }
 
+bool IsPartFull(uint32_t blocks, size_t key_bytes, uint64_t data_bytes) {
+  // In the summary's index a part stands for one block, whose size has 32 bits.
+  return blocks == kPartBlocksMax || (key_bytes >= kPartKeyBytes && blocks >= kPartBlocksMin) ||
+         data_bytes > UINT32_MAX;
+}
+
+SummaryBuilder::SummaryBuilder() : bytes_(kSummaryHeaderBytes, '\0') {}
+
+void SummaryBuilder::AddPlace(PartPlace place) {
+  PutFixed64(&bytes_, place.offset);
+  PutFixed32(&bytes_, place.first_block);
+  PutFixed32(&bytes_, place.checksum);
+}
+
+void SummaryBuilder::AddPart(PartPlace place, uint64_t block_offset, Slice key, uint64_t trailer) {
+  AddPlace(place);
+  index_.Add(block_offset, key, trailer);
+  ++parts_;
+}
+
+void SummaryBuilder::EndParts(uint64_t offset, uint32_t blocks) { AddPlace({offset, blocks, 0}); }
+
+void SummaryBuilder::AddFilterPart(uint32_t checksum) { PutFixed32(&bytes_, checksum); }
+
+Status SummaryBuilder::Finish(uint32_t probes, uint64_t data_end, std::string* summary) {
+  EncodeFixed32(bytes_.data(), parts_);
+  EncodeFixed32(bytes_.data() + 4, probes);
+  bytes_.resize(ToWords(bytes_.size()));
+  std::string section;
+  VARVE_TRY(index_.Finish(data_end, &section));
+  *summary = std::move(bytes_.append(section));
+  return Status::Ok();
+}
+
 bool HasSeveralParts(const TableIndex& index) {
   return index.blocks() > 0 && PartEnd(index, 0) < index.blocks();
 }
@@ -133,43 +140,28 @@ bool HasSeveralParts(const TableIndex& index) {
 Status EncodeSummary(const WholeSections& whole, const crc32c::Seed& seed, uint64_t parts_offset,
                      std::string* parts, std::string* summary) {
   const TableIndex& index = whole.index;
-  TableIndexBuilder top;
-  summary->assign(kSummaryHeaderBytes, '\0');
-  const auto begin_place = [&](uint32_t block) {
-    PutFixed64(summary, parts != nullptr ? parts->size() : index.separator_offset(block));
-    PutFixed32(summary, block);
-  };
-  uint32_t count = 0;
-  for (uint32_t first = 0, end = 0; first < index.blocks(); first = end, ++count) {
+  SummaryBuilder builder;
+  for (uint32_t first = 0, end = 0; first < index.blocks(); first = end) {
     end = PartEnd(index, first);
-    top.Add(index.block_offset(first), index.separator_key(end - 1),
-            index.separator_trailer(end - 1));
-    begin_place(first);
-    if (parts == nullptr) {
-      PutFixed32(summary, PlainChecksum(whole, seed, first, end));
-      continue;
-    }
     const size_t start = parts->size();
     EncodePart(index, first, end, parts);
-    PutFixed32(summary, PartChecksum(seed, parts_offset + start, Slice(*parts).substr(start)));
+    const uint32_t checksum = PartChecksum(seed, parts_offset + start, Slice(*parts).substr(start));
+    builder.AddPart({start, first, checksum}, index.block_offset(first),
+                    index.separator_key(end - 1), index.separator_trailer(end - 1));
   }
-  begin_place(index.blocks());
-  PutFixed32(summary, 0);
-  EncodeFixed32(summary->data(), count);
-  EncodeFixed32(summary->data() + 4, whole.filter.probes());
-  PutFilterChecksums(whole, seed, summary);
-  summary->resize(ToWords(summary->size()));
-  std::string section;
-  VARVE_TRY(top.Finish(index.block_offset(index.blocks()), &section));
-  summary->append(section);
-  return Status::Ok();
+  builder.EndParts(parts->size(), index.blocks());
+  PutFilterChecksums(whole, seed, &builder);
+  return builder.Finish(whole.filter.probes(), index.block_offset(index.blocks()), summary);
 }
 
 Status TableSummary::Parse(Slice bytes, uint32_t blocks, uint64_t data_end, uint32_t filter_parts,
                            BlockLife life, std::unique_ptr<TableSummary>* summary) {
   const auto malformed = [] { return Status::Corruption("the table's summary is malformed"); };
   if (bytes.size() < kSummaryHeaderBytes) return malformed();
-  auto made = NewPartWith<TableSummary>(&bytes, life);
+  std::unique_ptr<TableSummary> made(new (Room{bytes.size(), life}) TableSummary());
+  char* const copy = reinterpret_cast<char*>(made.get()) + sizeof(TableSummary);
+  std::memcpy(copy, bytes.data(), bytes.size());
+  bytes = Slice(copy, bytes.size());
   const uint32_t parts = DecodeFixed32(bytes.data());
   made->probes_ = DecodeFixed32(bytes.data() + 4);
   const uint64_t checksums_at = kSummaryHeaderBytes + (uint64_t{parts} + 1) * sizeof(Place);
@@ -259,21 +251,33 @@ Status IndexPart::Build(const Source& source, TableIndexBuilder* builder, uint64
   const uint32_t number = source.number;
   std::string section;
   VARVE_TRY(builder->Finish(data_end, &section));
-  Slice bytes = section;
-  auto made = NewPartWith<IndexPart>(&bytes, source.life);
-  made->number_ = number;
-  made->first_ = source.summary->first_block(number);
-  VARVE_TRY(TableIndex::Parse(bytes, top.block_offset(number), top.block_offset(number + 1),
-                              &made->index_));
-  const uint32_t end = made->end();
-  if (end != source.summary->first_block(number + 1) ||
-      made->separator_key(end - 1) != top.separator_key(number) ||
-      made->separator_trailer(end - 1) != top.separator_trailer(number)) {
+  TableIndex index;
+  VARVE_TRY(
+      TableIndex::Parse(section, top.block_offset(number), top.block_offset(number + 1), &index));
+  const uint32_t first = source.summary->first_block(number), blocks = index.blocks();
+  if (blocks != source.summary->first_block(number + 1) - first ||
+      index.separator_key(blocks - 1) != top.separator_key(number) ||
+      index.separator_trailer(blocks - 1) != top.separator_trailer(number)) {
     return MalformedPart();
   }
+  const size_t index_bytes = ToWords(index.CompactBytes());
+  const Room room{index_bytes + (size_t{blocks} + 1) * sizeof(uint32_t), source.life};
+  std::unique_ptr<IndexPart> made(new (room) IndexPart());
+  char* const memory = reinterpret_cast<char*>(made.get()) + sizeof(IndexPart);
+  auto* const offsets = reinterpret_cast<uint32_t*>(memory + index_bytes);
+  made->number_ = number;
+  made->first_ = first;
+  made->start_ = index.block_offset(0);
+  // The summary's index has shown that the size of all these blocks has 32 bits.
+  for (uint32_t i = 0; i <= blocks; ++i) {
+    offsets[i] = static_cast<uint32_t>(index.block_offset(i) - made->start_);
+  }
+  made->offsets_ = offsets;
+  index.CompactInto(memory);
+  made->index_ = std::move(index);
   made->RemoveSlots();
-  made->charge_ = sizeof(IndexPart) + bytes.size() + made->index_.own_bytes() +
-                  made->index_.blocks() * sizeof(CacheSlot);
+  made->charge_ =
+      sizeof(IndexPart) + room.bytes + made->index_.own_bytes() + blocks * sizeof(CacheSlot);
   *part = std::move(made);
   return Status::Ok();
 }
