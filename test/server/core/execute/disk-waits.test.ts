@@ -196,7 +196,7 @@ test.each(Object.keys(forms))('cold commands %s wait together, and no other clie
   expect(seen.filter(({ others }) => others > othersMax)).toEqual([])
   // Only a script itself knows which parts of a collection it needs.
   if (form === 'in a script') return
-  const ownMaxOf = (name: string) => (/RAND|SPOP|^SORT /.test(name) ? 2 * count : count)
+  const ownMaxOf = (name: string) => (/RAND|SPOP/.test(name) ? 2 * count : count)
   expect(seen.filter(({ name, own }) => own >= ownMaxOf(name))).toEqual([])
 })
 
