@@ -103,7 +103,7 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
   }
 
   expectRemoval(units: number): void {
-    this.#db.caller.server.activity.fieldExpiry.expect(units)
+    if (!this.#execution.isRehearsal) this.#db.caller.server.activity.fieldExpiry.expect(units)
   }
 
   expectWrites(): void {

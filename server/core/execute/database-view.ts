@@ -211,7 +211,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   noteUse(key: Key): void {
-    this.caller.server.activity.usage.noteRead(key, this)
+    if (!this.execution.isRehearsal) this.caller.server.activity.usage.noteRead(key, this)
   }
 
   noteEdited(key: Buffer, value: Buffer): void {

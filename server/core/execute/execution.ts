@@ -115,6 +115,8 @@ export class Execution {
   flush: (() => Promise<void>) | undefined
   /** The parts of the reply that are not sent yet. Only the mode `streaming` has it. */
   readonly chunks: HeldItems | undefined
+  /** Its results are discarded (rehearsal.ts). */
+  declare isRehearsal?: true
   /** Whether the writes may have to be indexed. */
   hasIndexes: boolean
   /** Whether the save of a collection may be postponed. Undefined until it is needed. */

@@ -39,7 +39,7 @@ import { errorReplyTo } from './errors.ts'
 import { isShortMiss, type Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
-import { loadAhead } from './rehearsal.ts'
+import { loadAhead, loadDeclared } from './rehearsal.ts'
 import { runScript } from './scripts.ts'
 import { checkConnected, inSlices, type Output, type SlicedExecution, type SlicedJob } from './sliced-execution.ts'
 
@@ -64,6 +64,8 @@ const scriptLoadsMax = 8
 const conflictsMax = 5
 /** After these, other writes have changed what it needs or the cache is too small for it, and it reads under the lock. */
 const rehearsalsMax = 2
+/** A script has not found what it needs in the first pages of its collections. */
+const missesBeforeDeclared = 4
 const noKeys: readonly Key[] = []
 
 function refuse(): never {
@@ -108,7 +110,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #loads: Loads | undefined
   #conflicts = 0
   #rehearsals = 0
-  #hasLoadedAhead = false
+  #diskMisses = 0
   #fenceWait: FenceWait | undefined
 
   constructor(requests: readonly AdmittedRequest[], caller: Caller, output?: Output, waiting?: Waiting) {
@@ -350,16 +352,15 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   async #rehearse(): Promise<Reply[]> {
     this.#rehearsals++
-    await this.#loadAhead()
+    await this.loadAhead()
     await inSlices(this, (execution) => execution.rehearse())
     this.#state = 'locked'
     return inSlices(this, (execution) => execution.write(this.#yieldsLock))
   }
 
-  #loadAhead(): Promise<void> | undefined {
-    if (this.#hasLoadedAhead) return undefined
-    this.#hasLoadedAhead = true
-    return loadAhead(this)
+  loadAhead(): Promise<void> | undefined {
+    if (++this.#diskMisses === 1) return loadAhead(this)
+    return this.#diskMisses === missesBeforeDeclared ? loadDeclared(this) : undefined
   }
 
   /**
@@ -380,7 +381,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     // Any other read makes its fetches on a snapshot, where the memory of their results is counted.
     const fetches = isWrite || (first.command.flags.includes('script') && loads.count++ < scriptLoadsMax)
     const fetch = async () => fetches && miss.fetch()
-    const ahead = miss instanceof DiskMiss ? this.#loadAhead() : undefined
+    const ahead = miss instanceof DiskMiss ? this.loadAhead() : undefined
     if (fetches || ahead !== undefined) loads.running = Promise.allSettled([fetch(), ahead])
   }
 

@@ -9,7 +9,16 @@ import { type Arguments, type CommandRequest, keysOf } from '../../base/protocol
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type Steps } from '../commands/base/keyspace.ts'
 import { varveOnce } from '../commands/sessions/session.ts'
-import { firstPageOf, largeHeadOf, loadEntriesIn, type Probe, probeAll } from '../store/load-ahead.ts'
+import {
+  firstPageOf,
+  keysAheadMax,
+  largeHeadOf,
+  loadEntriesIn,
+  type Probe,
+  pagesOf,
+  probeAll
+} from '../store/load-ahead.ts'
+import { needsDisk } from '../store/signals.ts'
 import { databaseIndexes, type Key } from '../store/store.ts'
 import { admit } from './admit.ts'
 import { DatabaseView, execute } from './database-view.ts'
@@ -62,6 +71,16 @@ async function load(job: Runner, known: readonly Known[]): Promise<void> {
   await probeAll(reads, probes)
 }
 
+/** For a script that keeps missing: loads the collections that it declares, as far as they are short. Never rejects. */
+export async function loadDeclared({ caller, database, first }: Runner): Promise<void> {
+  const keys = isScript(first) ? keysOf(first.command, first.args) : []
+  if (keys.length <= 1) return
+  // The caller may be within a decision.
+  await undefined
+  const probes = keys.slice(0, keysAheadMax).map((key) => pagesOf(database, key))
+  await probeAll(caller.server.store.reads, probes)
+}
+
 function knownOf(job: Runner): Known[] {
   const { caller, requests } = job
   const known: Known[] = []
@@ -95,14 +114,17 @@ const isScript = ({ command }: AdmittedRequest): boolean => command.flags.includ
 
 function rehearsalOf(job: Runner, { request, database, keys }: Known): Probe {
   return (source, counter) => {
-    counter.units += keys.length
-    if (!isScript(request) && keys.every((key) => largeHeadOf(source, database, key) === undefined)) return
+    if (!isScript(request) && keys.length <= keysAheadMax) {
+      counter.units += keys.length
+      if (keys.every((key) => largeHeadOf(source, database, key) === undefined)) return
+    }
     const execution = rehearsalOn(source, { ...standInFor(job), database, first: request, draws: [] }, 'short')
     try {
       execution.beginJob(execution.runner, true)
       execution.finish(rehearse(execution))
       execution.open.saveAll()
     } finally {
+      execution.workspace.failed(needsDisk)
       counter.units += rehearsalUnits + execution.totalUnits
     }
   }
@@ -126,6 +148,7 @@ export const standInFor = ({ caller, database, first, draws, runScript, runImpor
 
 export function rehearsalOn(source: Source, runner: Runner, mode: 'short' | 'rehearsing'): Execution {
   const execution = new Execution(runner, new Workspace(source), mode)
+  execution.isRehearsal = true
   execution.observers = { ...execution.observers, executing: [], putting: [], notified: [] }
   execution.beginRequest(undefined, true)
   return execution

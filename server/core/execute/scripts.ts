@@ -58,6 +58,9 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
   }
   if (mode === 'short') {
     if (bytes > shortBytesMax) throw tooLong
+    // To compile a script adds it to the cache, where the requests before it must not find it.
+    if (outer.execution.isRehearsal && (invocation.script.library ?? invocation.script).bytecode === undefined)
+      throw tooLong
     return runShort(new Calls(outer, invocation, isReadOnly), invocation)
   }
   if (outer.within === 'transaction' && bytes <= shortBytesMax) return runOnEither(outer, invocation, isReadOnly)

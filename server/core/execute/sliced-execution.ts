@@ -55,6 +55,8 @@ export interface SlicedJob extends Runner {
   readonly isRefusable: boolean
   readonly output: Output | undefined
   leavesWaiters: boolean
+  /** Has to be called for each miss of the disk outside of the lock. Never rejects. */
+  loadAhead(): Promise<void> | undefined
 }
 
 /**
@@ -165,7 +167,7 @@ export class SlicedExecution {
         yield* rehearse(execution)
         yield* execution.endCommand() ?? []
         return []
-      })
+      }).finally(() => execution.workspace.failed(needsDisk))
     }
     return onSnapshot(this.#job.caller.server.store.reads, run).catch(() => {
       // The real execution meets any other error again.
@@ -277,8 +279,10 @@ export class SlicedExecution {
     if (this.#yieldsLock && awaited instanceof DiskMiss) throw needsDisk
     // A promise stands for work that has begun, such as storing the writes, so it has to be awaited.
     if (!(awaited instanceof Promise)) execution.checkMemory()
-    if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
-    else if (awaited !== undefined) await awaited
+    if (awaited instanceof CacheMiss) {
+      const ahead = awaited instanceof DiskMiss && execution.mode !== 'locked' && this.#job.loadAhead()
+      await Promise.all([awaited.fetch(), ahead, awaited.isLong && setImmediate()])
+    } else if (awaited !== undefined) await awaited
     else {
       execution.endSlice()
       const { chunks } = execution
@@ -288,7 +292,7 @@ export class SlicedExecution {
       }
       await setImmediate()
     }
-    if (execution.mode !== 'rehearsing') execution.observers = caller.server.observers.activeFor(caller)
+    if (!execution.isRehearsal) execution.observers = caller.server.observers.activeFor(caller)
     this.#supervision?.signal.throwIfAborted()
     if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
     if (execution.mode !== 'snapshot' || !isQuery(first) || !caller.link.isDraining) return

@@ -4,7 +4,14 @@
 // have missed are made together, and those probes run again. So a round takes one step in each of them: from a head to its
 // first page, or from a page to the next level. Nothing is kept outside of the cache, and errors are left to the real read.
 import { setImmediate } from 'node:timers/promises'
-import { type CacheMiss, DiskMiss, type PageLimits, type Source, sliceUnits } from '../../../lib/internal/base.ts'
+import {
+  type CacheMiss,
+  DiskMiss,
+  type PageLimits,
+  type Range,
+  type Source,
+  sliceUnits
+} from '../../../lib/internal/base.ts'
 import { allSubEntriesOf, fewSubEntriesMax, idOf, sizeOf } from '../../../lib/internal/collections.ts'
 import { type Key, type Reads, systemDatabase } from './store.ts'
 
@@ -65,6 +72,22 @@ export const firstPageOf =
     source.page(systemDatabase, range, { ...pageMax, entriesMax: fewSubEntriesMax })
   }
 
+/** Goes through the sub-entries of a collection, up to the size of one page of a probe. */
+export function pagesOf(database: number, key: Key): Probe {
+  let rest: Range | undefined
+  let bytesLeft = pageMax.bytesMax
+  return (source, counter) => {
+    const head = largeHeadOf(source, database, key)
+    if (head === undefined || sizeOf(head) > elementsMax) return
+    for (rest ??= allSubEntriesOf(idOf(head) as Buffer); rest !== undefined && bytesLeft > 0; ) {
+      const page = source.page(systemDatabase, rest, pageMax)
+      for (const [key, value] of page.entries) bytesLeft -= key.length + value.length
+      counter.units += probeUnits + page.entries.length
+      rest = page.rest
+    }
+  }
+}
+
 /** Runs the probes until none of them needs the disk, or for a few rounds. Never rejects. */
 export async function probeAll(reads: Reads, probes: readonly Probe[]): Promise<void> {
   const counter = { units: 0 }
@@ -115,6 +138,9 @@ const withShortPages = (source: Source): Source => ({
       return source.page(space, range, { ...limits, entriesMax: 1 })
     }
   },
+  boundNear: (...asked) => source.boundNear?.(...asked),
+  tableShare: (...asked) => source.tableShare?.(...asked),
+  tableBound: (...asked) => source.tableBound?.(...asked),
   prefetch: (...asked) => source.prefetch(...asked),
   forget: () => source.forget()
 })

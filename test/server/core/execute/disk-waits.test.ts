@@ -1,7 +1,7 @@
 // Every command that takes keys runs on keys that are on disk: alone, in a pipeline, in a transaction and in a script. The
 // in-memory disk counts successive waits: those of the requests, and those that another client's read and write sit through.
 import { setImmediate } from 'node:timers/promises'
-import { beforeAll, expect, test } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import { keysOf } from '../../../../server/base/protocol/description.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
@@ -9,11 +9,17 @@ import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../../server/start/server.ts'
 import { type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
 import { noise } from '../../../support/layouts.ts'
+import { randomOf } from '../../../support/random.mjs'
 import { RawClient, requestOf } from '../../support/raw-client.ts'
 import { examplesOf } from '../collections/support/examples.ts'
 
 // No timer fires, so no work in the background adds waits.
 useMachineTime()
+// The server has timers of its own, and a connection forms its groups of requests by the time that they take.
+beforeAll(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
+  return () => vi.useRealTimers()
+})
 
 type Line = readonly string[]
 
@@ -74,6 +80,11 @@ const on = (line: Line, key: string): Line => line.map((word) => (word === 'K' ?
 /** No flush begins, whose tasks would wait behind the reads on the one executor. */
 const memtableBytes = 256 * 2 ** 20
 
+async function atRest(): Promise<void> {
+  do await setImmediate()
+  while (process.getActiveResourcesInfo().includes('Immediate'))
+}
+
 async function start(machine: Machine) {
   const options = { keyEncoding: 'buffer', valueEncoding: 'buffer', blockCacheBytes: 0, compression: 'none' } as const
   const db = await machine.run(machine.open({ ...options, memtableBytes }))
@@ -86,7 +97,7 @@ async function start(machine: Machine) {
     for (work.then(end, end); !isOver; ) await step()
     return work
   }
-  const server = await run(Server.listen({ store, port: 0, onFault: (error) => faults.push(error) }))
+  const server = await run(Server.listen({ store, port: 0, random: randomOf(1), onFault: (error) => faults.push(error) }))
   const client = await RawClient.connect(server.address)
   /** The other client has no socket, whose delays would let the disk go on. */
   const key = Buffer.from('other')
@@ -95,7 +106,7 @@ async function start(machine: Machine) {
   const ask = (lines: readonly Line[]) => run(send(lines))
   const waits = () => native.memoryWaits(machine.fs)
 
-  /** The disk goes on only when the other client has its replies, or has waited for them for many turns. */
+  /** The disk goes on only when nothing else can. So the counts do not depend on when a socket or thread answers. */
   async function cold(lines: readonly Line[]) {
     native.memoryDropPageCache(machine.fs, 2)
     const before = waits()
@@ -107,7 +118,7 @@ async function start(machine: Machine) {
         others = Math.max(others, waits() - since)
         asked = undefined
       })
-      for (let turns = 0; asked !== undefined && turns < 30; turns++) await setImmediate()
+      await atRest()
       await machine.advance()
     })
     await run(asked ?? Promise.resolve())
@@ -192,6 +203,7 @@ test.each(Object.keys(forms))('cold commands %s wait together, and no other clie
     const worst = seen.toSorted((a, b) => b[by] - a[by]).slice(0, 10)
     console.log(`${form}, by ${by}: ${worst.map(({ name, own, others }) => `${name} ${own}/${others}`).join('; ')}`)
   }
+  require('fs').writeFileSync(`/tmp/waits-${process.env.R}-${form}`, seen.map((x) => JSON.stringify(x)).join('\n'))
   expect(seen.filter(({ own }) => own > 0).length).toBeGreaterThan(0.75 * rows.length)
   expect(seen.filter(({ others }) => others > othersMax)).toEqual([])
   // Only a script itself knows which parts of a collection it needs.
