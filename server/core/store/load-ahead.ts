@@ -72,7 +72,7 @@ export const firstPageOf =
     source.page(systemDatabase, range, { ...pageMax, entriesMax: fewSubEntriesMax })
   }
 
-/** Goes through the sub-entries of a collection, up to the size of one page of a probe. */
+/** Goes through the keys of a collection's sub-entries, which loads their blocks, but no large values. */
 export function pagesOf(database: number, key: Key): Probe {
   let rest: Range | undefined
   let bytesLeft = pageMax.bytesMax
@@ -80,8 +80,8 @@ export function pagesOf(database: number, key: Key): Probe {
     const head = largeHeadOf(source, database, key)
     if (head === undefined || sizeOf(head) > elementsMax) return
     for (rest ??= allSubEntriesOf(idOf(head) as Buffer); rest !== undefined && bytesLeft > 0; ) {
-      const page = source.page(systemDatabase, rest, pageMax)
-      for (const [key, value] of page.entries) bytesLeft -= key.length + value.length
+      const page = source.page(systemDatabase, { ...rest, values: false }, pageMax)
+      for (const [key] of page.entries) bytesLeft -= key.length
       counter.units += probeUnits + page.entries.length
       rest = page.rest
     }
