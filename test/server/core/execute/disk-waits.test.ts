@@ -1,8 +1,10 @@
 // Every command that takes keys runs on keys that are on disk: alone, in a pipeline, in a transaction and in a script. The
 // in-memory disk counts successive waits: those of the requests, and those that another client's read and write sit through.
+import { createHash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
+import { tableOptions } from '../../../../lib/options/options.ts'
 import { keysOf } from '../../../../server/base/protocol/description.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
@@ -97,7 +99,9 @@ async function start(machine: Machine) {
     for (work.then(end, end); !isOver; ) await step()
     return work
   }
-  const server = await run(Server.listen({ store, port: 0, random: randomOf(1), onFault: (error) => faults.push(error) }))
+  const server = await run(
+    Server.listen({ store, port: 0, random: randomOf(1), onFault: (error) => faults.push(error) })
+  )
   const client = await RawClient.connect(server.address)
   /** The other client has no socket, whose delays would let the disk go on. */
   const key = Buffer.from('other')
@@ -111,15 +115,18 @@ async function start(machine: Machine) {
     native.memoryDropPageCache(machine.fs, 2)
     const before = waits()
     let others = 0
+    let hasStepped = true
     let asked: Promise<unknown> | undefined
     const replies = await run(send(lines), async () => {
       const since = waits()
-      asked ??= writeAndRead().then(() => {
-        others = Math.max(others, waits() - since)
-        asked = undefined
-      })
+      // It asks once for each step of the disk, because the size of the log decides when that needs the executor.
+      if (hasStepped)
+        asked ??= writeAndRead().then(() => {
+          others = Math.max(others, waits() - since)
+          asked = undefined
+        })
       await atRest()
-      await machine.advance()
+      hasStepped = await machine.advance()
     })
     await run(asked ?? Promise.resolve())
     return { own: waits() - before, others, replies }
@@ -137,6 +144,10 @@ const linked = 400
 let files: Files
 
 beforeAll(async () => {
+  // Without a block cache, a table skips its filter at times. A repeated read would then need pages that the first did not.
+  const usual = { ...tableOptions }
+  Object.assign(tableOptions, { filterBitsPerKey: 0 })
+  using _ = { [Symbol.dispose]: () => Object.assign(tableOptions, usual) }
   // `machineWith` has the seed 1, and must not draw the same ids of collections.
   const machine = new Machine(2)
   const { db, run, ask, stop } = await start(machine)
@@ -172,7 +183,8 @@ const inTransaction = (lines: readonly Line[]): Line[] => [['MULTI'], ...longWor
 
 function inScript(lines: readonly Line[]): Line[] {
   const keys = lines.flatMap(([name = '', ...args]) => {
-    const command = commands.get(name)
+    const named = commands.get(name)
+    const command = named?.subcommands?.get(args[0] ?? '') ?? named
     return command === undefined ? [] : keysOf(command, requestOf(...args)).map(String)
   })
   const script = 'for _, call in ipairs(cjson.decode(ARGV[1])) do redis.pcall(unpack(call)) end'
@@ -186,8 +198,8 @@ const forms: Readonly<Record<string, (lines: readonly Line[]) => Line[]>> = {
   'in a script': inScript
 }
 
-/** Without a block cache, a repeated read may still need a part of a table that it has not needed before. */
-const othersMax = 8
+/** The last run under the lock may differ a little from its rehearsals, and the log shares the one executor with the reads. */
+const othersMax = 3
 
 test.each(Object.keys(forms))('cold commands %s wait together, and no other client waits with them', async (form) => {
   await using server = await opened()
@@ -203,13 +215,11 @@ test.each(Object.keys(forms))('cold commands %s wait together, and no other clie
     const worst = seen.toSorted((a, b) => b[by] - a[by]).slice(0, 10)
     console.log(`${form}, by ${by}: ${worst.map(({ name, own, others }) => `${name} ${own}/${others}`).join('; ')}`)
   }
-  require('fs').writeFileSync(`/tmp/waits-${process.env.R}-${form}`, seen.map((x) => JSON.stringify(x)).join('\n'))
   expect(seen.filter(({ own }) => own > 0).length).toBeGreaterThan(0.75 * rows.length)
   expect(seen.filter(({ others }) => others > othersMax)).toEqual([])
   // Only a script itself knows which parts of a collection it needs.
-  if (form === 'in a script') return
-  const ownMaxOf = (name: string) => (/RAND|SPOP/.test(name) ? 2 * count : count)
-  expect(seen.filter(({ name, own }) => own >= ownMaxOf(name))).toEqual([])
+  const ownMax = form === 'in a script' ? 2 * count : count
+  expect(seen.filter(({ own }) => own >= ownMax)).toEqual([])
 })
 
 const follow = `redis.call('INCR', 'runs')
@@ -225,6 +235,15 @@ test('other clients write while a script finds its keys one by one, and it takes
   expect(others).toBeLessThanOrEqual(othersMax)
 })
 
+test('a rehearsal does not add its script to the cache', async () => {
+  await using server = await opened()
+  const digest = createHash('sha1').update('return 2').digest('hex')
+  const lines = [words('STRLEN link:1'), ['SCRIPT', 'EXISTS', digest], ['EVAL', 'return 2', '0']]
+  const { own, replies } = await server.cold(lines)
+  expect(own).toBeGreaterThan(0)
+  expect(replies.slice(1)).toEqual(['*1\r\n:0\r\n', ':2\r\n'])
+})
+
 const links = times(linked, (i) => `link:${(i * 37) % linked}`)
 
 test.each<[string, Line[]]>([
@@ -234,6 +253,10 @@ test.each<[string, Line[]]>([
   ['MGET', [['MGET', ...links]]],
   ['DEL', [['DEL', ...links]]],
   ['plain GETs', links.map((key) => ['GET', key])],
+  [
+    'a long transaction that only reads',
+    [['MULTI'], ...longWork.slice(1), ...links.map((key) => ['GET', key]), ['EXEC']]
+  ],
   ['short transactions', links.slice(0, 100).flatMap((key) => [['MULTI'], ['APPEND', key, 'x'], ['EXEC']])],
   ['scripts', links.slice(0, 100).map((key) => ['EVAL', "return redis.call('APPEND', ARGV[1], 'x')", '0', key])]
 ])('the keys of %s are read together', async (_, lines) => {
