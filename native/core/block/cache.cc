@@ -52,7 +52,7 @@ const Block* BlockPin::get() const { return block_ == nullptr ? nullptr : &block
 
 BlockSlots::BlockSlots(BlockCache* cache, uint64_t table_number, uint32_t blocks, uint32_t first)
     : cache_(cache), table_hash_(Mix(table_number + 1)), first_(first), blocks_(blocks) {
-  if (cache_ != nullptr) slots_ = std::make_unique<CacheSlot[]>(blocks);
+  if (cache_ != nullptr) slots_ = CachedVector<CacheSlot>(blocks);
 }
 
 BlockSlots::~BlockSlots() {
@@ -60,9 +60,9 @@ BlockSlots::~BlockSlots() {
   // Neighbouring blocks are in neighbouring shards. So each shard is locked once, to remove all its
   // blocks.
   const uint32_t step = cache_->shard_count_;
-  CacheSlot* const end = slots_.get() + blocks_;
+  CacheSlot* const end = slots_.data() + blocks_;
   for (uint32_t i = 0; i < std::min(step, blocks_); ++i) {
-    cache_->ShardOf(table_hash_, first_ + i)->Drop(slots_.get() + i, end, step);
+    cache_->ShardOf(table_hash_, first_ + i)->Drop(slots_.data() + i, end, step);
   }
 }
 
@@ -76,7 +76,7 @@ bool BlockSlots::Has(uint32_t block) const {
 }
 
 void BlockSlots::PrefetchSlots(uint32_t first, uint32_t count) const {
-  if (cache_ != nullptr) PrefetchBytes(slots_.get() + (first - first_), count * sizeof(CacheSlot));
+  if (cache_ != nullptr) PrefetchBytes(slots_.data() + (first - first_), count * sizeof(CacheSlot));
 }
 
 bool BlockSlots::PrefetchBlock(uint32_t block) const {

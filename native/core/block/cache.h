@@ -97,7 +97,7 @@ class BlockSlots {
   uint32_t first_, blocks_;
   // The cache holds one reference to each block in a slot. Slots are only written and dereferenced
   // under the mutex of the block's shard.
-  std::unique_ptr<CacheSlot[]> slots_;
+  mutable CachedVector<CacheSlot> slots_;
 };
 
 struct CacheStats {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <vector>
 
 namespace varve {
 
@@ -26,6 +27,25 @@ enum class BlockLife : uint8_t {
 BlockMemory AllocateBlock(size_t size, BlockLife life);
 // BlockHeap::PrepareSpare for the heap of cached blocks.
 void PrepareBlockMemory();
+
+// For all other memory that stays in the cache. Any of many threads may allocate it, and glibc has
+// a heap for each thread, which would stay as large as that thread's share has ever been.
+template <class T>
+struct CachedAllocator {
+  static_assert(alignof(T) <= 16);
+  using value_type = T;
+
+  CachedAllocator() = default;
+  template <class Other>
+  explicit CachedAllocator(const CachedAllocator<Other>&) {}
+  static T* allocate(size_t count) {
+    return reinterpret_cast<T*>(AllocateBlock(count * sizeof(T), BlockLife::kCached).release());
+  }
+  static void deallocate(T* items, size_t) { FreeBlockMemory()(reinterpret_cast<char*>(items)); }
+  bool operator==(const CachedAllocator&) const = default;
+};
+template <class T>
+using CachedVector = std::vector<T, CachedAllocator<T>>;
 
 // A best-fit allocator within large regions. Free neighbours are joined. An empty region is given
 // back to the system, except for one spare.

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "core/block/memory.h"
 #include "core/entry/format.h"
 #include "core/util/assertion.h"
 #include "core/util/coding.h"
@@ -116,11 +117,11 @@ class TableIndex {
   const uint64_t* offsets_ = nullptr;
   const uint32_t* ends_ = nullptr;
   const char* separators_ = nullptr;
-  std::vector<uint64_t> summary_;  // the last prefix of each complete group
+  CachedVector<uint64_t> summary_;  // the last prefix of each complete group
   // For long runs of equal prefixes: KeyPrefix of each separator after the common start of its run.
   // Such runs arise from keys like "user:0000…" in a table that also has other keys.
-  std::vector<uint64_t> inner_;
-  std::vector<Run> runs_;
+  CachedVector<uint64_t> inner_;
+  CachedVector<Run> runs_;
 };
 
 }  // namespace varve

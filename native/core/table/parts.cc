@@ -179,7 +179,7 @@ Status TableSummary::Parse(Slice bytes, uint32_t blocks, uint64_t data_end, uint
     const Place &place = places[i], &next = places[i + 1];
     if (place.first_block >= next.first_block || place.offset >= next.offset) return malformed();
   }
-  made->slots_ = std::make_unique<PartSlot[]>(parts);
+  made->slots_ = CachedVector<PartSlot>(parts);
   made->charge_ =
       sizeof(TableSummary) + bytes.size() + made->index_.own_bytes() + parts * sizeof(PartSlot);
   *summary = std::move(made);

@@ -124,14 +124,14 @@ class TableSummary final : public CachedPart {
   std::array<FileRange, 3> PlainRanges(const TableSection& index, uint32_t part) const;
   uint32_t probes() const { return probes_; }
   uint32_t filter_checksum(uint32_t part) const { return filter_checksums_[part]; }
-  PartSlot* slot(uint32_t part) const { return slots_.get() + part; }
+  PartSlot* slot(uint32_t part) const { return slots_.data() + part; }
 
  private:
   using Place = PartPlace;
 
   TableIndex index_;
   const Place* places_ = nullptr;
-  std::unique_ptr<PartSlot[]> slots_;
+  mutable CachedVector<PartSlot> slots_;
   const uint32_t* filter_checksums_ = nullptr;
   uint32_t probes_ = 0;
 };
