@@ -260,7 +260,7 @@ TEST_F(ColdJob, JobsReadValueFilesInLargeRequests) {
   MakeLargeValues();
   std::vector<Tables> runs;
   for (const auto& table : levels_[0]) runs.push_back({table});
-  const ValueGcJob collection{&bench_.fs, levels_[1], runs, bench_.NewOutput(), {}};
+  const ValueGcJob collection{&bench_.fs, levels_[1], runs, false, bench_.NewOutput(), {}};
   CompactionJob inlining = bench_.MakeCompaction(runs, {});
   inlining.output_bytes_max = 32 << 20;
   inlining.values = ValueFiles(levels_[1]);

@@ -44,7 +44,7 @@ class ValueFilesTest : public testing::TestWithParam<Compression> {
   }
 
   ValueGcJob MakeValueGc() {
-    ValueGcJob job{&bench_.fs, files_, runs_, bench_.NewOutput(), {}};
+    ValueGcJob job{&bench_.fs, files_, runs_, false, bench_.NewOutput(), {}};
     job.table.compression = GetParam();
     return job;
   }
