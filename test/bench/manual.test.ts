@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
 import { machinesOf, pageFiles, resultFile, withFigures } from '../../bench/manual/pages.mjs'
-import { sections, usualSections } from '../../bench/manual/sections.mjs'
+import { sections } from '../../bench/manual/sections.mjs'
 import { sharing } from '../../bench/support/engines.mjs'
 
 const textOf = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
@@ -27,18 +27,11 @@ test('the page on performance has no table that is written by hand', () => {
   expect(page.replace(/<!-- figures: .*?<!-- end of figures -->/gs, '')).not.toMatch(/^\|/m)
 })
 
-test('every section is stored with its commit or marked as unmeasured, and those of one kind are from one machine', () => {
-  const unmeasured =
-    pageFiles
-      .map(textOf)
-      .join('')
-      .match(/(?<=not measured yet\. .*--only=)[\w,]+/g) ?? []
-  const names = [...Object.keys(stored), ...unmeasured.flatMap((list) => list.split(','))]
-  expect(names.sort()).toEqual(Object.keys(sections).sort())
-  expect(Object.keys(stored)).toEqual(expect.arrayContaining(usualSections))
+test('every section is stored with its commit, and those of one kind are from one machine', () => {
+  expect(Object.keys(stored).sort()).toEqual(Object.keys(sections).sort())
   for (const name of Object.keys(stored)) expect(stored[name].commit).toMatch(/^[0-9a-f]{40}/)
   expect(machinesOf(stored).usual).toHaveLength(1)
-  expect(machinesOf(stored).limited.length).toBeLessThanOrEqual(1)
+  expect(machinesOf(stored).limited).toHaveLength(1)
 })
 
 test('the page names the machine of the tables with a limit of memory, if it is another one', () => {
