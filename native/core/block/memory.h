@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <type_traits>
 #include <vector>
 
 namespace varve {
@@ -34,6 +35,8 @@ template <class T>
 struct CachedAllocator {
   static_assert(alignof(T) <= 16);
   using value_type = T;
+  // Otherwise libc++ would need movable items to assign a vector.
+  using propagate_on_container_move_assignment = std::true_type;
 
   CachedAllocator() = default;
   template <class Other>
