@@ -41,8 +41,9 @@ function writeIf(type: 'put' | 'del'): Call {
 /** Only `notes` has no index by function, and so may hold a number. */
 const increment: Call = (world, space, key) => {
   if (space !== 'notes') return writeIf('put')(world, space, key)
-  const sum = Number(entryAt(world, space, 'count')?.text ?? 0) + 1
-  const put: Operation = { type: 'put', space, key: 'count', entry: entryOf(String(sum), undefined) }
+  const old = entryAt(world, space, 'count')
+  const sum = Number(old?.text ?? 0) + 1
+  const put: Operation = { type: 'put', space, key: 'count', entry: entryOf(String(sum), old?.expiresAt) }
   world.count('an increment is not awaited')
   return expecting(world, 'increment', [put], spaceOf(world.db, space).increment('count'), sum)
 }
