@@ -12,6 +12,17 @@ namespace varve::binding {
 
 namespace {
 
+// Returns the result of the work if the call blocks, and otherwise the number of its job.
+template <bool kBlocks, class Work>
+napi_value RunOrStart(Environment* environment, Lane lane, Work work) {
+  if (kBlocks) {
+    const Status status = work.Run(nullptr);
+    return status.ok() ? work.Result(environment) : Throw(environment->env(), status);
+  }
+  const std::shared_ptr<Executor> executor = work.engine->executor();
+  return StartJob(environment, executor, lane, std::move(work));
+}
+
 // The values of `Pooling` in index.d.cts.
 enum Pooling : uint64_t { kStaysOpen, kPooled, kPooledAsMinor };
 
@@ -74,12 +85,7 @@ napi_value OpenTable(napi_env env, napi_callback_info info) {
   work.id = arguments.Id(3, "id");
   if (!arguments.IsUndefined(4)) work.pooling = arguments.Integer(4, "pooling", kPooledAsMinor);
   if (arguments.failed()) return nullptr;
-  if (kBlocks) {
-    const Status status = work.Run(nullptr);
-    return status.ok() ? work.Result(&arguments.environment()) : Throw(env, status);
-  }
-  const std::shared_ptr<Executor> executor = work.engine->executor();
-  return StartJob(&arguments.environment(), executor, Lane::kDisk, std::move(work));
+  return RunOrStart<kBlocks>(&arguments.environment(), Lane::kDisk, std::move(work));
 }
 
 struct ListedTable {
@@ -166,12 +172,7 @@ napi_value ListTables(napi_env env, napi_callback_info info) {
     if (table.failed()) return nullptr;
   }
   if (request.failed()) return nullptr;
-  if (kBlocks) {
-    const Status status = work.Run(nullptr);
-    return status.ok() ? work.Result(&arguments.environment()) : Throw(env, status);
-  }
-  const std::shared_ptr<Executor> executor = work.engine->executor();
-  return StartJob(&arguments.environment(), executor, Lane::kRead, std::move(work));
+  return RunOrStart<kBlocks>(&arguments.environment(), Lane::kRead, std::move(work));
 }
 
 napi_value LimitOpenFiles(napi_env env, napi_callback_info info) {
