@@ -3,7 +3,7 @@
 // connections that may still write one of its keys.
 //
 // 1. A closed connection waits only for those that have closed before it, so there is no cycle.
-// 2. Nobody waits for a socket. A connection whose client has only ended its input, and takes its replies slowly, is overtaken.
+// 2. No write waits for a socket. A connection whose client has only ended its input, and takes its replies slowly, is overtaken.
 
 /** What some requests may write. */
 export interface Writes {
