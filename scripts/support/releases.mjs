@@ -58,6 +58,14 @@ export const releases = [
     clusterVersion: 6,
     tools: withRolldown,
     steps: ['vendor', 'addon', 'modules']
+  },
+  {
+    version: '0.6.0',
+    commit: '4e6b597448ed7ace46db89af865e3d9298f86f16',
+    format: 5,
+    clusterVersion: 7,
+    tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
+    steps: ['vendor', 'addon', 'modules']
   }
 ]
 
