@@ -1,12 +1,15 @@
 // Checks the Docker image and the three nodes of docker-compose.yml, also while nodes are killed. It uses its own
 // Compose project and volumes, and the ports 9000 to 9008 of this machine.
 //
-//   node scripts/check-docker.mjs            builds the image first
+//   node scripts/check-docker.mjs            first builds the image from a package, and then from the sources
 //   node scripts/check-docker.mjs --built    uses the existing image "varve"
-//   node scripts/check-docker.mjs --shards   checks only compose.shards.yml; VARVE_ETCD_IMAGE can name another etcd
+//   node scripts/check-docker.mjs --shards   checks only compose.shards.yml
+//
+// An engine that reaches no registry needs local images of Node.js and etcd: name them in VARVE_NODE_IMAGE and
+// VARVE_ETCD_IMAGE.
 //
 // Exits with 77 if no Docker engine answers.
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,6 +18,7 @@ import { HostLoad, NetworkLoad } from './docker-check/load.mjs'
 import { checkShards, shardFiles } from './docker-check/shards.mjs'
 import { CheckError, counts, docker, expect, project, until } from './docker-check/tools.mjs'
 import { makeCertificates } from './support/certificates.mjs'
+import { baseImage, buildImage } from './support/docker-image.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { exitNotThere, inRoot, output, run } from './support/project.mjs'
 import { reportSkip } from './support/skips.mjs'
@@ -52,9 +56,19 @@ function talk(port, session) {
   })
 }
 
+/** The image of the second build stays for the other checks. */
+function checkBuilds() {
+  const { version } = JSON.parse(readFileSync(inRoot('package.json'), 'utf8'))
+  script({}, 'build')
+  expect('the image of a package runs', docker('run', '--rm', 'varve', '--version').includes(version))
+  if (!buildImage(inRoot())) throw new CheckError('"docker build -t varve ." failed')
+}
+
 function checkImage() {
+  // BuildKit does not list the base among the images.
+  if (output('docker', ['image', 'inspect', baseImage]) === undefined) docker('pull', baseImage)
   const sizes = docker('history', '--human=false', '--format', '{{.Size}} {{.CreatedBy}}', 'varve').split('\n')
-  const base = docker('history', '--quiet', 'node:24-bookworm-slim').split('\n').length
+  const base = docker('history', '--quiet', baseImage).split('\n').length
   const bytes = sizes.slice(0, -base).reduce((sum, line) => sum + Number(line.split(' ', 1)[0]), 0)
   expect(
     `the layers of varve have at most ${layersBytesMax / 1e6} MB`,
@@ -79,6 +93,10 @@ function checkHardening() {
 
 /** The first steps of the documentation: writes on one node, and reads from the others. */
 async function checkSession() {
+  const [, lines, replies] = /^\$ printf '(.*)' \| nc localhost 9000\n([^`]*)/m.exec(
+    readFileSync(inRoot('README.md'), 'utf8')
+  )
+  expect('the lines of the README', (await talk(9000, lines.replaceAll('\\n', '\n'))) === replies)
   expect('PUT on port 9000', (await talk(9000, 'PUT test value\n')) === '+OK\n')
   for (const port of [9001, 9002]) expect(`GET on port ${port}`, (await talk(port, 'GET test\n')) === 'value\n')
   expect('PUT on port 9002, which need not lead', (await talk(9002, 'PUT test again\n')) === '+OK\n')
@@ -164,8 +182,7 @@ async function check(work) {
   for (const port of ports)
     if ((await talk(port, 'QUIT\n')) !== undefined)
       throw new CheckError(`port ${port} of this machine is taken: stop what listens there`)
-  if (!process.argv.includes('--built'))
-    console.log(`docker: the image was built in ${script({}, 'build').toFixed(1)} s`)
+  if (!process.argv.includes('--built')) checkBuilds()
   await checkShards(work, script, containerOf)
   if (process.argv.includes('--shards')) return
   checkImage()

@@ -6,17 +6,17 @@
 //   docker:up       starts the nodes, and waits until all of them are healthy, and shards are balanced
 //   docker:logs     shows the logs; passes --follow and other arguments to Docker Compose
 //   docker:down     stops the nodes; with --volumes it also removes their data
-import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { extract } from 'tar'
+import { baseImage, buildImage, image } from './support/docker-image.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { inRoot, output, run } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
 
-const image = 'varve'
 const healthyMs = 120_000
 const initRestartsMax = 5
 
@@ -38,9 +38,8 @@ function engineArchitecture() {
 
 /** Whether the packed addon loads in the base image, whose C library may be older than that of this machine. */
 function loadsInImage(context) {
-  const base = /^FROM (\S+)/m.exec(readFileSync(inRoot('Dockerfile'), 'utf8'))[1]
   const load = "require('/package/native/index.cjs').about"
-  return run('docker', ['run', '--rm', '--volume', `${context}:/package:ro`, base, 'node', '-e', load]) === 0
+  return run('docker', ['run', '--rm', '--volume', `${context}:/package:ro`, baseImage, 'node', '-e', load]) === 0
 }
 
 /**
@@ -70,16 +69,12 @@ async function packedContext(work, architecture) {
 
 async function build(args) {
   const architecture = engineArchitecture()
-  const buildFrom = (context) => {
-    const built = run('docker', ['build', '-t', image, '-f', inRoot('Dockerfile'), ...args, context])
-    must(built, 'The image could not be built; see above.')
-  }
   const work = mkdtempSync(join(tmpdir(), 'varve-docker-'))
   try {
     const context = await packedContext(work, architecture)
     if (context === undefined)
       console.log('This machine makes no addon that runs in the image, so varve is compiled in a container …')
-    buildFrom(context ?? inRoot())
+    if (!buildImage(context ?? inRoot(), args)) throw new DockerError('The image could not be built; see above.')
   } finally {
     rmSync(work, { recursive: true, force: true })
   }
