@@ -1,13 +1,13 @@
 import { availableParallelism } from 'node:os'
 import { dirname, relative, resolve } from 'node:path'
 import { defineConfig, type Plugin, type UserWorkspaceConfig } from 'vitest/config'
+import { isLong, runsTagged, runsUntagged } from './test/support/campaign.ts'
 import { SlowFilesFirst } from './test/support/sequencer.ts'
 import { filesOutside } from './test/tiers.mjs'
 
 type TestProjectOptions = NonNullable<UserWorkspaceConfig['test']>
 
 const root = import.meta.dirname
-const isLong = Boolean(process.env['VARVE_LONG'])
 /** A test that takes this long hangs. No machine is slow enough to reach it. */
 const hangMs = isLong ? 3 * 3_600_000 : 900_000
 const usesSources = Boolean(process.env['VARVE_SOURCES'])
@@ -63,7 +63,8 @@ export default defineConfig({
       project('long', [long]),
       project('tidy', [tidy])
     ],
-    tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !isLong }],
+    tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !runsTagged }],
+    ...(!runsUntagged && { tagsFilter: ['long'] }),
     pool: 'forks',
     sequence: { setupFiles: 'list', sequencer: SlowFilesFirst },
     // The system tests often wait for an election or a disk.

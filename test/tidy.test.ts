@@ -31,6 +31,7 @@ import {
   longOnly,
   longPartOf,
   longParts,
+  releaseCheck,
   testFiles,
   tiers
 } from './tiers.mjs'
@@ -323,6 +324,9 @@ describe('tiers of tests', () => {
     const lists = [
       ...Object.values(features),
       longOnly,
+      releaseCheck.slow,
+      releaseCheck.alone,
+      releaseCheck.campaigns,
       ...Object.values(longParts).flatMap((part) => part.tests ?? [])
     ]
     const names = (entry: string) => testFiles.some((path) => isNamedBy(entry, path))

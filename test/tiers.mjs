@@ -1,7 +1,8 @@
 // Which command runs which file of tests. A new file needs no entry: CI runs it. An entry names a file without
 // `.test.ts`, or a folder with a slash at its end, from test/ on.
 import { readFileSync } from 'node:fs'
-import { filesUnder, inRoot } from '../scripts/support/project.mjs'
+import { resolve } from 'node:path'
+import { filesUnder, root } from '../scripts/support/project.mjs'
 
 /** `npm test` runs these files, which use each feature once. */
 export const features = {
@@ -157,19 +158,53 @@ export const longParts = {
   platforms: { programs: ['scripts/platforms.mjs', 'scripts/wine.mjs'] }
 }
 
+/** `npm run test:long -- --release` runs every test that CI leaves out, at its short size. These lists complete its plan. */
+export const releaseCheck = {
+  /** These files take minutes, so they start first. */
+  slow: 'system/operations/ system/project/benchmarks',
+  /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
+  alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/stop system/cluster/languages
+    system/server/console-browser`,
+  /** Each runs alone, after the tests. */
+  programs: [
+    'scripts/check-docker.mjs',
+    'bench/run.mjs elections --only=load --rounds=10',
+    'bench/run.mjs archive --only=loss,cluster --count=3',
+    'bench/run.mjs regressions'
+  ],
+  /** The campaigns against loss of data, which run in turn with new seeds for the rest of the hour. */
+  campaigns: `lib/campaigns/crash lib/campaigns/mixed-model system/library/metamorphic
+    system/library/kill system/library/power-cut
+    system/library/campaigns/faults system/library/campaigns/short-writes system/library/campaigns/damage
+    system/library/campaigns/repair system/library/campaigns/busy-crashes system/library/campaigns/copy-faults
+    system/library/campaigns/member-crashes system/library/campaigns/encrypted/
+    server/cli/simulation/simulation server/cli/simulation/lasting system/cluster/simulation system/shards/simulation
+    system/cluster/kill system/cluster/all-killed system/cluster/power-cut system/cluster/exactly-once
+    system/cluster/transactions system/cluster/partition`,
+  /** The skips that a release may have, with their reasons. Those of test/skips.txt apply only to CI. */
+  skips: {
+    'released data': 'It is not part of this repository.',
+    'released API': 'Its programs are not part of this repository.',
+    powershell: 'Debian does not have it.',
+    'redis-py': 'It comes from PyPI.',
+    'go-redis': 'It needs a checkout of that client.',
+    Jedis: 'It comes from Maven Central.'
+  }
+}
+
 export const entriesOf = (list = '') => list.split(/\s+/).filter(Boolean)
 
 export const isNamedBy = (entry, path) =>
   entry.endsWith('/') ? path.startsWith(`test/${entry}`) : path === `test/${entry}.test.ts`
 
-const isIn = (list) => (path) => entriesOf(list).some((entry) => isNamedBy(entry, path))
+export const isIn = (list) => (path) => entriesOf(list).some((entry) => isNamedBy(entry, path))
 
 /** All files of tests except test/tidy.test.ts, which is a part of `npm run lint`. */
 export const testFiles = filesUnder('test', (name) => name.endsWith('.test.ts') && name !== 'tidy.test.ts')
 
 const isFeature = isIn(Object.values(features).join(' '))
 const isSystem = isIn('system/')
-const isLongOnly = isIn(longOnly)
+export const isLongOnly = isIn(longOnly)
 
 /** The files that CI runs, in three sets that have no file in common. */
 export const tiers = {
@@ -178,9 +213,13 @@ export const tiers = {
   system: testFiles.filter((path) => isSystem(path) && !isLongOnly(path))
 }
 
+const textOf = (path) => readFileSync(resolve(root, path), 'utf8')
+
+/** Whether the file gives a test the tag `long`. test/support/reporter.ts fails a file whose tag this does not find. */
+export const hasTaggedTests = (path) => /\btags\b.*'long'|\btierOf\(/.test(textOf(path))
+
 /** Whether `npm run test:long` runs more of this file than CI does. */
-export const hasLongForm = (path) =>
-  isLongOnly(path) || /\/campaign\.ts'|tags: 'long'/.test(readFileSync(inRoot(path), 'utf8'))
+export const hasLongForm = (path) => isLongOnly(path) || hasTaggedTests(path) || textOf(path).includes("/campaign.ts'")
 
 export const longPartOf = (path) => Object.keys(longParts).find((name) => isIn(longParts[name].tests)(path))
 

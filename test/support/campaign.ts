@@ -10,6 +10,18 @@ import { commit } from '../../scripts/support/commit.mjs'
 /** Whether the long form runs. */
 export const isLong: boolean = Boolean(process.env['VARVE_LONG'])
 
+/** Whether the tests with the tag `long` run. The release check runs them at their short size. */
+export const runsTagged: boolean = isLong || Boolean(process.env['VARVE_TAGGED'])
+
+/** Whether the tests without that tag run. The release check leaves out those that CI has run. */
+export const runsUntagged: boolean = process.env['VARVE_TAGGED'] !== 'only'
+
+/**
+ * Whether a campaign may demand that its rare events have occurred. The long form and the fixed seed meet them, but a
+ * short run from another seed may miss one by chance.
+ */
+export const meetsRareEvents: boolean = isLong || !process.env['VARVE_SEED']
+
 /** Whether sanitizers or coverage slow the process down. Tests then omit checks of durations. */
 export const isInstrumented: boolean = Boolean(process.env['VARVE_INSTRUMENTED'])
 

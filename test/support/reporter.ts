@@ -1,8 +1,9 @@
 // Prints the slowest files. Writes the numbers of passed, failed and skipped tests, and the names of the failed ones, to
 // the file VARVE_TEST_SUMMARY, for scripts/test.mjs and `.ci/run`.
 import { writeFileSync } from 'node:fs'
-import type { Reporter, TestModule } from 'vitest/node'
-import { isLong } from './campaign.ts'
+import type { Reporter, TestCase, TestModule } from 'vitest/node'
+import { hasTaggedTests } from '../tiers.mjs'
+import { runsTagged, runsUntagged } from './campaign.ts'
 
 const slowestShown = 20
 
@@ -17,6 +18,12 @@ function printSlowest(modules: readonly TestModule[]): void {
     console.log(`${seconds.toFixed(1).padStart(7)} s  ${path}`)
 }
 
+const isTagged = (test: TestCase): boolean => test.tags.includes('long')
+
+/** Whether the file has tagged tests that no command would run, because test/tiers.mjs does not find their tag. */
+const hidesTag = (module: TestModule): boolean =>
+  [...module.children.allTests()].some(isTagged) && !hasTaggedTests(module.moduleId)
+
 export default class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     if (modules.length > slowestShown) printSlowest(modules)
@@ -26,11 +33,15 @@ export default class SummaryReporter implements Reporter {
     for (const module of modules) {
       // An error outside of tests, for example in an import or a hook, counts as one failure.
       if (module.errors().length > 0) summary.failures.push(module.relativeModuleId)
+      if (hidesTag(module))
+        summary.failures.push(
+          `${module.relativeModuleId} has the tag "long" in a form that test/tiers.mjs does not find`
+        )
       for (const test of module.children.allTests()) {
         const { state } = test.result()
         if (state === 'failed') summary.failures.push(`${module.relativeModuleId} > ${test.fullName}`)
         else if (state === 'passed') summary.passed++
-        else if (isLong || !test.tags.includes('long')) summary.skipped++
+        else if (isTagged(test) ? runsTagged : runsUntagged) summary.skipped++
       }
     }
     summary.failed = summary.failures.length

@@ -13,8 +13,9 @@ const sharedState = () => ({
   listeners: ['unhandledRejection', 'uncaughtException', 'warning'].map((name) => process.listenerCount(name))
 })
 
-// A test may start vitest itself, for files of another tier.
+// A test may start vitest itself, for other tests.
 delete process.env['VARVE_TIER']
+delete process.env['VARVE_TAGGED']
 isolateFromAws()
 const before = sharedState()
 afterEach(cleanUpTest)

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { keyOption } from '../../../lib/options/values.ts'
 import { checkCollections } from '../../../lib/repair/collections/check.ts'
-import { campaign, seedOf } from '../../support/campaign.ts'
+import { campaign, meetsRareEvents, seedOf } from '../../support/campaign.ts'
 import { emptyState, operationsBetween, operationsOf, perform, stateIn } from '../../support/collection-workload.mjs'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -44,7 +44,7 @@ test.each([
   }
   await using db = await openMemory(fs, keyOption(encryptionKey))
   expect(await db.getMany([...synced.keys()])).toEqual([...synced.values()])
-  expect(collections).toBeGreaterThan(0)
+  if (meetsRareEvents) expect(collections).toBeGreaterThan(0)
 })
 
 test('the death of the process loses no acknowledged write', async () => {

@@ -1,7 +1,7 @@
 // The features of the library work together: seeded runs mix them with restarts, crashes, copies and tools, and compare
 // the database, its indexes and the mirrors of its feeds with a model. support/mixed/run.ts has the steps.
 import { expect, test } from 'vitest'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { campaign, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
 import { roundSteps, runMixed, stepNames } from '../support/mixed/run.ts'
 
 const extraRunsMax = 10
@@ -40,5 +40,5 @@ test('a database, its indexes and the mirrors of its feeds equal the model throu
     if (violation !== undefined) expect.fail(`Violated: ${violation.promised}. ${violation.sentence}`)
   }
   report('mixed model', { runs, steps, counts: Object.fromEntries(counts) })
-  expect(missing()).toEqual([])
+  if (meetsRareEvents) expect(missing()).toEqual([])
 })

@@ -7,7 +7,6 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { heldTime, type ImportPhase } from '../../../server/core/store/import-record.ts'
 import { serve } from '../../../server/start/index.ts'
-import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { ServedShards } from '../cluster/shards/support/served-shards.ts'
 import { bytes, callerOf } from '../http/console/support/calls.ts'
@@ -52,7 +51,7 @@ async function exported(name: string, ...flags: string[]): Promise<string> {
   return path
 }
 
-const phases: readonly ImportPhase[] = isLong ? ['following', 'ending'] : ['ending']
+const phases: readonly ImportPhase[] = ['following', 'ending']
 
 test.each(phases)('commands have the true times in the phase %s', async (phase) => {
   const { wire, port } = await started(phase)
@@ -111,10 +110,9 @@ test('a snapshot keeps its true times after the end, and without an import no ti
 
 test('each export of a server and of a directory has the true times', async () => {
   const path = scratch()
-  const check = async (inShortForm: string, ...flags: string[]): Promise<void> => {
-    for (const name of isLong ? ['all.jsonl', 'all.rdb'] : [inShortForm])
+  const check = async (...flags: string[]): Promise<void> => {
+    for (const name of ['all.jsonl', 'all.rdb'])
       expect(await timesAt(await imported(await exported(name, ...flags))), name).toEqual(trueTimes)
-    if (!isLong) return
     const csv = readFileSync(await exported('all.csv', '--skip-collections', ...flags), 'utf8')
     expect(csv).toContain(`past,1,${times.past}\nsession,ann,${times.key}\n`)
   }
@@ -122,9 +120,9 @@ test('each export of a server and of a directory has the true times', async () =
     await using server = await serve({ path, port: 0 })
     const target = { port: server.port as number }
     await leaveImportOpen(await connect(target), 'ending')
-    await check('all.jsonl', ...at(target))
+    await check(...at(target))
   }
-  await check('all.rdb', '--dir', path)
+  await check('--dir', path)
 })
 
 test('status, doctor and backup tell of it', async () => {

@@ -179,25 +179,23 @@ test('the archive follows a server that becomes a cluster, loses a member, is re
   expect((await archiveSpans(urlOf(s3), accessTo(s3))).map(({ series }) => series)).toEqual([1, 2, 3])
 })
 
-if (isLong) {
-  test('a follower keeps the flushed log that the bucket lacks, and uploads it when it leads', async () => {
-    await using s3 = await startMockS3()
-    await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3) })
-    await answers(cluster, 'SET', 'last', 'before').toBe('OK')
-    await uploaded(cluster)
-    s3.fault = 'down'
-    const leader = await cluster.leader()
-    await using wire = await connect(leader)
-    // A follower keeps 10 000 records for its peers anyway.
-    for (let i = 0; i < 150; i++) await wire.call('SET', `large${i % 3}`, 'x'.repeat(2 ** 20))
-    for (let i = 0; i < 12_000; i++) await wire.call('SET', 'last', String(i))
-    for (const { port } of cluster.nodes)
-      expect((await run(['backup', '--host', '127.0.0.1', '--port', String(port)])).code).toBe(0)
-    await lose(cluster, [leader])
-    await answers(cluster, 'INFO').toMatch(/archive_state:failing\s+archive_lag_ms:\d{4}/)
-    s3.fault = undefined
-    await uploaded(cluster)
-    expect(await archiveSpans(urlOf(s3), accessTo(s3))).toHaveLength(1)
-    expect((await entriesAt(s3)).get('last')).toBe('11999')
-  })
-}
+test('a follower keeps the flushed log that the bucket lacks, and uploads it when it leads', async () => {
+  await using s3 = await startMockS3()
+  await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3) })
+  await answers(cluster, 'SET', 'last', 'before').toBe('OK')
+  await uploaded(cluster)
+  s3.fault = 'down'
+  const leader = await cluster.leader()
+  await using wire = await connect(leader)
+  // A follower keeps 10 000 records for its peers anyway.
+  for (let i = 0; i < 150; i++) await wire.call('SET', `large${i % 3}`, 'x'.repeat(2 ** 20))
+  for (let i = 0; i < 12_000; i++) await wire.call('SET', 'last', String(i))
+  for (const { port } of cluster.nodes)
+    expect((await run(['backup', '--host', '127.0.0.1', '--port', String(port)])).code).toBe(0)
+  await lose(cluster, [leader])
+  await answers(cluster, 'INFO').toMatch(/archive_state:failing\s+archive_lag_ms:\d{4}/)
+  s3.fault = undefined
+  await uploaded(cluster)
+  expect(await archiveSpans(urlOf(s3), accessTo(s3))).toHaveLength(1)
+  expect((await entriesAt(s3)).get('last')).toBe('11999')
+})

@@ -81,27 +81,25 @@ test('in a rolling upgrade from 0.1.0, only direct calls to the old leader fail,
 })
 
 // The gaps depend on the machine, so they are reported and not judged.
-if (isLong) {
-  describe('write gaps', () => {
-    let cluster: ClusterProcesses
-    beforeAll(async () => {
-      cluster = await ClusterProcesses.start()
-    })
-    afterAll(() => cluster[Symbol.asyncDispose]())
-
-    test.each(libraries)('%s alone: no call fails or runs twice during transfers', async (...library) => {
-      const counters = await startCounters(portsOf(cluster), [library])
-      const drill = new Drill(cluster, counters)
-      const gaps: number[] = []
-      for (let i = 0; i < sizes.transfers; i++) {
-        await using wire = await Wire.connect({ host: '127.0.0.1', port: (await cluster.leader()).port })
-        for (const counter of counters) counter.gapMs = 0
-        await drill.event('transfer', () => wire.call('VARVE.CLUSTER', 'TRANSFER'))
-        gaps.push(Math.round(Math.max(...counters.map(({ gapMs }) => gapMs))))
-      }
-      const { failures, surplus } = await drill.end()
-      show(`write gaps of ${library[0]}`, { worstMs: Math.max(...gaps), gaps })
-      expect([failures, surplus]).toEqual([{}, {}])
-    })
+describe('write gaps', () => {
+  let cluster: ClusterProcesses
+  beforeAll(async () => {
+    cluster = await ClusterProcesses.start()
   })
-}
+  afterAll(() => cluster[Symbol.asyncDispose]())
+
+  test.each(libraries)('%s alone: no call fails or runs twice during transfers', async (...library) => {
+    const counters = await startCounters(portsOf(cluster), [library])
+    const drill = new Drill(cluster, counters)
+    const gaps: number[] = []
+    for (let i = 0; i < sizes.transfers; i++) {
+      await using wire = await Wire.connect({ host: '127.0.0.1', port: (await cluster.leader()).port })
+      for (const counter of counters) counter.gapMs = 0
+      await drill.event('transfer', () => wire.call('VARVE.CLUSTER', 'TRANSFER'))
+      gaps.push(Math.round(Math.max(...counters.map(({ gapMs }) => gapMs))))
+    }
+    const { failures, surplus } = await drill.end()
+    show(`write gaps of ${library[0]}`, { worstMs: Math.max(...gaps), gaps })
+    expect([failures, surplus]).toEqual([{}, {}])
+  })
+})

@@ -8,7 +8,7 @@ import {
   type ProductionTotals,
   simulateProduction
 } from '../../../server/cli/simulation/production/simulation.ts'
-import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { campaign, isLong, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
 
 const steps = 3_000
 // The long form must have seen each of these events at least once per five seeds.
@@ -115,7 +115,7 @@ describe('simulation of production code', () => {
       for (let seed = first; seed < first + seeds; seed++)
         sum = add(sum, await checkedRun({ seed, steps, seedClass: 'transactions' }))
       report('simulation of transactions', { seeds, totals: sum })
-      expect(sum?.watched).toBeGreaterThan(10 * seeds)
+      if (meetsRareEvents) expect(sum?.watched).toBeGreaterThan(10 * seeds)
       expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
     }
   )
@@ -131,7 +131,7 @@ describe('simulation of production code', () => {
       sum = add(sum, await checkedRun({ seed: first + runs, steps, seedClass: 'collections' }))
     report('simulation of collections', { seeds: runs, totals: sum })
     expect(sum?.interruptedBuilds).toBeGreaterThan(seeds / 2)
-    expect(sum?.verified).toBeGreaterThan(10 * seeds)
+    if (meetsRareEvents) expect(sum?.verified).toBeGreaterThan(10 * seeds)
     expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
   })
 
@@ -144,7 +144,7 @@ describe('simulation of production code', () => {
     for (let seed = first; seed < first + seeds; seed++)
       sum = add(sum, await checkedRun({ seed, steps, seedClass: 'queues' }))
     report('simulation of queues', { seeds, totals: sum })
-    expect(sum?.delivered).toBeGreaterThan(50 * seeds)
+    if (meetsRareEvents) expect(sum?.delivered).toBeGreaterThan(50 * seeds)
   })
 
   test('evictions remove whole keys for good, although leaders change', { tags: 'long' }, async () => {
@@ -154,7 +154,7 @@ describe('simulation of production code', () => {
     for (let seed = first; seed < first + seeds; seed++)
       sum = add(sum, await checkedRun({ seed, steps, seedClass: 'cache' }))
     report('simulation of a cache', { seeds, totals: sum })
-    expect(sum?.evicted).toBeGreaterThan(10 * seeds)
+    if (meetsRareEvents) expect(sum?.evicted).toBeGreaterThan(10 * seeds)
   })
 
   test('without faults, EXEC aborts only after a write of a watched key', async () => {

@@ -8,7 +8,7 @@ import native from '#native'
 import { open } from '../../../lib/index.ts'
 import { verify } from '../../../lib/repair/verify.ts'
 import { openMemory } from '../../lib/support/databases.ts'
-import { campaign, isInstrumented, report, seedOf } from '../../support/campaign.ts'
+import { campaign, isInstrumented, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -102,11 +102,11 @@ test('every acknowledged write is there after a kill -9', async () => {
     counts.verified++
   }
   const { collectionOperations } = expected
-  expect(collectionOperations).toBeGreaterThan(0)
+  if (meetsRareEvents) expect(collectionOperations).toBeGreaterThan(0)
   const seconds = Math.round((performance.now() - startMs) / 1000)
   console.log(`kill -9: ${JSON.stringify({ cycles, ...counts, collectionOperations, seconds })}`)
   report('kill -9', { cycles, ...counts, collectionOperations, seconds })
-  if (!isInstrumented) expect(counts.valueFiles).toBeGreaterThan(0)
+  if (meetsRareEvents && !isInstrumented) expect(counts.valueFiles).toBeGreaterThan(0)
 })
 
 test('the check detects writes that are missing, partial or were never made', async () => {

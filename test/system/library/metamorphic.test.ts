@@ -8,7 +8,7 @@ import { type Mistake, Model } from '../../lib/support/metamorphic/model.ts'
 import { optionSets } from '../../lib/support/metamorphic/options.ts'
 import type { Operation } from '../../lib/support/metamorphic/program.ts'
 import { Tally } from '../../lib/support/tally.ts'
-import { campaign, isInstrumented, isLong, report, seedOf } from '../../support/campaign.ts'
+import { campaign, isInstrumented, isLong, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
 
 const size = campaign('metamorphic', {
   short: { programs: 2, operations: 5_600 },
@@ -51,6 +51,7 @@ test('every set of options gives the history of the model', async () => {
   report('metamorphic', { ...figures, kinds })
   if (isInstrumented) return
   expect(executions).toBeGreaterThanOrEqual(isLong ? 5_000_000 : 200_000)
+  if (!meetsRareEvents) return
   expect(tally.flushes).toBeGreaterThanOrEqual(200)
   expect(tally.compactions).toBeGreaterThanOrEqual(100)
   expect(tally.collections).toBeGreaterThanOrEqual(100)

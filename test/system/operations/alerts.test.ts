@@ -7,7 +7,6 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { open } from '../../../lib/index.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
-import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { noiseBytes } from '../../support/layouts.ts'
 import { isRoot, skipUnless } from '../../support/skip.ts'
@@ -48,7 +47,7 @@ async function write(place: Pick<Place, 'port'>, count: number, bytes = 1): Prom
   for (let i = 0; i < count; i++) await wire.call('SET', `key${i}`, noiseBytes(i, bytes))
 }
 
-describe.runIf(skipUnless(...needsPrometheus))('alerts', () => {
+describe.runIf(skipUnless(...needsPrometheus))('the rules of alerts', () => {
   const names = monitoringFile('alerts.yml').match(/(?<=alert: )\w+/g) ?? []
 
   test('the page has a section for each alert', () => {
@@ -61,9 +60,9 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', () => {
     const isUsed = (text: string): boolean => source.includes(`'${text}'`) || source.includes(`"${text}"`)
     expect([...commands, ...names].filter((text) => !isUsed(text))).toEqual([])
   })
+})
 
-  if (!isLong) return
-
+describe.runIf(skipUnless(...needsPrometheus))('alerts', { tags: 'long' }, () => {
   test('fire when members fail, until they are back', async () => {
     const { cluster, members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)

@@ -2,7 +2,7 @@
 // rules as they are deployed.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { isLong, report } from '../../support/campaign.ts'
+import { campaign, report } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import type { ClusterProcesses } from '../cluster/support/nodes.ts'
 import { connect, startCluster } from './support/operated.ts'
@@ -42,14 +42,13 @@ describe.runIf(skipUnless(...needsPrometheus))('under load', () => {
     await expect.poll(empty, patiently).toEqual([])
   })
 
-  if (!isLong) return
-
-  test('no alert fires in ten minutes', async () => {
+  test('no alert fires under a steady load', async () => {
+    const minutes = campaign('quiet alerts', { short: 1, long: 10 })
     const { cluster, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts, 'as deployed')
     const rounds: number[] = []
     // A round can fail if the machine stalls. The alerts are then still judged.
-    for (const endMs = performance.now() + 600_000; performance.now() < endMs; )
+    for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; )
       rounds.push(await load(cluster, 5_000).catch(() => 0))
     const requests = rounds.reduce((sum, count) => sum + count)
     const failedRounds = rounds.filter((count) => count === 0).length
@@ -58,8 +57,8 @@ describe.runIf(skipUnless(...needsPrometheus))('under load', () => {
         ({ metric }) => metric['alertname']
       )
     report('quiet alerts', { requests, failedRounds, firing: await alerts('firing'), pending: await alerts('pending') })
-    expect(await prometheus.query('sum_over_time(up[1h]) >= 30')).toHaveLength(3)
-    expect(requests).toBeGreaterThan(60_000)
+    expect(await prometheus.query(`sum_over_time(up[1h]) >= ${minutes * 3}`)).toHaveLength(3)
+    expect(requests).toBeGreaterThan(minutes * 6_000)
     expect(await alerts('firing')).toEqual([])
   })
 })

@@ -12,7 +12,6 @@ import { run } from '../../server/cli/support/in-process.ts'
 import { type ServedMember, ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
 import { askOnce } from '../../server/support/ask.ts'
 import { excludeStallsFromTimers } from '../../server/support/stalls.ts'
-import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
@@ -128,8 +127,6 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
     expect(await send('kv/range', all)).not.toHaveProperty('kvs')
     expect((await run(['config', 'check', file])).stderr).toMatch(/Without peers.*plain text.*varve doctor -f/s)
   })
-
-  if (!isLong) return
 
   describe.runIf(skipUnless(...needsPrometheus))('raise alerts', () => {
     test('while the target of a move is down, and fill the dashboard', async () => {

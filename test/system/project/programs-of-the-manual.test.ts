@@ -7,7 +7,6 @@ import { expect, test } from 'vitest'
 import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../server/start/server.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
-import { isLong } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages, withPorts } from '../../support/pages.ts'
 import { root, runNode } from '../../support/varve.ts'
@@ -24,12 +23,12 @@ test('the README has examples', () => {
   expect(programs.length).toBeGreaterThanOrEqual(10)
 })
 
-const withVersions = programs.flatMap(([name, text]) => [
-  [name, text, 'bullmq6'] as const,
-  ...(isLong && text.includes("from 'bullmq'") ? [[`${name} with BullMQ 5`, text, 'bullmq'] as const] : [])
-])
+test.each(programs)('%s', (_, text) => checkProgram(text, 'bullmq6'))
 
-test.each(withVersions)('%s', async (_, text, bullmq) => {
+const ofBullMq = programs.filter(([, text]) => text.includes("from 'bullmq'"))
+test.each(ofBullMq)('%s with BullMQ 5', { tags: 'long' }, (_, text) => checkProgram(text, 'bullmq'))
+
+async function checkProgram(text: string, bullmq: string): Promise<void> {
   using directory = temporaryDirectory()
   const cwd = directory.path
   mkdirSync(join(cwd, 'node_modules'))
@@ -52,7 +51,7 @@ test.each(withVersions)('%s', async (_, text, bullmq) => {
   const promised = [...text.matchAll(/^.*console\.log\(.*\/\/ (.*)$/gm)].map((match) => match[1])
   expect([code, stderr]).toEqual([0, ''])
   expect(stdout.trimEnd().split('\n')).toEqual(promised)
-})
+}
 
 interface Served {
   readonly ports: readonly number[]

@@ -1,6 +1,5 @@
 // The failures of the source in docs/server/import-redis.md: what the source does, and what the operator then runs.
 import { describe, expect, test } from 'vitest'
-import { isLong } from '../../support/campaign.ts'
 import type { follow } from './support/following.ts'
 import { keysOf, type Move, type Redis, recordOf, startMove } from './support/move.ts'
 import { products, redis7 } from './support/products.ts'
@@ -245,8 +244,8 @@ async function playCell(move: Move, row: Row, column: Column): Promise<void> {
 }
 
 // The products differ only in what they report, which the first column shows.
-for (const product of isLong ? products : [redis7]) {
-  describe.runIf(product.isThere())(product.name, () => {
+for (const product of products) {
+  describe.runIf(product.isThere())(product.name, product === redis7 ? {} : { tags: 'long' }, () => {
     for (const row of rows) {
       for (const column of product === redis7 ? columns : columns.slice(0, 1)) {
         test(`the source ${row.name}: ${column}`, row.short?.includes(column) ? {} : { tags: 'long' }, async () => {

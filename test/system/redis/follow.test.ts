@@ -6,7 +6,6 @@ import type { Wire } from '../../../server/cli/connection/wire.ts'
 import { serve } from '../../../server/start/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
-import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { randomOf } from '../../support/random.mjs'
 import { skipUnless } from '../../support/skip.ts'
@@ -38,8 +37,10 @@ async function startReplica(product: Product, master: Reachable) {
 const keysOf = async (...servers: Reachable[]): Promise<object> =>
   Object.assign({}, ...(await Promise.all(servers.map(async (one) => (await contentOf(one, { databases: [0] })).keys))))
 
-describe.each(isLong ? products : [redis8])('$name', (product) => {
-  test.runIf(product.isThere())('after random writes, the target is like a replica of the source', async () => {
+describe.each(products)('$name', (product) => {
+  const tier = product === redis8 ? {} : { tags: 'long' }
+
+  test.runIf(product.isThere())('after random writes, the target is like a replica of the source', tier, async () => {
     const draw = randomWrites(randomOf(36))
     await using source = await startSource(product, '--repl-diskless-sync', product === redis7 ? 'no' : 'yes')
     await using target = await startServer()
@@ -65,42 +66,44 @@ describe.each(isLong ? products : [redis8])('$name', (product) => {
     ])
   })
 
-  test.runIf(product.isThere())('a directory keeps what the source extends while the import is down', async () => {
-    await using source = await startSource(product)
-    const [{ wire }, path] = [source, scratch()]
-    const args = importArgs(source, path)
-    const fields = ['FIELDS', 700, ...Array.from({ length: 700 }, (_, i) => `f${i}`)]
-    const hasFields = product !== redis7
-    await wire.call('SELECT', 2)
-    await wire.request(['HSET', 'hash', ...fields.slice(2).flatMap((field) => [field, 'v'])])
-    if (hasFields) await wire.call('HSETEX', 'copied', 'EX', 9_000, 'FIELDS', 1, 'f0', 'v')
-    await using running = follow(args)
-    await running.event('copied')
-    await running.kill()
-    // The import gets to these expiry times only after they have passed. In a script, the source's time stands still.
-    const extending = `
+  test.runIf(product.isThere())(
+    'a directory keeps what the source extends while the import is down',
+    tier,
+    async () => {
+      await using source = await startSource(product)
+      const [{ wire }, path] = [source, scratch()]
+      const args = importArgs(source, path)
+      const fields = ['FIELDS', 700, ...Array.from({ length: 700 }, (_, i) => `f${i}`)]
+      const hasFields = product !== redis7
+      await wire.call('SELECT', 2)
+      await wire.request(['HSET', 'hash', ...fields.slice(2).flatMap((field) => [field, 'v'])])
+      if (hasFields) await wire.call('HSETEX', 'copied', 'EX', 9_000, 'FIELDS', 1, 'f0', 'v')
+      await using running = follow(args)
+      await running.event('copied')
+      await running.kill()
+      // The import gets to these expiry times only after they have passed. In a script, the source's time stands still.
+      const extending = `
       redis.call('SET', 'key', 'v', 'PX', 20) redis.call('APPEND', 'key', 'w') redis.call('EXPIRE', 'key', 9000, 'GT')
       redis.call('SET', 'gone', 'v', 'PX', 20) redis.call('SET', 'late', 'v', 'PXAT', '9000000000000')
       if #ARGV == 0 then return end
       redis.call('HPEXPIRE', 'hash', 20, unpack(ARGV))
       redis.call('RESTORE', 'restored', 9000000, redis.call('DUMP', 'hash'))
       for _, key in ipairs({'hash', 'restored'}) do redis.call('HEXPIRE', key, 8000, 'GT', unpack(ARGV)) end`
-    await wire.request(['EVAL', extending, 0, ...(hasFields ? fields : [])])
-    await sleep(30)
-    await finish(args)
-    await using varve = await serve({ path, port: 0 })
-    const target = { port: varve.port as number, database: 2 }
-    const content = await contentOf(target)
-    expect(content).toEqual(await contentOf(source))
-    expect(content.keys['2 key']?.value).toBe('vw')
-    await using own = await connectTo(target)
-    for (const key of hasFields ? ['hash', 'restored', 'copied'] : []) {
-      const request = ['HPEXPIRETIME', key, ...fields]
-      expect(await own.request(request)).toEqual(await wire.request(request))
+      await wire.request(['EVAL', extending, 0, ...(hasFields ? fields : [])])
+      await sleep(30)
+      await finish(args)
+      await using varve = await serve({ path, port: 0 })
+      const target = { port: varve.port as number, database: 2 }
+      const content = await contentOf(target)
+      expect(content).toEqual(await contentOf(source))
+      expect(content.keys['2 key']?.value).toBe('vw')
+      await using own = await connectTo(target)
+      for (const key of hasFields ? ['hash', 'restored', 'copied'] : []) {
+        const request = ['HPEXPIRETIME', key, ...fields]
+        expect(await own.request(request)).toEqual(await wire.request(request))
+      }
     }
-  })
-
-  if (product !== redis7 && !isLong) return
+  )
 
   test.runIf(product.isThere())('a Redis Cluster, with a failover and a move of a slot', { tags: 'long' }, async () => {
     const buses = (await steadyPorts(3)).map(String)

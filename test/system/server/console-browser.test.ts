@@ -6,7 +6,6 @@ import type { RequestArgument } from '../../../server/base/protocol/resp-request
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import { serveConsole } from '../../server/http/console/support/console.ts'
-import { isLong } from '../../support/campaign.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'
 
@@ -241,9 +240,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     })
 
     // These tests need a leader that stays, so they belong to the long run, which has the machine to itself.
-    if (!isLong) return
-
-    describe('of a cluster', () => {
+    describe('of a cluster', { tags: 'long' }, () => {
       beforeAll(async () => {
         cluster = await ClusterProcesses.start({ yaml: `http: { port: 0 }\nauth: { password: ${password} }\n` })
         await vi.waitUntil(() => urls().every(Boolean), patiently)

@@ -172,34 +172,32 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     await uploaded(shards.group('a'), /shards-/)
   })
 
-  if (isLong) {
-    test.each(['a', 'b'])('shard %s is lost during a move, whose moments are all restored or refused', async (name) => {
-      const filler = Array.from({ length: 2_000 }, (_, i) => JSON.stringify({ key: `${i}`, value: 'x'.repeat(3_000) }))
-      writeFileSync(at('filler.jsonl'), filler.join('\n'))
-      await ok('import', at('filler.jsonl'), '--db', '5', ...on())
-      const [set, firstMs] = [`${s3.url}/orders/shards-${(await shards.map()).id.slice(0, 12)}`, Date.now()]
-      const other = shards.node(name === 'a' ? 'b' : 'a')
-      const removal = varve(['shards', 'remove', 'b', '--rate', '1MiB', ...on(other)])
-      await expect.poll(async () => (await status()).shards[0]?.progress?.keys, patiently).toBeGreaterThan(0)
-      await ok('checkpoint', (await shards.group(name).leader()).directory, at(`lost-${name}`))
-      await shards.group(name)[Symbol.asyncDispose]()
-      await ok('shards', 'rejoin', at(`lost-${name}`), ...on(other))
-      shards.groups.set(name, await startFrom(at(`lost-${name}`)))
-      await removal
-      await shards.run(['remove', 'b'])
-      await shards.add('b')
-      await shards.run(['rebalance'])
-      expect(await exported()).toBe(expected)
-      await Promise.all([...shards.groups.values()].map((group) => uploaded(group, /shards-/)))
-      const [spanMs, moments] = [Date.now() - firstMs, 8]
-      for (let i = 0; i <= moments; i++) {
-        const [time, dir] = [String(firstMs + Math.floor((spanMs * i) / moments)), at(`moment-${name}${i}`)]
-        const { code, stderr } = await run(['restore', set, dir, '--time', time, ...access])
-        if (code !== 0 && i > 0 && i < moments) expect(stderr).toMatch(/The slots .* have/)
-        else expect(await linesIn(dir), stderr).toEqual(expected.split('\n').sort())
-      }
-    })
-  }
+  test.each(['a', 'b'])('shard %s is lost during a move, whose moments are all restored or refused', async (name) => {
+    const filler = Array.from({ length: 2_000 }, (_, i) => JSON.stringify({ key: `${i}`, value: 'x'.repeat(3_000) }))
+    writeFileSync(at('filler.jsonl'), filler.join('\n'))
+    await ok('import', at('filler.jsonl'), '--db', '5', ...on())
+    const [set, firstMs] = [`${s3.url}/orders/shards-${(await shards.map()).id.slice(0, 12)}`, Date.now()]
+    const other = shards.node(name === 'a' ? 'b' : 'a')
+    const removal = varve(['shards', 'remove', 'b', '--rate', '1MiB', ...on(other)])
+    await expect.poll(async () => (await status()).shards[0]?.progress?.keys, patiently).toBeGreaterThan(0)
+    await ok('checkpoint', (await shards.group(name).leader()).directory, at(`lost-${name}`))
+    await shards.group(name)[Symbol.asyncDispose]()
+    await ok('shards', 'rejoin', at(`lost-${name}`), ...on(other))
+    shards.groups.set(name, await startFrom(at(`lost-${name}`)))
+    await removal
+    await shards.run(['remove', 'b'])
+    await shards.add('b')
+    await shards.run(['rebalance'])
+    expect(await exported()).toBe(expected)
+    await Promise.all([...shards.groups.values()].map((group) => uploaded(group, /shards-/)))
+    const [spanMs, moments] = [Date.now() - firstMs, 8]
+    for (let i = 0; i <= moments; i++) {
+      const [time, dir] = [String(firstMs + Math.floor((spanMs * i) / moments)), at(`moment-${name}${i}`)]
+      const { code, stderr } = await run(['restore', set, dir, '--time', time, ...access])
+      if (code !== 0 && i > 0 && i < moments) expect(stderr).toMatch(/The slots .* have/)
+      else expect(await linesIn(dir), stderr).toEqual(expected.split('\n').sort())
+    }
+  })
 
   test('a survivor rejoins by a checkpoint, and the last shard becomes a cluster without shards', async () => {
     await using lost = shards.group('b')

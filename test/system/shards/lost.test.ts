@@ -7,7 +7,6 @@ import { run } from '../../server/cli/support/in-process.ts'
 import { namesIn, patient } from '../../server/cluster/shards/support/queries.ts'
 import { type ServedMember, ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
-import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from './support/shards.ts'
@@ -102,34 +101,34 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     await until(async () => (await ask(b, 'SET x 2 NX')) === '+OK')
   })
 
-  if (isLong) {
-    test('is not confused with a former shard that an old copy of etcd lists', async () => {
-      const { etcd, a } = await started('a')
-      const { directory } = etcd.first
-      await etcd.stop()
-      cpSync(directory, `${directory}-old`, { recursive: true })
-      await etcd.start()
-      await changeAt(a, 'remove', 'a')
-      await Promise.all([a.stop(), etcd.stop()])
-      rmSync(directory, { recursive: true })
-      cpSync(`${directory}-old`, directory, { recursive: true })
-      await etcd.start()
-      await a.start()
-      expect(await ask(a, 'MSET x 1 y 2')).toBe('+OK')
-    })
+  test('is not confused with a former shard that an old copy of etcd lists', { tags: 'long' }, async () => {
+    const { etcd, a } = await started('a')
+    const { directory } = etcd.first
+    await etcd.stop()
+    cpSync(directory, `${directory}-old`, { recursive: true })
+    await etcd.start()
+    await changeAt(a, 'remove', 'a')
+    await Promise.all([a.stop(), etcd.stop()])
+    rmSync(directory, { recursive: true })
+    cpSync(`${directory}-old`, directory, { recursive: true })
+    await etcd.start()
+    await a.start()
+    expect(await ask(a, 'MSET x 1 y 2')).toBe('+OK')
+  })
 
-    test('serves while it cannot know, and stops once the controller has filled an emptied etcd', async () => {
-      const { etcd, a, b } = await started('ab')
-      await Promise.all([wipe(b), a.stop(), etcd.stop()])
-      rmSync(etcd.first.directory, { recursive: true })
-      await b.start()
-      expect(await ask(b, 'SET b 1')).toBe('+OK')
-      await b.stop()
-      await Promise.all([a.start(), b.start()])
-      await until(() => a.logged.join().includes('belongs to no sharded cluster'))
-      expect(await ask(b, 'GET b')).toBe('$1 1')
-      await etcd.start()
-      await expect(b.ended).rejects.toThrow('address of the shard b')
-    })
-  }
+  test('serves while it cannot know, and stops once the controller has filled an emptied etcd', {
+    tags: 'long'
+  }, async () => {
+    const { etcd, a, b } = await started('ab')
+    await Promise.all([wipe(b), a.stop(), etcd.stop()])
+    rmSync(etcd.first.directory, { recursive: true })
+    await b.start()
+    expect(await ask(b, 'SET b 1')).toBe('+OK')
+    await b.stop()
+    await Promise.all([a.start(), b.start()])
+    await until(() => a.logged.join().includes('belongs to no sharded cluster'))
+    expect(await ask(b, 'GET b')).toBe('$1 1')
+    await etcd.start()
+    await expect(b.ended).rejects.toThrow('address of the shard b')
+  })
 })

@@ -106,56 +106,54 @@ describe.runIf(skipUnless(...needsEtcd))('operations', () => {
     expect(a.logged.join()).toContain('etcdctl del')
   })
 
-  if (isLong) {
-    test.each(['simple', 'jwt'])(
-      'TLS, expiring %s tokens, compaction, and a member of etcd that hangs or dies',
-      async (kind) => {
-        const { ca, first } = makeCertificates(scratch())
-        const tokens =
-          kind === 'simple'
-            ? ['--auth-token-ttl', '1']
-            : ['--auth-token', `jwt,priv-key=${first.key},sign-method=HS256,ttl=2s`]
-        const flags = ['--cert-file', first.cert, '--key-file', first.key, ...tokens, ...cheapHashes]
-        const etcd = await etcdOfTest({ size: 3, scheme: 'https', flags })
-        const { endpoints } = etcd
-        const root = new Gateway(
-          { endpoints: endpoints.slice(2), prefix: '', ca: ca.cert, ...login, user: 'root' },
-          systemClock
-        )
-        atEnd(() => root.close())
-        const send = (path: string, body = {}) => root.send({ path, body })
-        await requireLogins({ send })
-        const shards = {
-          etcd_endpoints: endpoints,
-          etcd_ca: ca.cert,
-          etcd_user: login.user,
-          etcd_password: login.password
-        }
-        const site = await ServedShards.unsharded({ a: 1, b: 1, c: 2 }, () => ({ shards }))
-        const [a, c] = [site.member('a'), site.member('c')]
-        const compact = async (): Promise<void> => {
-          const { header } = await send('kv/put', { key: btoa('other') })
-          await send('kv/compaction', { revision: fieldsOf(header)['revision'], physical: true })
-        }
-        await balance(site, 'abc')
-        await compact()
-        // All tokens expire, except the simple one of the controller, which etcd extends at each use.
-        await sleep(7_000)
-        expect(site.members.flatMap(({ logged }) => logged).join()).not.toContain('token')
-        await changeAt(site.member('c', 2), 'remove', 'c')
-
-        etcd.first.process?.signal('SIGSTOP')
-        await addAt(a, c)
-        await compact()
-        await changeAt(a, 'rebalance')
-        expect(await slotCounts(site)).toEqual([5462, 5461, 5461])
-
-        etcd.first.process?.signal('SIGCONT')
-        await etcd.members[1]?.stop()
-        await changeAt(c, 'remove', 'a')
-        expect(await slotCounts(site)).toEqual([8192, 8192])
-        await until(() => site.members.every((member) => member === a || member.shards.control.figures.hasController))
+  test.each(['simple', 'jwt'])(
+    'TLS, expiring %s tokens, compaction, and a member of etcd that hangs or dies',
+    async (kind) => {
+      const { ca, first } = makeCertificates(scratch())
+      const tokens =
+        kind === 'simple'
+          ? ['--auth-token-ttl', '1']
+          : ['--auth-token', `jwt,priv-key=${first.key},sign-method=HS256,ttl=2s`]
+      const flags = ['--cert-file', first.cert, '--key-file', first.key, ...tokens, ...cheapHashes]
+      const etcd = await etcdOfTest({ size: 3, scheme: 'https', flags })
+      const { endpoints } = etcd
+      const root = new Gateway(
+        { endpoints: endpoints.slice(2), prefix: '', ca: ca.cert, ...login, user: 'root' },
+        systemClock
+      )
+      atEnd(() => root.close())
+      const send = (path: string, body = {}) => root.send({ path, body })
+      await requireLogins({ send })
+      const shards = {
+        etcd_endpoints: endpoints,
+        etcd_ca: ca.cert,
+        etcd_user: login.user,
+        etcd_password: login.password
       }
-    )
-  }
+      const site = await ServedShards.unsharded({ a: 1, b: 1, c: 2 }, () => ({ shards }))
+      const [a, c] = [site.member('a'), site.member('c')]
+      const compact = async (): Promise<void> => {
+        const { header } = await send('kv/put', { key: btoa('other') })
+        await send('kv/compaction', { revision: fieldsOf(header)['revision'], physical: true })
+      }
+      await balance(site, 'abc')
+      await compact()
+      // All tokens expire, except the simple one of the controller, which etcd extends at each use.
+      await sleep(7_000)
+      expect(site.members.flatMap(({ logged }) => logged).join()).not.toContain('token')
+      await changeAt(site.member('c', 2), 'remove', 'c')
+
+      etcd.first.process?.signal('SIGSTOP')
+      await addAt(a, c)
+      await compact()
+      await changeAt(a, 'rebalance')
+      expect(await slotCounts(site)).toEqual([5462, 5461, 5461])
+
+      etcd.first.process?.signal('SIGCONT')
+      await etcd.members[1]?.stop()
+      await changeAt(c, 'remove', 'a')
+      expect(await slotCounts(site)).toEqual([8192, 8192])
+      await until(() => site.members.every((member) => member === a || member.shards.control.figures.hasController))
+    }
+  )
 })

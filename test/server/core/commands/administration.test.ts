@@ -1,6 +1,5 @@
 // The sizes of CONFIG, MIGRATE and SHUTDOWN.
 import { describe, expect, test } from 'vitest'
-import { isLong } from '../../../support/campaign.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 import { startServerProcess } from '../../../support/varve.ts'
@@ -31,9 +30,7 @@ describe('above maxmemory', () => {
   })
 
   // The engine compacts only after some idle seconds.
-  if (!isLong) return
-
-  test('deletes make room again', async () => {
+  test('deletes make room again', { tags: 'long' }, async () => {
     const clock = new FakeClock()
     const { ask } = await start({ clock, dataBytesMax: 4 * 2 ** 20 })
     const write = (): Promise<string> => {

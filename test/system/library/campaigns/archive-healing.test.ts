@@ -48,9 +48,7 @@ const cases: Case[] = [
   ['the log', 'lost', 'restarted'],
   ['the log', 'cold', 'restarted'],
   ['everything', 'lost', 'running'],
-  ['everything', 'cold', 'running']
-]
-const longCases: Case[] = [
+  ['everything', 'cold', 'running'],
   ['all tables', 'truncated', 'running'],
   ['all tables', 'cold', 'restarted'],
   ['the catalogue', 'truncated', 'restarted'],
@@ -60,7 +58,6 @@ const longCases: Case[] = [
   ['the log', 'lost', 'running'],
   ['everything', 'truncated', 'running']
 ]
-if (isLong) cases.push(...longCases)
 const key = 'ab'.repeat(32)
 
 describe.each(campaign('healed archives', { short: [key], long: [key, undefined] }))('key %s', (encryptionKey) => {

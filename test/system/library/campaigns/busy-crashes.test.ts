@@ -8,7 +8,7 @@ import { openMemory } from '../../../lib/support/databases.ts'
 import { ascending, scattered } from '../../../lib/support/metamorphic/keys.ts'
 import { optionSets } from '../../../lib/support/metamorphic/options.ts'
 import { Tally } from '../../../lib/support/tally.ts'
-import { campaign, isInstrumented, report, seedOf } from '../../../support/campaign.ts'
+import { campaign, isInstrumented, meetsRareEvents, report, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 type Change = { type: 'put'; key: string; value: string } | { type: 'del'; key: string }
@@ -122,6 +122,7 @@ test('a crash amid writes, flushes and compactions leaves whole writes, and all 
   report('busy crashes', { ...tally })
   console.log(`busy crashes: ${JSON.stringify(tally)}`)
   if (isInstrumented) return
+  if (!meetsRareEvents) return
   for (const name of ['flushes', 'compactions', 'collections', 'moves'] as const)
     expect(tally[name], name).toBeGreaterThan(0)
 })

@@ -7,7 +7,7 @@ import { becomeMember, ownerOf } from '../../../../lib/member/member.ts'
 import { directory, filesOf, Machine, machineKey, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
 import { MemberRun } from '../../../lib/support/member-run.ts'
 import { contentOf, enter, memberOptions, newMember } from '../../../lib/support/members.ts'
-import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { campaign, meetsRareEvents, report, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 /** Tests one in `step` calls of a running member, and one in up to `becomingStep` of `becomeMember`. */
@@ -61,7 +61,7 @@ test.each([true, false])('a running member, permanent fault: %s', async (forever
     await crashAt(n, 1 + draws.below(2 ** 31), draws.below(2 ** 31), forever)
   }
   expect(counts.failures).toBeGreaterThan(10)
-  expect(counts.valueFiles).toBeGreaterThan(0)
+  if (meetsRareEvents) expect(counts.valueFiles).toBeGreaterThan(0)
 })
 
 test('turning a database into a member', async () => {
@@ -113,6 +113,7 @@ test('turning a database into a member', async () => {
   for (let n = 1; !isOver; n += 1 + draws.below(becomingStep)) {
     for (const powerCut of cuts()) isOver = await crash(n, powerCut)
   }
+  if (!meetsRareEvents) return
   expect(counts.becameMember).toBeGreaterThan(2)
   expect(counts.stayedAlone).toBeGreaterThan(3)
 })
