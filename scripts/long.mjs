@@ -7,77 +7,22 @@
 //   npm run test:long -- --list                only prints the parts; with --json, their names
 //   VARVE_SEED=7 npm run test:long             the same run again
 //
-// .setup/long/parts/ keeps the last result of each part with its seed and commit. The campaigns write their figures to
-// .setup/long/.
-import { randomInt } from 'node:crypto'
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+//   npm run test:long -- --release             the release check, which takes an hour and resumes after an interruption
+//   npm run test:long -- --release docker      only its steps whose name contains one of the words
+//   npm run test:long -- --release --list      only prints its steps; takes --json
+//   npm run test:long -- --release --status    only says whether this commit has passed it; takes --json
+//
+// .setup/long/parts/ keeps the last result of each part with its seed and commit, and .setup/long/release/ the results
+// and the output of the release check. The campaigns write their figures to .setup/long/.
 import { parseArgs } from 'node:util'
-import { entriesOf, hasLongForm, longPartOf, longParts, testFiles } from '../test/tiers.mjs'
-import { commit } from './support/commit.mjs'
+import { runParts } from './long/parts.mjs'
+import { runReleaseCheck } from './long/release/command.mjs'
 import { helpIfAsked } from './support/help.mjs'
-import { exitNotThere, run, scratch } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
+const flag = { type: 'boolean' }
 const { values: options, positionals: words } = parseArgs({
-  options: { list: { type: 'boolean' }, json: { type: 'boolean' } },
+  options: { release: flag, status: flag, list: flag, json: flag },
   allowPositionals: true
 })
-const partMinutesMax = 30
-const seed = Number(process.env.VARVE_SEED ?? randomInt(2 ** 32))
-const results = join(scratch, 'long', 'parts')
-const longFiles = testFiles.filter(hasLongForm)
-
-/** The files and the programs that a word of the command line stands for. */
-function partOf(name) {
-  if (Object.hasOwn(longParts, name))
-    return { name, programs: [], ...longParts[name], files: longFiles.filter((path) => longPartOf(path) === name) }
-  const files = longFiles.filter((path) => path.includes(name))
-  if (files.length > 0) return { name, programs: [], files }
-  console.error(
-    `"${name}" is no part, and no long test has it in its path. "npm run test:long -- --list" prints the parts.`
-  )
-  process.exit(2)
-}
-
-function runPart({ name, files, programs }) {
-  const started = new Date()
-  console.log(`\n=== ${name}, seed ${seed}`)
-  const env = { VARVE_SEED: String(seed) }
-  const statuses = Object.fromEntries(programs.map((line) => [line, run(process.execPath, entriesOf(line), { env })]))
-  const tests = ['scripts/test.mjs', ...files]
-  if (files.length > 0) statuses.tests = run(process.execPath, tests, { env: { ...env, VARVE_LONG: '1' } })
-  const stepsWith = (passes) => Object.keys(statuses).filter((step) => passes(statuses[step]))
-  const result = {
-    name,
-    failed: stepsWith((status) => status !== 0 && status !== exitNotThere),
-    skipped: stepsWith((status) => status === exitNotThere),
-    seconds: Math.round((Date.now() - started) / 1000),
-    seed,
-    commit: commit(),
-    started,
-    node: process.version
-  }
-  mkdirSync(results, { recursive: true })
-  writeFileSync(join(results, `${name.replace(/\W+/g, '-')}.json`), `${JSON.stringify(result, null, 2)}\n`)
-  return result
-}
-
-function lineOf({ name, failed, skipped, seconds }) {
-  const remarks = [
-    failed.length === 0 ? 'passed' : `FAILED: ${failed.join(', ')}`,
-    ...skipped.map((step) => `skipped: ${step}`),
-    ...(seconds > partMinutesMax * 60 ? [`over ${partMinutesMax} minutes: divide it in test/tiers.mjs`] : [])
-  ]
-  return `${name.padEnd(24)} ${String(seconds).padStart(5)} s  ${remarks.join('; ')}`
-}
-
-const parts = (words.length > 0 ? words : Object.keys(longParts)).map(partOf)
-if (options.list && options.json) console.log(JSON.stringify(parts.map(({ name }) => name)))
-else if (options.list)
-  for (const { name, files, programs } of parts) console.log([name, ...programs, ...files].join('\n  '))
-else {
-  const ended = parts.map(runPart)
-  console.log(`\n${ended.map(lineOf).join('\n')}`)
-  process.exitCode = ended.some(({ failed }) => failed.length > 0) ? 1 : 0
-}
+process.exitCode = options.release || options.status ? await runReleaseCheck(words, options) : runParts(words, options)

@@ -10,6 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'
 import { certificatesOnlyForNpm, ensureScratch, inCi, inRoot, readList, runTool } from './support/project.mjs'
+import { readSkips } from './support/skips.mjs'
 
 helpIfAsked(import.meta.url)
 const failuresShownMax = 10
@@ -18,7 +19,7 @@ const tier = process.argv.find((arg) => arg.startsWith('--tier='))?.slice('--tie
 const isWhole = args.every((arg) => arg.startsWith('-'))
 const reports = mkdtempSync(join(ensureScratch(), 'tests-'))
 const summary = join(reports, 'summary.json')
-const skipReport = join(reports, 'skips.jsonl')
+const skipReport = process.env.VARVE_SKIP_REPORT || join(reports, 'skips.jsonl')
 
 /** The counts that vitest has left. A failure without a failed test counts as one. */
 function resultOf(status) {
@@ -36,12 +37,6 @@ function runVitest() {
     ...(isWhole && { VARVE_TIER: tier })
   }
   return resultOf(runTool('vitest', ['run', ...args], { env }))
-}
-
-/** The reason of each skip, by its name. */
-function readSkips() {
-  const lines = existsSync(skipReport) ? readFileSync(skipReport, 'utf8').split('\n').filter(Boolean) : []
-  return new Map(lines.map((line) => JSON.parse(line)).map(({ name, reason }) => [name, reason]))
 }
 
 /** Complaints about skipped tests that must not be skipped in CI; none outside CI. */
@@ -69,7 +64,7 @@ function summarize(result, skips) {
   return counts
 }
 
-const counts = summarize(runVitest(), readSkips())
+const counts = summarize(runVitest(), readSkips(skipReport))
 rmSync(reports, { recursive: true })
 if (process.env.VARVE_TEST_SUMMARY) writeFileSync(process.env.VARVE_TEST_SUMMARY, `${JSON.stringify(counts)}\n`)
 process.exit(counts.failed === 0 ? 0 : 1)

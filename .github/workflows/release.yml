@@ -13,8 +13,39 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  release-check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # Privileged for mounts, strace and a Docker engine of its own, whose published ports are those of the job.
+    container:
+      image: node:20-bookworm
+      options: --privileged --volume /var/lib/docker
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The check builds earlier releases from their commits.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: >
+          apt-get update -qq && sed 's/#.*//' scripts/debian-packages.txt | xargs apt-get install -y -qq --no-install-recommends
+          docker.io docker-compose valgrind
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: npm run test:long -- --release
+        run: |
+          export DOCKER_HOST=unix:///run/release-check.sock
+          dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
+          npm run test:long -- --release
+      - uses: actions/upload-artifact@v6
+        if: ${{ !cancelled() }}
+        with:
+          name: release-check
+          path: .setup/long/release
+          include-hidden-files: true
+
   publish:
-    needs: ci
+    needs: [ci, release-check]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     environment: npm
