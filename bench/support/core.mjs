@@ -4,8 +4,8 @@
 import native from '#native'
 import { keyBytes, keyOf, valueBytes } from './data.mjs'
 
-/** The benchmarks use version 3 of native/index.d.cts. */
-export const about = native.about(3)
+/** The benchmarks use version 4 of native/index.d.cts. */
+export const about = native.about(4)
 const { frameStartBytes, frameEndBytes } = about
 const idOf = (number) => Buffer.alloc(16, number)
 const noBytes = new Uint8Array(0)
