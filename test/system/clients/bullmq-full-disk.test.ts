@@ -19,6 +19,17 @@ const onDisks = test.runIf(skipUnless('disk full on a disk of its own', hasFileS
 const diskOf = (mounts: Mounts, id: number): string =>
   join(mounts.mount(`disk${id}`, '-t', 'tmpfs', '-o', 'size=48m', 'tmpfs'), 'data')
 
+/** A leader with a full disk hands over, and stops a script that is still running half a second later. */
+async function despiteHandover<Result>(call: () => Promise<Result>): Promise<Result> {
+  for (;;) {
+    try {
+      return await call()
+    } catch (error) {
+      if (!String(error).endsWith('lost the leadership. Nothing was written.')) throw error
+    }
+  }
+}
+
 /** Does all that a worker does with a job. */
 async function workOnce(worker: bullmq5.Worker): Promise<string> {
   const job = (await worker.getNextJob('token')) as bullmq5.Job
@@ -41,7 +52,7 @@ async function wayOut(
   const worker = new versions[version].Worker('jobs', null, { connection, lockDuration: hourMs })
   let count = 0
   const add = (): Promise<string> =>
-    queue.add('job', noiseBytes(count++, 75_000).toString('base64')).then(() => 'added', String)
+    despiteHandover(() => queue.add('job', noiseBytes(count++, 75_000).toString('base64'))).then(() => 'added', String)
   try {
     let outcome = await add()
     while (outcome === 'added') outcome = await add()
@@ -49,12 +60,13 @@ async function wayOut(
     // A compaction can take the room in the reserve for a moment.
     await expect.poll(() => workOnce(worker), patiently).toBeDefined()
     await beforeCleaning?.()
-    expect(await queue.remove(String(count - 1))).toBe(1)
-    for (const cleaned of [1, 0]) expect(await queue.clean(0, 100, 'completed')).toHaveLength(cleaned)
-    expect(await queue.clean(0, 2, 'wait')).toHaveLength(2)
-    await queue.pause()
-    await queue.obliterate({ force: true })
-    expect(await queue.count()).toBe(0)
+    expect(await despiteHandover(() => queue.remove(String(count - 1)))).toBe(1)
+    for (const cleaned of [1, 0])
+      expect(await despiteHandover(() => queue.clean(0, 100, 'completed'))).toHaveLength(cleaned)
+    expect(await despiteHandover(() => queue.clean(0, 2, 'wait'))).toHaveLength(2)
+    await despiteHandover(() => queue.pause())
+    await despiteHandover(() => queue.obliterate({ force: true }))
+    expect(await despiteHandover(() => queue.count())).toBe(0)
     for (let i = 0; i < 20; i++) await expect.poll(add, patiently).toBe('added')
   } finally {
     await Promise.all([worker.close(), queue.close()])
