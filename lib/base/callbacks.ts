@@ -6,6 +6,9 @@ import { warnOfIgnored, warnOfOption } from './known-options.ts'
 
 const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof fieldsOf(value)['then'] === 'function'
 
+const isOperation = (value: unknown): boolean =>
+  Array.isArray(value) ? value.some(isOperation) : fieldsOf(value)['type'] !== undefined
+
 const decidedNames = ['operations', 'result']
 
 /** Returns what the function of `decide` has returned, unless operations in it would be lost. */
@@ -17,9 +20,11 @@ export function checkedDecision<Decided>(decided: Decided, invalid: (message: st
       'The function of decide has returned a promise, and nothing was written. Remove async, and await other calls before decide.'
     )
   }
-  if (decided === undefined || decided === null || (Array.isArray(decided) && decided.length > 0))
+  if (decided === undefined || decided === null || (Array.isArray(decided) && decided.some(isOperation)))
     throw invalid('The function of decide must return { operations, result }. Nothing was written.')
-  if (typeof decided === 'object') warnOfIgnored('decide', decided, decidedNames)
+  if (Array.isArray(decided) && decided.length > 0)
+    warnOfOption('decide', ' result', () => 'the array that its function returns. Return { result }')
+  else if (typeof decided === 'object') warnOfIgnored('decide', decided, decidedNames)
   else warnOfOption('decide', ' result', () => `the ${typeof decided} that its function returns. Return { result }`)
   return decided
 }

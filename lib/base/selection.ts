@@ -20,9 +20,14 @@ export interface Parameter {
   readonly deletion: Deletion | undefined
 }
 
+export type Selected = 'range' | 'all' | 'keys' | 'options'
+
 interface Deletion {
-  /** 'range': the argument is a range that needs a bound. 'all': it may have none. 'keys': another argument selects. */
-  readonly of: 'range' | 'all' | 'keys'
+  /**
+   * 'range': the argument is a range that needs a bound. 'all': it may have none. 'keys': another argument names each
+   * key or space. 'options': another argument is a range, which a number or a string here may be meant to limit.
+   */
+  readonly of: Selected
   /** Makes the error, whose class differs between the library and the client. */
   readonly invalid: (message: string) => Error
 }
@@ -37,6 +42,8 @@ export const parameter = (call: string, names: readonly string[], deletion?: Del
   names,
   deletion
 })
+
+const isRange = (deletion: Deletion | undefined): boolean => deletion?.of === 'range' || deletion?.of === 'all'
 
 const none: readonly never[] = []
 
@@ -63,7 +70,8 @@ export function readLookup(wanted: Parameter, given: unknown): void {
 
 /** `readSelection` for a call that checks the names of its options itself. */
 export function readFurther(call: string, further: readonly unknown[], invalid?: Deletion['invalid']): void {
-  if (further.length > 0) readSelection(parameter(call, none, invalid && { of: 'keys', invalid }), undefined, further)
+  if (further.length > 0)
+    readSelection(parameter(call, none, invalid && { of: 'options', invalid }), undefined, further)
 }
 
 /** `readSelection` for a query. Its other checks refuse unknown names, but take a Map or a function for an empty object. */
@@ -106,13 +114,19 @@ function hasBound(given: unknown): boolean {
   return gt !== undefined || gte !== undefined || lt !== undefined || lte !== undefined || prefix !== undefined
 }
 
+/** Whether the value is `{}`. As a range that means everything, unlike one whose bound is undefined by mistake. */
+export const isEmptyObject = (value: unknown): boolean =>
+  isOptions(value) &&
+  Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null &&
+  Object.keys(value).length === 0
+
 /** Whether the value can have options. An array, a RegExp or a Map cannot. */
 const isOptions = (value: unknown): value is Fields => Object.prototype.toString.call(value) === '[object Object]'
 
 /** Throws the refusal, or returns the warnings, so that a call that is refused gives none. */
 function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexed | undefined): (() => void)[] {
   const { call, deletion } = wanted
-  const isCallback = (all.length > 2 || deletion?.of === 'keys') && endsLikeCallback(all)
+  const isCallback = (all.length > 2 || (deletion !== undefined && !isRange(deletion))) && endsLikeCallback(all)
   const [given, ...further] = isCallback ? all.slice(0, -2) : all
   const warnings: (() => void)[] = []
   if (isOptions(given)) {
@@ -131,7 +145,7 @@ function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexe
         warnings.push(() => warnOfName(call, name, wanted.names))
     }
   } else if (given !== undefined) {
-    if (deletion !== undefined && (deletion.of !== 'keys' || !isBlank(given)))
+    if (deletion !== undefined && !limitsNothing(deletion, given))
       throw deletion.invalid(
         `${call} takes an object, not ${kindOf(given)}, and has deleted nothing. ${formOf(wanted)}`
       )
@@ -139,15 +153,25 @@ function readUnusual(wanted: Parameter, all: readonly unknown[], indexed: Indexe
   }
   for (const other of further) {
     if (isBlank(other) || (isOptions(other) && Object.values(other).every((value) => value === undefined))) continue
-    const isSafe =
-      isOptions(other) &&
-      Object.entries(other).every(([name, value]) => !adviceIn(wanted, given, name, value, indexed)) &&
-      (other['keyEncoding'] === undefined || !hasBound(given))
+    const isIgnorable = ([name, value]: [string, unknown]): boolean =>
+      value === undefined ||
+      value === fieldsOf(given)[name] ||
+      !(adviceIn(wanted, given, name, value, indexed) || (name === 'keyEncoding' && hasBound(given)))
+    const isSafe = isOptions(other) ? Object.entries(withInherited(other)).every(isIgnorable) : deletion?.of === 'keys'
     if (deletion !== undefined && !isSafe)
       throw deletion.invalid(`${call} would ignore its last argument, and has deleted nothing. ${inOneObject}`)
     warnings.push(() => warnOfOption(call, ' further', () => `its last argument. ${inOneObject.slice(0, -1)}`))
   }
   return warnings
+}
+
+/**
+ * Whether a call deletes only what was meant, although it has this value in place of an object. As a callback, `del`
+ * gets an index from `Array.from`, or a value from an event.
+ */
+function limitsNothing({ of }: Deletion, value: unknown): boolean {
+  if (of === 'all') return value === true || value === ''
+  return of === 'keys' || (of === 'options' && isBlank(value))
 }
 
 /** The fields of an object, with the inherited ones and the getters of its class, and whether its class has methods. */
@@ -187,7 +211,7 @@ function kindOf(value: unknown): string {
 }
 
 const formOf = ({ deletion, names }: Parameter): string =>
-  deletion?.of === 'keys' ? `${advice.guard} Options: ${names.join(', ')}.` : `${advice.bounds} ${advice.keys}`
+  deletion?.of === 'options' ? `${advice.count} Options: ${names.join(', ')}.` : `${advice.bounds} ${advice.keys}`
 
 function refuseCondition(wanted: Parameter, name: string, given: Fields, indexed: Indexed | undefined): void {
   const { call, names } = wanted
@@ -205,7 +229,10 @@ function adviceIn(
   value: unknown,
   indexed: Indexed | undefined
 ): string | undefined {
-  const found = adviceOn(name, value, deletion?.of !== 'keys', indexed)
+  // As in { prefix, filter: null } or { prefix, where: {} }.
+  const isUnset = selectingNames.includes(name) && name !== 'eq' && (value === null || isEmptyObject(value))
+  if (isUnset && hasBound(given) && indexed?.indexes().includes(name) !== true) return undefined
+  const found = adviceOn(name, value, isRange(deletion), indexed)
   if (found !== undefined || value === undefined || isHarmless(name, value)) return found
   // Any name may be that of a field. If nothing else limits the deletion, the doubt would cost all entries.
   const isAll = deletion?.of === 'all' && !hasBound(given) && isHarmless('limit', fieldsOf(given)['limit'] ?? -1)
@@ -259,12 +286,15 @@ const neutralValues = new Map<string, readonly unknown[]>([
 const isHarmless = (name: string, value: unknown): boolean =>
   harmlessNames.test(name) || neutralValues.get(name)?.includes(value) === true
 
+const wordsOf = (name: string): string[] =>
+  name.split(/[^a-zA-Z]+|(?<=[a-z])(?=[A-Z])/).map((word) => word.toLowerCase())
+
 /** Returns the right form if the option looks like a condition. */
 function adviceOn(name: string, value: unknown, isInRange: boolean, indexed: Indexed | undefined): string | undefined {
   if (value === undefined) return undefined
   if (indexed?.indexes().includes(name) === true) return advice.query
   if (isHarmless(name, value)) return undefined
-  const words = name.split(/[^a-zA-Z]+|(?<=[a-z])(?=[A-Z])/).map((word) => word.toLowerCase())
+  const words = wordsOf(name)
   const known = conditionWords.find(([pattern]) => words.some((word) => pattern.test(word)))
   if (known !== undefined) return known[1]
   const joined = words.join('')
@@ -273,10 +303,24 @@ function adviceOn(name: string, value: unknown, isInRange: boolean, indexed: Ind
   if (/^((start|end|min|max|from|to)key|low|high)$/.test(joined)) return advice.bounds
   const meant = ['prefix', 'limit', 'reverse', 'where', 'filter'].find((other) => editsBetween(joined, other) <= 2)
   if (meant !== undefined && meant !== name) return `Did you mean '${meant}'?`
-  // A test, or a comparison of a field such as { age: { lt: 18 } }.
+  return isTest(value) ? advice.query : undefined
+}
+
+/** Whether the value is a test, or a comparison of a field as in { age: { lt: 18 } }. */
+function isTest(value: unknown): boolean {
   const isComparison =
     isOptions(value) && Object.keys(value).some((key) => /^(\$|([gl]te?|eq|ne|in|prefix)$)/.test(key))
-  return isComparison || typeof value === 'function' || value instanceof RegExp ? advice.query : undefined
+  return isComparison || typeof value === 'function' || value instanceof RegExp
+}
+
+/**
+ * Whether a field of the operation 'del' is data, as from `{ ...user, type: 'del' }`. The words for ranges and queries
+ * are common in such fields, for example in lastName, and do not apply to one key.
+ */
+function isData(name: string, value: unknown): boolean {
+  const forOneKey: readonly string[] = [advice.guard, advice.place, advice.state]
+  const isGuard = (word: string) => conditionWords.some(([words, its]) => forOneKey.includes(its) && words.test(word))
+  return !selectingNames.includes(name) && !isTest(value) && !wordsOf(name).some(isGuard)
 }
 
 /** The options of each type of operation. `range` is the parameter for the range of 'deleteRange'. */
@@ -299,7 +343,8 @@ export function readOperation(
     if (value === undefined || wanted.names.includes(name)) continue
     // A change of a feed can serve as an operation. Its sequence is no condition.
     const isOfFeed = (name === 'sequence' || name === 'covers') && 'timeMs' in operation
-    if (type !== 'put' && !isOfFeed) refuseCondition(wanted, name, operation, type === 'del' ? undefined : indexed)
+    if (type !== 'put' && !isOfFeed && !(type === 'del' && isData(name, value)))
+      refuseCondition(wanted, name, operation, type === 'del' ? undefined : indexed)
     warnOfName(wanted.call, name, wanted.names)
   }
 }
@@ -308,8 +353,7 @@ export function readOperation(
 export function readBatchOptions(wanted: Parameter, given: unknown, operations: readonly unknown[]): void {
   if (hasOnly(given, wanted.names)) return
   const deletes = operations.some((operation) => fieldsOf(operation)['type'] !== 'put')
-  // No store takes a number as a condition of a batch, but `map` passes one.
-  if (deletes && typeof given !== 'number') readSelection(wanted, given)
+  if (deletes) readSelection(wanted, given)
   else warnOfIgnored(wanted.call, given, wanted.names)
 }
 

@@ -1,7 +1,7 @@
 // What the calls of spaces and transactions take where they select entries (base/selection.ts).
 
 import { invalid } from '../base/errors.ts'
-import { type OperationParameters, type Parameter, parameter, rangeNames } from '../base/selection.ts'
+import { type OperationParameters, type Parameter, parameter, rangeNames, type Selected } from '../base/selection.ts'
 import { batchOptions, encodingOptions, entryOptions, writeOptions } from './space-options.ts'
 
 const lookup = ['snapshot', ...encodingOptions]
@@ -9,7 +9,7 @@ const scan = [...rangeNames, 'limit', 'reverse', ...encodingOptions, 'keys', 'va
 const iteration = [...scan, 'snapshot', 'signal', 'fillCache']
 const count = [...rangeNames, 'where', 'range', 'filter', 'orderBy', 'nearest', 'collections', ...encodingOptions]
 
-const deleting = (call: string, names: readonly string[], of: 'range' | 'all' | 'keys' = 'keys'): Parameter =>
+const deleting = (call: string, names: readonly string[], of: Selected = 'keys'): Parameter =>
   parameter(call, names, { of, invalid })
 
 /** @internal */
@@ -30,7 +30,7 @@ export const ofSpace = {
   batch: deleting('batch', batchOptions),
   batchSync: deleting('batchSync', batchOptions),
   range: deleting('the range of deleteRange', [...rangeNames, 'keyEncoding'], 'range'),
-  deleteRange: deleting('deleteRange', writeOptions),
+  deleteRange: deleting('deleteRange', writeOptions, 'options'),
   clear: deleting('clear', [...rangeNames, 'limit', 'reverse', ...writeOptions], 'all'),
   dropSpace: deleting('dropSpace', batchOptions)
 } as const
@@ -41,7 +41,7 @@ export const ofTransaction = {
   iterator: parameter('an iterator of a transaction', scan),
   count: parameter('count of a transaction', [...count, 'signal']),
   del: deleting('del of a transaction', encodingOptions),
-  deleteRange: deleting('deleteRange of a transaction', encodingOptions)
+  deleteRange: deleting('deleteRange of a transaction', encodingOptions, 'options')
 } as const
 
 /** @internal */

@@ -159,14 +159,19 @@ export class SpaceWrites {
   async deleteRange(range: RangeOptions<unknown>, options: AnyWriteOptions | undefined, further: []): Promise<void> {
     this.#components.checkWritable()
     readSelection(ofSpace.range, range, undefined, this.#handle)
-    readSelection(ofSpace.deleteRange, options, further, this.#handle)
+    readSelection(ofSpace.deleteRange, options === range ? undefined : options, further, this.#handle)
     const { start, end } = boundsToDelete(range, encodingsOf(options, this.#encodings).keyEncoding)
     return this.#write((batch) => batch.deleteRange(this.#space.id, start ?? noBytes, end), options?.sync === true)
   }
 
   async clear(options: ClearOptions<unknown, KeyEncoding>, further: []): Promise<void> {
     this.#components.checkWritable()
-    readSelection(ofSpace.clear, options, further, this.#handle)
+    readSelection(
+      ofSpace.clear,
+      options,
+      further.map((other) => this.#withoutSameEncoding(other, options)),
+      this.#handle
+    )
     const { limit, reverse, sync } = options
     if (limit !== undefined && reverse && reverse !== true)
       throw invalid(`reverse must be true or false, not ${describeType(reverse)}.`)
@@ -177,6 +182,13 @@ export class SpaceWrites {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
     }
     return clearSome(this.#components, this.#space, { start, end }, limitOf(limit), reverse === true, sync === true)
+  }
+
+  // The client's `clear` takes a keyEncoding in its second argument. Here that is harmless if it applies anyway.
+  #withoutSameEncoding(other: unknown, options: AnyWriteOptions): unknown {
+    if (!isObject(other) || other['keyEncoding'] === undefined) return other
+    const isSame = encodingsOf(other, this.#encodings).keyEncoding === encodingsOf(options, this.#encodings).keyEncoding
+    return isSame ? { ...other, keyEncoding: undefined } : other
   }
 
   async putIf(key: unknown, value: unknown, condition: unknown, options?: AnyPutOptions): Promise<boolean> {

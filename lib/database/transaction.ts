@@ -5,7 +5,7 @@ import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
-import { type Indexed, readLookup, readQuery, readSelection, withInherited } from '../base/selection.ts'
+import { type Indexed, isEmptyObject, readLookup, readQuery, readSelection, withInherited } from '../base/selection.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
@@ -160,15 +160,15 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     this.#pending.set(textOfKey(encodeKey(this.#encodings(options).keyEncoding, key)), { type: 'del' })
   }
 
-  /** Removes all keys of a range when the transaction commits. At least one bound is required. */
+  /** Removes all keys of a range when the transaction commits. `{}` is the whole space, and any other range needs a bound. */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
     range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: CallEncodings<AskedKey, ValueEncoding>,
     ...further: []
   ): void {
     this.#attempt.check()
-    readSelection(ofSpace.range, range, undefined, this.#space)
-    readSelection(ofTransaction.deleteRange, options, further, this.#space)
+    if (!isEmptyObject(range)) readSelection(ofSpace.range, range, undefined, this.#space)
+    readSelection(ofTransaction.deleteRange, options === range ? undefined : options, further, this.#space)
     const { start, end } = boundsToDelete(range, this.#encodings(options).keyEncoding)
     this.#pending.deleteRange({
       start: start === null ? '' : textOf(start),

@@ -57,6 +57,7 @@ export {
   readOperation,
   readQuery,
   readSelection,
+  type Selected,
   withInherited
 } from '../base/selection.ts'
 export { sizeText } from '../base/size-text.ts'

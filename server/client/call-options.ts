@@ -4,6 +4,7 @@ import {
   type Parameter,
   parameter,
   rangeNames,
+  type Selected,
   warnOfOption
 } from '../../lib/internal/base.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './encoding.ts'
@@ -58,7 +59,7 @@ export const putOptions: readonly string[] = [...expiry, ...writeOptions]
 const lookup = [...encodings, 'timeoutMs', 'signal']
 const iteration = [...rangeNames, 'limit', 'reverse', 'collections', ...lookup]
 
-const deleting = (call: string, names: readonly string[], of: 'range' | 'all' | 'keys' = 'keys'): Parameter =>
+const deleting = (call: string, names: readonly string[], of: Selected = 'keys'): Parameter =>
   parameter(call, names, { of, invalid })
 
 /** What the calls take where they select entries. @internal */
@@ -73,9 +74,9 @@ export const ofClient = {
   delIf: deleting('delIf of the client', writeOptions),
   batch: deleting('batch of the client', batchOptions),
   range: deleting('the range of deleteRange', [...rangeNames, 'keyEncoding'], 'range'),
-  deleteRange: deleting('deleteRange of the client', writeOptions),
+  deleteRange: deleting('deleteRange of the client', writeOptions, 'options'),
   clear: deleting('clear of the client', [...rangeNames, 'limit', 'reverse', ...writeOptions], 'all'),
-  clearOptions: deleting('the second argument of clear', ['limit', 'reverse', ...writeOptions])
+  clearOptions: deleting('the second argument of clear', ['limit', 'reverse', ...writeOptions], 'options')
 } as const
 
 /** @internal */

@@ -1,5 +1,5 @@
 // SortedSet: the public class of a sorted set, in the library and in the client.
-import { readFurther } from '../../base/selection.ts'
+import { isEmptyObject, readFurther } from '../../base/selection.ts'
 import type { Input } from '../../bytes/input.ts'
 import type {
   BoundKey,
@@ -159,7 +159,7 @@ export class SortedSet<Member = string> {
   async deleteRange(options: SortedSetSelection<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
     readFurther('deleteRange of a sorted set', further, this.#handle.place.backend.invalid)
     const hasBound = (bounds: object | undefined) => Object.values(bounds ?? {}).some((bound) => bound !== undefined)
-    if (!selectors.some((name) => hasBound(options?.[name])))
+    if (!selectors.some((name) => hasBound(options?.[name]) || isEmptyObject(options?.[name])))
       throw this.#handle.invalid(
         'takes rank, score or member with a bound, as in { score: { lt: 5 } }; clear() removes everything'
       )

@@ -15,7 +15,16 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
 
   test('clear deletes everything if nothing looks like a condition', async () => {
     const { run, deleted } = await site()
-    for (const args of [[], [undefined], [{}], [{ sync: true }], [{}, { sync: true }], ...harmless.map((one) => [one])])
+    for (const args of [
+      [],
+      [undefined],
+      [true],
+      [''],
+      [{}],
+      [{ sync: true }],
+      [{}, { sync: true }],
+      ...harmless.map((one) => [one])
+    ])
       expect([(await run('clear', ...args)).refusal, await deleted()], JSON.stringify(args)).toEqual([undefined, all])
   })
 
@@ -62,6 +71,22 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     expect(await outcomeOf(() => mapped('has', jobs))).toEqual({ result: [true, true, true], warnings: [] })
   })
 
+  test('del serves as the callback of Array.from, with one warning', async () => {
+    const { use, deleted } = await site()
+    const { warnings } = await outcomeOf(() =>
+      use((host) => Promise.all(Array.from(jobs, (host['del'] as Loose[string]).bind(host))))
+    )
+    expect([warnings, await deleted()]).toEqual([[expect.stringContaining('ignores a number')], jobs])
+  })
+
+  test('a deletion accepts a condition that is empty, or that applies anyway', async () => {
+    const { run, deleted } = await site()
+    const range = { prefix: 'job:' }
+    for (const name of ['clear', 'deleteRange'])
+      for (const args of [[{ ...range, filter: null, where: {} }], [range, range], [range, { keyEncoding: 'utf8' }]])
+        expect([(await run(name, ...args)).refusal, await deleted()]).toEqual([undefined, jobs])
+  })
+
   test('del serves as the callback of forEach of a Set or Map', async () => {
     const { run, deleted } = await site()
     for (const keys of [new Set(jobs), new Map(jobs.entries())]) {
@@ -104,7 +129,7 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     expect((await decided(() => Promise.reject(new Error('late')))).refusal).toContain('Remove async')
     for (const result of [operations, undefined, null])
       expect((await decided(() => result)).refusal).toContain('{ operations, result }')
-    for (const result of [{ ops: operations }, operations[0], true])
+    for (const result of [{ ops: operations }, operations[0], true, [1, 2]])
       expect((await decided(() => result)).warnings).not.toEqual([])
     expect(await deleted()).toEqual([])
     expect(await decided(() => ({ operations, result: Promise.resolve(1) }))).toEqual({ result: 1, warnings: [] })
@@ -116,7 +141,7 @@ test('clear of the library refuses a second argument that would change its selec
   const { db, deleted } = await siteOf('database')
   for (const args of [
     [{}, { n: 1 }],
-    [{ gte: '75' }, { keyEncoding: 'hex' }]
+    [{ gte: '75' }, { keyEncoding: 'ordered' }]
   ]) {
     const { refusal } = await outcomeOf(() => (db as unknown as Loose)['clear']?.(...args))
     expect([refusal, await deleted()]).toEqual([expect.stringContaining('in one object'), []])

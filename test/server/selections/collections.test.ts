@@ -143,11 +143,10 @@ describe.each(['database', 'transaction', 'client'] as const)('%s', (hostName) =
     const on = (kind: string, name: string, ...args: unknown[]) =>
       outcomeOf(() => use((host) => invoke(kinds[kind]?.of(host) as Loose, name, ...args)))
     for (const selection of [
-      { score: {} },
       { score: { lt: undefined } },
       { score: null },
-      { rank: {} },
-      { member: {} }
+      { rank: { end: undefined } },
+      { member: { gt: undefined } }
     ])
       expect((await on('sortedSet', 'deleteRange', selection)).refusal).toContain('with a bound')
     expect((await on('sortedSet', 'deleteRange', { score: { gt: 0 } }, { limit: 1 })).refusal).toContain('one object')
@@ -161,5 +160,6 @@ describe.each(['database', 'transaction', 'client'] as const)('%s', (hostName) =
     for (const [kind, names] of Object.entries(reads))
       for (const name of names) expect((await on(kind, name, {}, { limit: 1 })).warnings, name).toHaveLength(1)
     expect(await on('sortedSet', 'deleteRange', { score: { gt: 2 } }, { sync: true })).toMatchObject({ result: 1 })
+    expect(await on('sortedSet', 'deleteRange', { score: {} })).toMatchObject({ result: 2 })
   })
 })

@@ -89,6 +89,8 @@ export const conditions: Record<string, Form> = {
   'a function': form(jobs, isDone),
   'a number and an array': form([job1], 1, jobs),
   'a number': form([job1], 1),
+  'a limit as the second argument': form([job1], { prefix: 'job:' }, 1),
+  'an end as the second argument': form(jobs, { gte: 'job:' }, 'job;'),
   'bounds in the second argument': form(jobs, {}, { prefix: 'job:' }),
   'lmdb-js: start and end': form(jobs, { start: 'job:', end: 'job;' }),
   'lmdb-js: end beside gte': form(jobs, { gte: 'job:', end: 'job;' }),

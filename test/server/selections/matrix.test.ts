@@ -200,11 +200,15 @@ describe.each(hostNames)('%s', (hostName) => {
   test('a range of deleteRange needs a bound', async () => {
     const site = await siteOf(hostName)
     for (const [name, call] of rowsOf(rangeDeletes).filter(([name]) => name !== 'clear')) {
-      for (const range of [{}, { prefix: undefined }, undefined, null])
+      // A transaction has no `clear`, and takes {} for its whole space.
+      const isTransaction = hostName === 'transaction'
+      for (const range of [...(isTransaction ? [] : [{}]), { prefix: undefined }, undefined, null])
         expect((await outcomeOf(() => site.use((host) => call(host, [range])))).refusal, name).toContain('prefix')
       expect(await site.deleted()).toEqual([])
-      await site.use((host) => call(host, [{ prefix: '' }]))
-      expect(await site.deleted()).toEqual(all)
+      for (const range of [...(isTransaction ? [{}] : []), { prefix: '' }]) {
+        await site.use((host) => call(host, [range]))
+        expect(await site.deleted()).toEqual(all)
+      }
     }
   })
 
@@ -221,13 +225,18 @@ describe.each(hostNames)('%s', (hostName) => {
       for (const [form, guard] of Object.entries(guards)) {
         // As in Level, the operation 'del' may have a value. The library's operations take a space.
         if (name.startsWith('del in') && /^(value|another space)/.test(form)) continue
-        // A number is the index that `map` passes.
-        if (name.startsWith('batch') && typeof guard === 'number') continue
+        if (!name.startsWith('del in') && typeof guard !== 'object') continue
         const { refusal } = await outcomeOf(() => site.use((host) => call(host, [guard])))
         expect([refusal, await site.deleted()], `${name}: ${form}`).toEqual([expect.any(String), []])
       }
-      const { warnings } = await outcomeOf(() => site.use((host) => call(host, [{ id: 1 }])))
-      expect([warnings.length, await site.deleted()], name).toEqual([1, name === 'dropSpace' ? [] : [key]])
+      // An operation may be made from a record, and a callback gets an index or a value.
+      const others = name.startsWith('del in')
+        ? [{ lastName: 'a' }, { score: 1 }, { tags: ['a'] }]
+        : [0, 7, 'expired', () => {}]
+      for (const other of [{ id: 1 }, ...others]) {
+        const { warnings } = await outcomeOf(() => site.use((host) => call(host, [other])))
+        expect([warnings.length, await site.deleted()], name).toEqual([1, name === 'dropSpace' ? [] : [key]])
+      }
     }
   })
 
