@@ -124,6 +124,7 @@ export type {
 export type { Vector, VectorOptions } from './indexes/model/vector.ts'
 export type { ArchiveOptions } from './options/archive.ts'
 export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
+export type { CloseOptions } from './options/close.ts'
 export type {
   CompressionName,
   Durability,

@@ -65,13 +65,13 @@ export class ExpiryLogger {
   /** A short run is closing, which has ended `run`: makes the steps that are due. */
   async finish(stepsMax: number): Promise<void> {
     const store = this.#store
-    const { time, turn, writer } = store.context
+    const { time, turn, writer, shortRun } = store.context
     writer.drainSync()
     const { position, start, lacksPuts } = this.#progress()
     if (lacksPuts) return
     const cursor = new Cursor(this.#history, Math.max(position, start))
     try {
-      for (let left = stepsMax; left > 0; left--) {
+      for (let left = stepsMax; left > 0 && shortRun.isFinishing; left--) {
         writer.drainSync()
         const due = store.pageNow({ space: systemSpace, span: dueSpan(time.now()) }, stepEntries)
         if (due.length === 0 && cursor.isAtEnd) return

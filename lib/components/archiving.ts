@@ -25,6 +25,7 @@ export function startArchiver(
   const source = { ...copySourceOf(components), clock: local.dates.now }
   components.time.onRecord = local.dates.noteRecord
   const keyring = new Keyring({ storageKey: components.settings.encryptionKey })
-  components.archiver = new Archiver({ settings, bucketAt, local, source, keyring, emit })
+  const { closeDeadline } = components
+  components.archiver = new Archiver({ settings, bucketAt, local, source, keyring, closeDeadline, emit })
   components.log.onFlush = components.archiver.noteFlush
 }

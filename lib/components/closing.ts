@@ -4,6 +4,7 @@
 import native from '#native'
 import { isNotFound, isShortage } from '../disk/fs.ts'
 import type { Manifest } from '../engine/tree/manifest.ts'
+import { closeWaitMs } from '../options/close.ts'
 import type { Components } from './components.ts'
 import { freezeBeforeClose, shrinkAtClose } from './shrinking.ts'
 
@@ -19,6 +20,7 @@ export function closeComponents(components: Components): Promise<void> {
 async function closeOnce(components: Components): Promise<void> {
   const { recovered, writer, scheduler, idleMaintenance, health } = components
   components.beginClosing()
+  beginDeadline(components)
   await Promise.allSettled([...components.copies, components.damage.close()])
   await components.spaceCompressions.store()
   if (components.usedCaches !== undefined) await components.usedCaches.close()
@@ -49,6 +51,17 @@ async function closeOnce(components: Components): Promise<void> {
   if (wasHealthy && failure !== undefined) throw failure
 }
 
+// Much of what closing awaits may in turn wait for a compaction, so the deadline cancels that.
+function beginDeadline({ closeDeadline, archiver, spaces, idleMaintenance, scheduler }: Components): void {
+  closeDeadline.changes.listen(() => {
+    // A build for which accepted writes wait continues until the timeout, and needs compactions.
+    if (!closeDeadline.hasPassed || (!closeDeadline.hasTimedOut && spaces.blocked.lastOf() !== undefined)) return
+    idleMaintenance.end()
+    scheduler.endCompactions()
+  })
+  closeDeadline.begin(archiver === undefined ? closeWaitMs.plain : closeWaitMs.withArchive)
+}
+
 function release({ cacheSize, tree, engine, recovered, environment }: Components): void {
   cacheSize.end()
   tree.close()
@@ -69,7 +82,8 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
   try {
     // If the files of the log were removed, its records are lost on disk but still in memory, so they are flushed.
     const isLogLost = isNotFound(writer.failure?.cause)
-    if (isOwner && (isLogLost || writer.failure === undefined)) {
+    // Any other flush only makes the next open quicker.
+    if (isOwner && (isLogLost || (writer.failure === undefined && !components.closeDeadline.hasTimedOut))) {
       if (isLogLost) components.rotate()
       else freezeBeforeClose(components)
       if (tree.frozen.length > 0) await scheduler.drainFlushes()

@@ -30,6 +30,7 @@ import { Slabs } from '../engine/read/slabs.ts'
 import { Snapshot } from '../engine/read/snapshot.ts'
 import { Turn } from '../engine/read/turn.ts'
 import { CacheSize, type CacheSizing } from '../engine/tree/cache-size.ts'
+import { CloseDeadline } from '../engine/tree/close-deadline.ts'
 import { FileGc } from '../engine/tree/file-gc.ts'
 import { Health } from '../engine/tree/health.ts'
 import { Installer } from '../engine/tree/installer.ts'
@@ -89,6 +90,7 @@ export class Components {
   readonly spaces: Spaces
   readonly orphanGc: OrphanGc = new OrphanGc(this)
   readonly shortRun: ShortRun = new ShortRun(this)
+  readonly closeDeadline = new CloseDeadline()
   readonly turn = new Turn()
   readonly slabs = new Slabs()
   readonly pins: Pins
@@ -407,6 +409,7 @@ export class Components {
 
   /** Is the last step of closing. */
   endClosing(): void {
+    this.closeDeadline.end()
     this.#isReleased = true
     this.#released.wake()
   }

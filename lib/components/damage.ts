@@ -15,6 +15,7 @@ export class Damage {
   /** The tables that are being read again. */
   readonly #checks = new Map<number, Promise<void>>()
   readonly #stopListening: () => void
+  #closing: AbortController | undefined
 
   constructor(directory: string, tree: LsmTree) {
     this.#directory = directory
@@ -44,7 +45,8 @@ export class Damage {
     const files = tree.openFiles()
     const number = files.find((file) => error.file === join(directory, tableName(file.number)))?.number
     if (number === undefined || this.#found.has(number) || this.#checks.has(number)) return
-    const check = outcome(native.verifyTable(tree.table(number).handle)).then(
+    this.#closing ??= new AbortController()
+    const check = outcome(native.verifyTable(tree.table(number).handle), this.#closing.signal).then(
       () => undefined,
       (failure: unknown) => {
         if (failure instanceof VarveError && failure.code === 'VARVE_CORRUPTION') this.#found.set(number, failure)
@@ -56,9 +58,10 @@ export class Damage {
     )
   }
 
-  /** Returns undefined if no table is being read. */
+  /** Cancels the checks, because their results are not stored. Returns undefined if no table is being read. */
   close(): Promise<void> | undefined {
     this.#stopListening()
+    this.#closing?.abort()
     return this.#checks.size === 0 ? undefined : this.checked()
   }
 }

@@ -5,15 +5,15 @@
 // - The close of a short run does what an idle database would do. A first run leaves that to the second.
 // - A run without a close cannot do so. So the first write waits if earlier runs have left flushes or compactions.
 //
-// Compactions get an allowance that follows from the writes of the run, and passes get a number of steps. Builds and
-// sweeps of indexes, and the scan of a cache, may have to start over in each run, so they get a generous time instead.
+// Compactions get an allowance that follows from the writes of the run, and passes get a number of steps. All work
+// ends at the deadline of the close (engine/tree/close-deadline.ts).
 
 import native from '#native'
 import { noop } from '../base/empty.ts'
 import { timers } from '../base/timers.ts'
 import type { OrphanGc } from '../collections/calls/orphan-gc.ts'
 import type { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
-import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import { IndexedSpace, logWarning } from '../indexes/local/indexed-space.ts'
 import type { IndexContext } from '../indexes/local/store.ts'
 import type { Recovered } from './recovery.ts'
 import { freezeBeforeClose, type ShrinkingContext } from './shrinking.ts'
@@ -27,8 +27,8 @@ type ShortRunContext = IndexContext &
 
 /** A longer run has had the time for what it has inherited. */
 const shortMsMax = 60_000
-/** The time that one close gives to indexes and caches. */
-const waitMsMax = 30_000
+/** The share of a close's time for indexes and caches. They may use it up in each run, and other work needs some too. */
+const indexShare = 0.8
 /** The bytes that compactions may read, for each byte that the run has written, and in all. */
 const allowance = { perByte: 16, least: 64 << 20, most: 1 << 30 } as const
 /** The most steps of one pass. A step takes a few milliseconds. */
@@ -47,7 +47,6 @@ export class ShortRun {
   readonly passes: ((stepsMax: number) => Promise<void>)[] = []
   readonly #components: ShortRunContext
   readonly #openedMs = timers.monotonicMs()
-  #closingMs = 0
   #isFinishing = false
 
   constructor(components: ShortRunContext) {
@@ -56,13 +55,26 @@ export class ShortRun {
 
   /** Whether background work continues although the database is closing. */
   get isFinishing(): boolean {
+    return this.#canFinish && !this.#components.closeDeadline.hasPassed
+  }
+
+  get #canFinish(): boolean {
     const { scheduler, writer, health } = this.#components
     return this.#isFinishing && !scheduler.gaveUp && (writer.failure ?? health.refusal) === undefined
   }
 
   /** How much longer `close` waits for indexes and caches. */
   get remainingMs(): number {
-    return this.isFinishing ? Math.max(0, this.#closingMs + waitMsMax - timers.monotonicMs()) : 0
+    return this.#canFinish ? this.#components.closeDeadline.remainingMs(indexShare) : 0
+  }
+
+  /** Reports work that no short run will finish. */
+  warn(text: string): void {
+    try {
+      logWarning(this.#components.settings, text)
+    } catch {
+      // The program may have closed its logger already, and the database still has to close.
+    }
   }
 
   /** The sequence after which each run has begun, including this one. Runs without writes are left out. */
@@ -86,8 +98,7 @@ export class ShortRun {
   /** Decides whether background work continues. It has to run in the turn in which the database begins to close. */
   beginClosing(): void {
     const { scheduler, skipsUnbuiltIndexes: isServed } = this.#components
-    this.#closingMs = timers.monotonicMs()
-    const isShort = !isServed && this.#closingMs - this.#openedMs < shortMsMax
+    const isShort = !isServed && timers.monotonicMs() - this.#openedMs < shortMsMax
     const hasPredecessor = (this.#starts.at(-1) ?? 0) > 0
     this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor
     // Work that fails is not repeated, and nothing waits for it.
@@ -96,7 +107,7 @@ export class ShortRun {
 
   /** Never rejects: the next run tries again what has failed. */
   async finish(): Promise<void> {
-    if (this.isFinishing) await this.#finish().catch(noop)
+    if (this.#canFinish) await this.#finish().catch(noop)
     this.#isFinishing = false
   }
 
@@ -105,10 +116,10 @@ export class ShortRun {
     const { writer, scheduler, idleMaintenance, orphanGc, spaces } = components
     await writer.drain()
     if (writer.counts.records === 0) return
-    if (spaces.hasAnyDerived) await IndexedSpace.finishAll(components).catch(noop)
+    if (spaces.hasAnyDerived) await IndexedSpace.finishAll(components, () => this.#canFinish).catch(noop)
     for (const pass of [(stepsMax: number) => orphanGc.finish(stepsMax), ...this.passes])
-      await pass(passStepsMax).catch(noop)
-    if (this.requestedCompactions > 0) return
+      if (this.isFinishing) await pass(passStepsMax).catch(noop)
+    if (this.requestedCompactions > 0 || !this.isFinishing) return
     // Compactions come last, because the passes make garbage.
     await writer.whenFree(() => freezeBeforeClose(components))
     const bytes = Math.min(Math.max(allowance.perByte * writer.counts.payloadBytes, allowance.least), allowance.most)

@@ -31,6 +31,7 @@ import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
+import { type CloseOptions, closeTimeoutOf } from '../options/close.ts'
 import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { compressionOf } from '../options/options.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
@@ -455,8 +456,17 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /**
    * Finishes and syncs all accepted writes, closes all iterators and snapshots, and releases the directory. Rejects if
    * something could not be written and no earlier error or event has reported that; the database is closed even then.
+   * A further call returns the same promise, and its `timeoutMs` can shorten the wait.
+   *
+   * @example
+   * await db.close({ timeoutMs: 1000 })
    */
-  close(): Promise<void> {
+  close(options: CloseOptions | undefined): Promise<void>
+  /** Closes the database with the default options. It can serve as a callback, such as the listener of a signal. */
+  close(): Promise<void>
+  close(options?: unknown): Promise<void> {
+    const timeoutMs = closeTimeoutOf(options)
+    if (timeoutMs !== undefined) this.components.closeDeadline.limit(timeoutMs)
     return closeComponents(this.components)
   }
 

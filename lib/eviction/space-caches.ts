@@ -1,14 +1,14 @@
 // SpaceCaches: the spaces with `maxBytes`, in the thread that owns the database. It is the host of their evictors.
 
-import { sleep, WakeSignal } from '../base/clock.ts'
 import { noop } from '../base/empty.ts'
 import { toVarveError } from '../base/errors.ts'
 import { CacheMiss } from '../base/source.ts'
-import { keepAliveTimers } from '../base/timers.ts'
+import { timers } from '../base/timers.ts'
 import type { CollectionsContext } from '../collections/calls/context.ts'
 import { LocalStore, sourceOf } from '../collections/calls/store.ts'
 import { deleteSubEntriesAt } from '../collections/structures/any.ts'
 import { diskNeeded, type Tier, tiers } from '../engine/read/reader.ts'
+import type { CloseDeadline } from '../engine/tree/close-deadline.ts'
 import type { KeyCheck } from '../engine/write/checks.ts'
 import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { Workspace } from '../engine/write/workspace/workspace.ts'
@@ -19,7 +19,8 @@ import type { CacheBounds, EvictionContext, EvictorOptions, Victim } from './typ
 
 type SpaceCachesContext = EvictionContext &
   CollectionsContext & {
-    readonly shortRun: { readonly remainingMs: number }
+    readonly shortRun: { readonly remainingMs: number; warn(text: string): void }
+    readonly closeDeadline: CloseDeadline
     addEvictor(options: EvictorOptions): Evictor
   }
 
@@ -33,11 +34,7 @@ const closeMsMax = 1_000
 /** The number of victims in one decision, if any has sub-entries. Their deletion takes about a millisecond. */
 const collectionsAtOnce = 8
 
-async function settledWithin(ms: number, evictors: readonly Evictor[]): Promise<void> {
-  const settled = new WakeSignal()
-  void Promise.all(evictors.map((evictor) => evictor.settled())).then(() => settled.wake())
-  await sleep(keepAliveTimers, ms, settled)
-}
+const allSettled = (evictors: readonly Evictor[]): Promise<unknown> => Promise.all(evictors.map((one) => one.settled()))
 
 export class SpaceCaches implements CacheBounds {
   readonly #context: SpaceCachesContext
@@ -85,14 +82,22 @@ export class SpaceCaches implements CacheBounds {
    * waits longer for a cache that has outgrown its bound, because each run has to read all of its keys first.
    */
   async close(): Promise<void> {
-    const { writer, shortRun } = this.#context
+    const { writer, shortRun, closeDeadline } = this.#context
     await writer.drain()?.catch(noop)
     if (writer.counts.records === 0) return
     const evictors = [...this.#evictors.values()]
-    await settledWithin(closeMsMax, evictors)
-    const { remainingMs } = shortRun
-    const outgrown = remainingMs > 0 ? evictors.filter((evictor) => evictor.hasOutgrownBound) : []
-    if (outgrown.length > 0) await settledWithin(remainingMs, outgrown)
+    const endMs = timers.monotonicMs() + closeMsMax
+    await closeDeadline.wait(allSettled(evictors), () =>
+      Math.min(endMs - timers.monotonicMs(), closeDeadline.remainingMs())
+    )
+    const outgrown = shortRun.remainingMs > 0 ? evictors.filter((evictor) => evictor.hasOutgrownBound) : []
+    if (outgrown.length === 0 || (await closeDeadline.wait(allSettled(outgrown), () => shortRun.remainingMs))) return
+    for (const [{ name }, evictor] of this.#evictors) {
+      if (!outgrown.includes(evictor) || evictor.evictedKeys > 0) continue
+      shortRun.warn(
+        `The space '${name}' exceeds its maxBytes, and reading its keys for the eviction takes longer than close waits. Await db.drain(), or give close a longer timeoutMs.`
+      )
+    }
   }
 
   #end(space: KnownSpace): void {

@@ -68,6 +68,7 @@ export class Scheduler {
   #compacting: Promise<void> | undefined
   #closing = false
   #ending = false
+  #mayCompact = true
   #gaveUp = false
   /** The error after which neither flush nor compaction can succeed any more. */
   #permanentFailure: Error | undefined
@@ -146,7 +147,7 @@ export class Scheduler {
   }
 
   #wakeCompaction(): void {
-    if (this.#closing || this.#paused > 0 || this.#compacting !== undefined || this.#failure !== undefined) return
+    if (!this.#mayCompact || this.#paused > 0 || this.#compacting !== undefined || this.#failure !== undefined) return
     const due = this.#pick(this.#context.health.spaceBytes, this.spaceLimits)
     this.#isShort = false
     if (due === undefined) this.#checkShortage()
@@ -221,6 +222,7 @@ export class Scheduler {
     try {
       yield* this.#compact(compaction)
     } catch (error) {
+      if (!this.#mayCompact) return
       const bytes = compaction.inputs.reduce((sum, { tables }) => sum + bytesOf(tables), 0)
       if (isFull(error)) this.#context.health.noteFullDisk(error, bytes)
       throw error
@@ -326,7 +328,7 @@ export class Scheduler {
   runExclusive(pick: () => Compaction | undefined): Promise<void> {
     return this.exclusively(async () => {
       const picked = pick()
-      if (picked === undefined || this.#closing) return
+      if (picked === undefined || !this.#mayCompact) return
       const damage = this.#compactions.damageIn(picked)
       if (damage !== undefined) throw damage
       await startTask(this.#compact(picked)).catch((error) => {
@@ -422,6 +424,14 @@ export class Scheduler {
     this.#gate.disable()
   }
 
+  /** Cancels the running compaction, and starts no other. Flushes continue. */
+  endCompactions(): void {
+    this.#mayCompact = false
+    this.#wakeSignal.wake()
+    this.#gate.disable()
+    this.#compactions.close()
+  }
+
   /** Stops delaying writers, because nothing more will be written. */
   stopDelayingWriters(): void {
     this.#gate.disable()
@@ -435,9 +445,7 @@ export class Scheduler {
   async close(): Promise<void> {
     this.#closing = true
     this.#firstWake.end()
-    this.#wakeSignal.wake()
-    this.#gate.disable()
-    this.#compactions.close()
+    this.endCompactions()
     await this.#flushing
     await this.#compacting
   }

@@ -12,6 +12,7 @@ import type { StoredIndex } from '../model/stored-index.ts'
 import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
 import { rangeOf } from '../write/slices.ts'
 import { workOn } from '../write/work.ts'
+import { Forecast } from './forecast.ts'
 import type { StepRunner } from './steps.ts'
 
 /** The approximate size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
@@ -33,9 +34,18 @@ export class Build {
     this.#runner = runner
   }
 
-  async run(): Promise<void> {
+  /** `isAwaited` tells whether writes wait for the build. */
+  async run(isAwaited: () => boolean): Promise<void> {
+    const { store } = this.#runner
+    const forecast = new Forecast(store, this.#index.record.spaceId)
     let step = await this.#step({ loaded: await this.#load() })
-    for (; !step.isDone; step = await this.#step({ unfinished: step.unfinished })) await this.#report(step.state)
+    for (; !step.isDone; step = await this.#step({ unfinished: step.unfinished })) {
+      const { state } = step
+      await this.#report(state)
+      // The next run continues the build of an index by field, so its steps are not in vain.
+      if (store.context.isClosed && this.#index.definition.declaration === undefined && !isAwaited())
+        await forecast.check(state.done, { start: state.next, end: state.end })
+    }
     const { done, failure } = step.state
     if (failure !== undefined) this.refusal ??= new VarveError('VARVE_TOO_LARGE', failure)
     this.#index.definition.onProgress?.(done, done)

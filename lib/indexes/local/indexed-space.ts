@@ -90,17 +90,17 @@ export class IndexedSpace implements Derived {
   }
 
   /** A short run is closing: waits until all builds and sweeps have ended, or have used up their time. */
-  static async finishAll(context: IndexContext): Promise<void> {
+  static async finishAll(context: IndexContext, isWritable: () => boolean): Promise<void> {
     const all = IndexedSpace.#all(context).flatMap((indexed) => [...indexed.#live.values()])
     for (const live of all) await live.idle()
-    if (!context.shortRun.isFinishing) return
+    if (!isWritable()) return
     for (const { isInterrupted, definition } of all) {
       if (!isInterrupted) continue
       // Only this format lets the next run continue the build (`#resumeBuild`).
       if (definition.declaration !== undefined)
         await context.installer.requireDataFormat(features.hashAndVectorIndexes.format)
       else {
-        const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, or use an index by field.`
+        const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, give close a longer timeoutMs, or use an index by field.`
         logWarning(context.settings, text)
       }
     }
@@ -403,6 +403,7 @@ export class IndexedSpace implements Derived {
     for (const record of records) {
       const live = this.#live.get(record.name)
       if (live !== undefined && live.failure === undefined) {
+        if (live.isInterrupted && live.definition.isUnique && hasPuts) throw interruptedBuildError(record.name)
         live.writes++
         if (live.isStored) indexes.push(live)
         continue
@@ -461,6 +462,12 @@ export const droppedIndexError = (name: string): VarveError =>
   new VarveError(
     'VARVE_CLOSED',
     `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
+  )
+
+const interruptedBuildError = (name: string): VarveError =>
+  new VarveError(
+    'VARVE_CLOSED',
+    `The database was closed before the unique index '${name}' was built, so this write was not made. Repeat it after the next open.`
   )
 
 // Logs a warning. Under a server it emits an event instead, which the server writes to its own log.

@@ -72,11 +72,15 @@ export class LiveIndex implements StoredIndex {
     this.spaceReader = store.reader(space.id)
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#runner = new StepRunner(context, space, () => {
-      // Closing finishes all accepted writes, and so the builds for which they wait.
-      const isAwaited = context.spaces.blocked.lastOf() !== undefined
-      if (!isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()
+      if (!this.#isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()
       this.#checkMaintained()
     })
+  }
+
+  // Until its timeout, closing finishes all accepted writes, and so the builds for which they wait.
+  get #isAwaited(): boolean {
+    const { spaces, closeDeadline } = this.store.context
+    return spaces.blocked.lastOf() !== undefined && !closeDeadline.hasTimedOut
   }
 
   get isOrphanFree(): boolean {
@@ -212,7 +216,7 @@ export class LiveIndex implements StoredIndex {
   async #build(): Promise<void> {
     const { store, record } = this
     const build = new Build(this, this.#runner, () => this.writes)
-    await build.run()
+    await build.run(() => this.#isAwaited)
     this.refusal = build.refusal
     if (this.refusal === undefined) {
       store.context.writer.checkOpen()

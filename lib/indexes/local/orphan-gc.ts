@@ -14,6 +14,7 @@ import type { StoredIndex } from '../model/stored-index.ts'
 import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
 import { SweptTerms } from '../write/swept-terms.ts'
 import { workOn } from '../write/work.ts'
+import { Forecast } from './forecast.ts'
 import { report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
@@ -42,8 +43,11 @@ export class IndexOrphanGc {
     const { context } = index.store
     this.#index = index
     this.#runner = new StepRunner(context, index.space, () => {
-      const isWhole = this.#tasks[0] === wholeIndex
-      if (isWhole ? context.shortRun.remainingMs === 0 : this.#closingEntries >= closingEntriesMax) context.checkOpen()
+      const isOver =
+        this.#tasks[0] === wholeIndex
+          ? context.shortRun.remainingMs === 0
+          : this.#closingEntries >= closingEntriesMax || context.closeDeadline.hasPassed
+      if (isOver) context.checkOpen()
       check()
     })
   }
@@ -105,12 +109,16 @@ export class IndexOrphanGc {
     const onDocument = (): void => {
       if (store.context.isClosed) this.#closingEntries++
     }
+    const forecast = new Forecast(store, record.id)
+    let entries = 0
+    const onEntry = (): void => void entries++
     const terms = new SweptTerms()
     const onLongDocument = () => this.addWholeIndex()
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
+      if (snapshot === undefined) await forecast.check(entries, { ...span, start })
       next = await this.#runner.write((at, sink, counter, mayBlock) => {
-        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, { start, terms, work }, counter)
+        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, { start, terms, work, onEntry }, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
         return sweepDeleted(
           this.#index,

@@ -57,7 +57,7 @@ export function sweepEntries(
   index: StoredIndex,
   at: IndexSource,
   sink: Sink,
-  { start, terms: swept, work }: Sweep & { readonly start: string },
+  { start, terms: swept, work, onEntry }: Sweep & { readonly start: string; readonly onEntry?: () => void },
   counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
@@ -69,6 +69,7 @@ export function sweepEntries(
     const terms = swept.beside(index, at, { primary, term }, counter, (bytes) => work?.visit(key, bytes))
     if (terms === undefined) unfinished = key
     else if (!mayInclude(terms, term)) sink.del(space, keyBytes)
+    onEntry?.()
     counter.spend(entryCost)
     return terms !== undefined
   }

@@ -192,10 +192,17 @@ export class OwnerElection {
     return channel !== 'absent'
   }
 
-  #openOwned(options: OpenOptions): Promise<Components> {
+  async #openOwned(options: OpenOptions): Promise<Components> {
     const { directory, settings } = this.#components
     const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
-    return this.#candidacy.openOwned(directory, { ...settings.given, ...options, events, lockTimeoutMs: 0 })
+    const owned = await this.#candidacy.openOwned(directory, {
+      ...settings.given,
+      ...options,
+      events,
+      lockTimeoutMs: 0
+    })
+    this.#components.closeDeadline.passTo(owned.closeDeadline)
+    return owned
   }
 
   async #own(options: OpenOptions): Promise<void> {

@@ -57,6 +57,13 @@ class Series {
 
 const writeOnce = (db: Database): Promise<void> => db.put('visit', '1')
 
+/** Resolves to the virtual time that `close` takes. */
+async function timeOfClose(db: Database, timeoutMs?: number): Promise<number> {
+  const startMs = timers.monotonicMs()
+  await db.close({ timeoutMs })
+  return timers.monotonicMs() - startMs
+}
+
 describe('runs that replace the same data keep the files in proportion to it', () => {
   const dataBytes = 5 * MiB
   test.each([
@@ -121,6 +128,28 @@ describe('close waits for no compaction', () => {
     expect(said).toEqual([])
   })
 
+  test.each([
+    [undefined, undefined, 5000],
+    [0, undefined, 0],
+    [20_000, undefined, 20_000],
+    [undefined, 500, 1500],
+    [Number.POSITIVE_INFINITY, 0, 1000],
+    [2000, 60_000, 2000]
+  ])('beyond a timeoutMs of %s, and of %s in a call a second later', async (firstMs, secondMs, expectedMs) => {
+    const series = await withGarbage()
+    const cancelled = new WakeSignal()
+    vi.spyOn(CompactionRunner.prototype, 'close').mockImplementation(() => cancelled.wake())
+    vi.spyOn(CompactionRunner.prototype, 'run').mockImplementation(function* () {
+      yield sleep(timers, 3_600_000, cancelled)
+      throw new Error('The job was cancelled.')
+    })
+    await series.run(async (db) => {
+      await writeOnce(db)
+      if (secondMs !== undefined) timers.after(1000, () => void db.close({ timeoutMs: secondMs }))
+      expect(await timeOfClose(db, firstMs)).toBeCloseTo(expectedMs, -2)
+    })
+  })
+
   test('that fails', async () => {
     const series = await withGarbage()
     await series.machine.run(
@@ -175,14 +204,14 @@ describe('indexes', () => {
     expect(await recordsAfter(series, async (db) => expect(await declare(db).count()).toBe(count))).toBe(0)
   })
 
-  /** Lets each step of a build take 4 seconds while the database closes, so that one close has time for eight. */
-  function slowDownSteps(): void {
+  /** Lets each step of a build take this long while the database closes. By default one close has time for eight. */
+  function slowDownSteps(stepMs = 500): void {
     const [{ monotonicMs }, { write }] = [timers, StepRunner.prototype]
     let addedMs = 0
     vi.spyOn(timers, 'monotonicMs').mockImplementation(() => monotonicMs() + addedMs)
     vi.spyOn(StepRunner.prototype, 'write').mockImplementation(async function (this: StepRunner, ...all) {
       const result = await write.apply(this, all)
-      if (this.store.context.isClosed) addedMs += 4000
+      if (this.store.context.isClosed) addedMs += stepMs
       return result
     })
   }
@@ -216,6 +245,54 @@ describe('indexes', () => {
     slowDownSteps()
     for (let run = 0; run < 2; run++) expect(await isBuiltByRun(series, declarations.function)).toBe(false)
     expect(logger.warn.mock.calls).toEqual([[expect.stringContaining("index 'key' takes longer than close waits")]])
+  })
+
+  test.each([
+    [undefined, 2500, 'VARVE_CLOSED'],
+    [120_000, 120_000, 'built']
+  ])(
+    'with a timeoutMs of %s, close waits for a build by function only if it can end',
+    async (timeoutMs, msMax, end) => {
+      const series = new Series({ logger: { info() {}, warn() {}, error() {} } })
+      await series.run(fill)
+      await isBuiltByRun(series, declarations.function)
+      slowDownSteps(100)
+      await series.run(async (db) => {
+        const built = declarations.function(db).ready.then(
+          () => 'built',
+          ({ code }) => code
+        )
+        db.putSync('visit', '1')
+        expect(await timeOfClose(db, timeoutMs)).toBeLessThan(msMax)
+        expect(await built).toBe(end)
+      })
+    }
+  )
+
+  test('close ends the slow sweep of a range, and soon gives up the pass that follows from it', async () => {
+    const series = new Series()
+    await series.run((db) => fill(db).then(() => declarations.field(db).ready))
+    slowDownSteps(100)
+    await series.run(async (db) => {
+      await db.space('users').deleteRange({ gte: keyAt(10) })
+      expect(await timeOfClose(db, 500)).toBeLessThan(1000)
+    })
+    await series.run(async (db) => {
+      db.putSync('visit', '1')
+      expect(await timeOfClose(db)).toBeLessThan(2500)
+    })
+    await series.run(async (db) => expect(await declarations.field(db).count()).toBe(10))
+  })
+
+  test('without a timeout, close stores a put that waits for a long unique build', async () => {
+    const series = new Series()
+    await series.run(fill)
+    slowDownSteps()
+    await series.run(async (db) => {
+      db.space('users').index('key', (text) => text, { unique: true })
+      const [, ms] = await Promise.all([db.space('users').put('new', 'new'), timeOfClose(db)])
+      expect(ms).toBeGreaterThan(10_000)
+    })
   })
 
   test('a run ends the sweep that a kill has left', async () => {
@@ -273,7 +350,8 @@ test('runs keep a cache near its bound although its keys take more than a second
 })
 
 test('close does not wait for a cache whose keys take an hour to read', async () => {
-  const series = new Series()
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const series = new Series({ logger })
   const write = (db: Database) => db.space('cache', { maxBytes: 256 << 10 }).batchSync(rows(4 * MiB))
   await series.run(write)
   const { step } = InitialScan.prototype
@@ -284,8 +362,9 @@ test('close does not wait for a cache whose keys take an hour to read', async ()
   })
   vi.spyOn(Evictor.prototype, 'hasOutgrownBound', 'get').mockReturnValue(true)
   await series.run(write)
-  expect(steps).toBeGreaterThan(10)
-  expect(steps).toBeLessThan(60)
+  expect(steps).toBeGreaterThan(2)
+  expect(steps).toBeLessThan(7)
+  expect(logger.warn.mock.calls).toEqual([[expect.stringContaining("'cache' exceeds its maxBytes")]])
 })
 
 test('close cancels a requested compaction for which idle maintenance waits', async () => {
@@ -308,4 +387,13 @@ test('close cancels a requested compaction for which idle maintenance waits', as
     await new Promise((resolve) => machineTime().after(20_000, () => resolve(undefined)))
   })
   expect(end).toBe('interrupted')
+})
+
+test('a close without any time syncs all accepted writes', async () => {
+  const series = new Series({ durability: 'os', memtableBytes: MiB })
+  await series.run(writeOnce)
+  const all = rows(4 * MiB)
+  await series.run((db) => Promise.all([db.batch(all), db.increment('visit'), db.close({ timeoutMs: 0 })]))
+  native.memoryCrash(series.machine.fs, 0)
+  await series.run(async (db) => expect([await db.count(), await db.get('visit')]).toEqual([all.length + 1, '2']))
 })

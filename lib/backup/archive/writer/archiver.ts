@@ -10,6 +10,7 @@ import type { Emit } from '../../../base/events.ts'
 import { quietPauseMs } from '../../../base/rest.ts'
 import { timers } from '../../../base/timers.ts'
 import { readIdentity } from '../../../disk/identity.ts'
+import type { CloseDeadline } from '../../../engine/tree/close-deadline.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import type { Backup } from '../../copies/backup.ts'
@@ -30,6 +31,7 @@ export interface ArchiverContext {
   readonly source: CopySource
   /** Has the key of the database, if there is one. */
   readonly keyring: Keyring
+  readonly closeDeadline: CloseDeadline
   readonly emit: Emit
 }
 
@@ -320,7 +322,8 @@ export class Archiver {
 
   #isDone({ lastIndex, needsAudit, awaitsBases, request }: Waiter): boolean {
     const { uploader, bases } = this.#place
-    if (needsAudit || (awaitsBases && bases.isBusy) || (request && !request.made)) return false
+    const needsBases = awaitsBases && bases.isBusy && !this.#context.closeDeadline.hasTimedOut
+    if (needsAudit || needsBases || (request && !request.made)) return false
     return uploader.isBaseAudited && this.#isRestorable(lastIndex)
   }
 
@@ -399,15 +402,17 @@ export class Archiver {
   }
 
   // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
+  // The timeout of `close` ends only that wait, because the archive may be the only copy that outlasts the machine.
   async #finish(): Promise<Error | undefined> {
     const { bucket, uploader } = this.#place
-    const { settings, local } = this.#context
+    const { settings, local, closeDeadline } = this.#context
     const hasNews = !uploader.isLogAudited || !this.#isRestorable(local.lastIndex)
     const limit = (ms: number, applies: () => boolean) => {
       const text = `The upload to ${bucket.url} took more than ${ms} ms.`
       return timers.after(ms, () => applies() && this.#reject(new VarveError('VARVE_BUCKET', text)), true)
     }
     const limits = [limit(settings.closeTimeoutMs, () => true), this.#isHurried && limit(handoverMs, this.#isHurried)]
+    limits.push(closeDeadline.changes.listen(() => closeDeadline.hasTimedOut && this.#wake()))
     try {
       await this.#wait({ needsAudit: hasNews && this.#isHurried?.() !== true, awaitsBases: true })
       return undefined
