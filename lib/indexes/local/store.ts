@@ -20,7 +20,6 @@ import type { Pins } from '../../engine/read/pins.ts'
 import { diskNeeded, missing, Reader, tiers } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { Turn } from '../../engine/read/turn.ts'
-import type { CloseDeadline } from '../../engine/tree/close-deadline.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type SourceContext, StoredSource } from '../../engine/write/workspace/stored-source.ts'
@@ -39,7 +38,7 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
-  readonly closeDeadline: CloseDeadline
+  readonly closeDeadline: { readonly hasPassed: boolean; readonly hasTimedOut: boolean }
   readonly shortRun: { readonly isFinishing: boolean; readonly remainingMs: number }
   checkWritable(): void
   checkBackgroundWrite(): void
