@@ -22,7 +22,8 @@ export interface Events {
   /**
    * Writers have to wait for flushes and compactions ('pressure'), puts are refused because the disk is full
    * ('disk'), or all writes because no file can be opened ('descriptors'). `frozen` is the number of memtables that are
-   * waiting to be flushed, and `level0` the number of tables that are waiting to be compacted.
+   * waiting to be flushed, and `level0` the number of tables that are waiting to be compacted. With 'transaction',
+   * writes have waited for 200 ms for a transaction with repeated conflicts, and none is refused.
    */
   readonly stall:
     | { readonly reason: 'pressure'; readonly frozen: number; readonly level0: number }
@@ -33,10 +34,15 @@ export interface Events {
         readonly freeBytes: number | undefined
         readonly reserveBytes: number
       }
-    | { readonly reason: 'descriptors'; readonly error: VarveError; readonly frozen?: never; readonly level0?: never }
+    | {
+        readonly reason: 'descriptors' | 'transaction'
+        readonly error: VarveError
+        readonly frozen?: never
+        readonly level0?: never
+      }
   /** The end of a stall. */
   readonly recovered:
-    | { readonly reason: 'pressure' | 'descriptors' }
+    | { readonly reason: 'pressure' | 'descriptors' | 'transaction' }
     | { readonly reason: 'disk'; readonly freeBytes: number | undefined }
   /** `db.health` has changed. `before` is the previous state. */
   readonly health: { readonly health: HealthState; readonly before: HealthState }

@@ -329,7 +329,7 @@ export class Components {
     const snapshot = (): Snapshot => this.snapshot(this.snapshot)
     const lastSequence = (): number => native.visibleSequence(engine)
     const entriesMax = settings.limits.checkedEntriesMax
-    return { writer, spaces, decisions, snapshot, lastSequence, now: time.now, turn, entriesMax }
+    return { writer, spaces, decisions, snapshot, lastSequence, now: time.now, turn, emit: this.emit, entriesMax }
   }
 
   get #isMember(): boolean {

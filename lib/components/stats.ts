@@ -90,7 +90,7 @@ export interface Stats {
     readonly committed: number
     /** Attempts that were repeated or given up because of a conflict. */
     readonly conflicts: number
-    /** Transactions that ran exclusively after several conflicts. */
+    /** Transactions that held conflicting writes after several conflicts. */
     readonly alone: number
   }
   /** The tables on each level, beginning with level 0. `bytes` includes the level's share of the value files. */

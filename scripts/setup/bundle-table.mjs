@@ -75,7 +75,10 @@ const rules = [
   ],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
-  ['contests', /^lib\/engine\/write\/transactions\/(contest|self-conflict|write-gate|written-keys)$/],
+  [
+    'contests',
+    /^lib\/engine\/write\/transactions\/(admission|contest|long-holds|recent-reads|self-conflict|write-gate|written-keys)$/
+  ],
   // The command line uses this without the addon, too.
   ['temporary', /^lib\/database\/temporary-directory$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],

@@ -225,7 +225,7 @@ export class CollectionCalls {
     if (gate !== undefined) {
       const target = { space, keys: request.keys }
       const again = (): Promise<unknown> => this.#call(kind, space, request, sync, more)
-      const gated = kind === 'write' ? gate.write((written) => written.add(target), again) : gate.read(target, again)
+      const gated = kind === 'write' ? gate.write(target, again) : gate.read(target, again)
       if (gated !== undefined) return gated
     }
     return new Promise((resolve, reject) => {

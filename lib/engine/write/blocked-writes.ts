@@ -127,10 +127,7 @@ export class BlockedWrites {
 
   /** `hold` and `claim` for one call. Resolves to its result. */
   holdCall<Result>(target: Target, work: () => Promise<Result>): Promise<Result> {
-    const gated = this.gate?.write(
-      (written) => written.add(target),
-      () => this.holdCall(target, work)
-    )
+    const gated = this.gate?.write(target, () => this.holdCall(target, work))
     if (gated !== undefined) return gated
     const calledMs = timers.monotonicMs()
     const begin = async (): Promise<Result> => {
@@ -159,10 +156,7 @@ export class BlockedWrites {
   }
 
   #inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
-    const gated = this.gate?.write(
-      (written) => written.add(target),
-      () => this.inOrder(target, begin)
-    )
+    const gated = this.gate?.write(target, () => this.inOrder(target, begin))
     if (gated !== undefined) return gated
     const { space, keys, isOpen } = target
     const guard = (): Promise<void> | undefined => this.guardOf(isOpen ? undefined : [space])
@@ -206,10 +200,7 @@ export class BlockedWrites {
     const batch = prepared ?? new Batch(512)
     if (prepared === undefined) batch.beginBatch()
     const spaces = fill(batch)
-    const gated = this.gate?.write(
-      (written) => written.addBatch(batch, spaces),
-      () => this.write(() => spaces, submit, batch)
-    )
+    const gated = this.gate?.writeBatch(batch, spaces, () => this.write(() => spaces, submit, batch))
     if (gated !== undefined) return gated
     const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
     const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))

@@ -49,8 +49,8 @@ export class Decisions {
     decide: (tier: Tier) => Result | CacheMiss
   ): Promise<Result> {
     const blocked = this.#blocked
-    // The writes of a server or of another thread wait for a transaction, as those of the program do.
-    const gated = spaces === undefined ? blocked.gate?.write(noop, () => this.run(spaces, decide)) : undefined
+    // The writes of a server or of another thread may have to wait for a transaction, too.
+    const gated = spaces === undefined ? blocked.gate?.write(undefined, () => this.run(spaces, decide)) : undefined
     if (gated !== undefined) return gated
     const earlier = blocked.lastOf(spaces)
     if (earlier !== undefined) await earlier

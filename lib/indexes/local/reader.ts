@@ -20,9 +20,9 @@ import type { IndexedSpace } from '../local/indexed-space.ts'
 import type { LiveIndex } from '../local/live-index.ts'
 import { byIds, type IndexStore, type Scan } from '../local/store.ts'
 import { noTerms } from '../model/attribute.ts'
-import { type Document, documentOf, type HashDocument, type IndexSource } from '../model/document.ts'
+import { type Document, documentOf, type HashDocument, type IndexSource, ValueDocument } from '../model/document.ts'
 import { markKey } from '../model/records.ts'
-import { beyond, type Span } from '../model/spans.ts'
+import { beyond, contains, type Span } from '../model/spans.ts'
 import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { Condition } from '../query/query.ts'
 import {
@@ -35,6 +35,7 @@ import {
   type Stored,
   type Tracker
 } from '../query/reader.ts'
+import { entriesOfDocument } from '../write/entries.ts'
 import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
 import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
 
@@ -321,7 +322,16 @@ function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex):
     }
     return keys
   }
-  return { space, keysIn }
+  const wouldList = (key: string, value: string | Uint8Array, part: Span): boolean => {
+    try {
+      const document = new ValueDocument(key, Buffer.from(value))
+      return [...entriesOfDocument(index, document)].some((entry) => contains(part, textOf(entry.key)))
+    } catch {
+      // The write reports the error.
+      return false
+    }
+  }
+  return { space, keysIn, wouldList }
 }
 
 /** The part of a scan that a transaction has used, which its commit checks. */

@@ -3,6 +3,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
+import type { ListedReads } from '../../engine/write/transactions/recent-reads.ts'
 import type { FieldDeclaration } from '../../indexes/model/declaration.ts'
 import type { IndexFields } from '../../indexes/model/types.ts'
 import type { CompressionName, Durability } from '../../options/options.ts'
@@ -35,8 +36,15 @@ export interface IndexClaim extends IndexName {
  */
 export type Task =
   | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'endTurn' }
-  /** With `holdMs`, the lease lasts that long and stops all writes of other processes. Version 0.5.0 ignores it. */
-  | { readonly type: 'takeTurn'; readonly holdMs?: number | undefined }
+  /**
+   * With `holdMs`, the lease lasts that long and also stops the plain writes of other processes. Version 0.5.0 ignores it.
+   * With `reads`, it stops only what meets these. Versions up to 0.6.0 ignore them.
+   */
+  | {
+      readonly type: 'takeTurn'
+      readonly holdMs?: number | undefined
+      readonly reads?: readonly ListedReads[] | undefined
+    }
   /** Version 0.3.0 neither sends nor reads `format`, and means 3. */
   | { readonly type: 'prepareCollections'; readonly format?: DataFormat }
   | CacheCall

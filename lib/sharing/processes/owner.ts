@@ -64,7 +64,7 @@ export class Owner {
   readonly #requests: OwnerRequests<Peer>
   readonly #indexes: OwnerIndexes
   readonly #rank: number
-  readonly #commitLeases = new CommitLeases()
+  readonly #commitLeases: CommitLeases
   readonly #peers = new Set<Peer>()
   /** The peers that do not look at POSITION until they are told. */
   readonly #resting = new Set<Peer>()
@@ -81,6 +81,7 @@ export class Owner {
   constructor(components: Components, declared: DeclaredIndexes, rank: number) {
     this.#rank = rank
     this.components = components
+    this.#commitLeases = new CommitLeases(components)
     this.#indexes = new OwnerIndexes(components, declared, {
       peers: this.#peers,
       announce: (news) => this.announce(news),
@@ -96,7 +97,7 @@ export class Owner {
       afterPuts: (peer, space) => {
         for (const text of this.#indexes.newWarningsFor(peer, space)) send(peer, { notice: 'warning', text })
       },
-      beforeCommit: (peer) => this.#commitLeases.wait(peer),
+      beforeCommit: (peer, request) => this.#commitLeases.wait(peer, request),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : watchWait(peer, wait))
     })
   }
@@ -196,7 +197,8 @@ export class Owner {
   }
 
   #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
-    const leaseEnded = 'calls' in message && peer.held === undefined ? this.#commitLeases.waitToWrite(peer) : undefined
+    const leaseEnded =
+      'calls' in message && peer.held === undefined ? this.#commitLeases.waitToWrite(peer, message, bytes) : undefined
     if (leaseEnded !== undefined) this.#hold(peer, leaseEnded)
     if ('notice' in message) this.#note(peer, message)
     else if (peer.isGone) return
@@ -284,7 +286,7 @@ export class Owner {
       case 'prepareCollections':
         return components.prepareFormat(dataFormatOf(task.format ?? features.collections.format))
       case 'takeTurn':
-        return this.#takeLease(peer, task.holdMs)
+        return this.#takeLease(peer, task)
       case 'endTurn':
         return this.#commitLeases.end(peer)
       case 'compact':
@@ -314,8 +316,8 @@ export class Owner {
   }
 
   /** Resolves when the holder can see the writes that the lease has not stopped. */
-  async #takeLease(peer: Peer, holdMs: number | undefined): Promise<void> {
-    await this.#commitLeases.take(peer, holdMs)
+  async #takeLease(peer: Peer, { holdMs, reads }: Extract<Task, { type: 'takeTurn' }>): Promise<void> {
+    await this.#commitLeases.take(peer, holdMs, reads)
     if (holdMs === undefined) return
     await this.#requests.begun
     await this.components.writer.drain()

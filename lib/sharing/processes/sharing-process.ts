@@ -128,7 +128,8 @@ class SharingProcess implements AccessRules, MirrorUser {
         source: this.#source,
         caches: this.#caches,
         checkView: () => this.checkView(),
-        withCommitLease: (attempt, holdMs) => this.#withCommitLease(attempt, holdMs)
+        withCommitLease: (attempt, holdMs, reads) =>
+          this.#withCommitLease(attempt, { type: 'takeTurn', holdMs, reads: reads?.() })
       }),
       access: this,
       admin: this.#admin,
@@ -303,8 +304,8 @@ class SharingProcess implements AccessRules, MirrorUser {
     this.#components.checkNotClosed()
   }
 
-  async #withCommitLease<Result>(attempt: () => Promise<Result>, holdMs: number | undefined): Promise<Result> {
-    await this.ask({ type: 'takeTurn', holdMs })
+  async #withCommitLease<Result>(attempt: () => Promise<Result>, take: Task): Promise<Result> {
+    await this.ask(take)
     return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
   }
 

@@ -2,7 +2,6 @@
 // indexes as it does for the owner's own writes.
 
 import { type DataFormat, dataFormatOf } from '../../base/data-format.ts'
-import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, putFlags } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -13,6 +12,7 @@ import { knownTypeOf } from '../../collections/structures/head.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { Time } from '../../engine/log/time.ts'
 import { weightOf } from '../../engine/read/turn.ts'
+import type { Target } from '../../engine/write/claims.ts'
 import type { SpaceKey } from '../../engine/write/conditional.ts'
 import type { Decisions } from '../../engine/write/decisions.ts'
 import { never } from '../../engine/write/expiry.ts'
@@ -202,7 +202,9 @@ export class OwnerCalls {
 
   // A decision could wait for the disk, and then delete what a later request has stored.
   async #delMany(request: ReceivedRequest, copied: Copied | undefined): Promise<string> {
-    const gated = this.#context.spaces.blocked.gate?.write(noop, () => this.#delMany(request, copied))
+    const gated = this.#context.spaces.blocked.gate?.write(this.#targetOf(request), () =>
+      this.#delMany(request, copied)
+    )
     if (gated !== undefined) return gated
     const before = this.#context.snapshot(this.#delMany)
     try {
@@ -211,6 +213,12 @@ export class OwnerCalls {
     } finally {
       before.close()
     }
+  }
+
+  /** REQUIRES: the request deletes keys of one space. */
+  #targetOf(request: ReceivedRequest): Target | undefined {
+    const places = [...this.#deletedKeys(request)]
+    return places[0] && { space: places[0].space, keys: places.map(({ key }) => key) }
   }
 
   *#deletedKeys(request: ReceivedRequest): Generator<SpaceKey> {

@@ -28,7 +28,7 @@ export interface OwnerRequestsContext extends OwnerCallsContext, CacheOwner {
 interface Senders<Sender> {
   post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
   /** Returns a promise if a commit of the sender has to wait. */
-  beforeCommit?(from: Sender): Promise<void> | undefined
+  beforeCommit?(from: Sender, request: ReceivedRequest): Promise<void> | undefined
   refusalsFor?(from: Sender): Refusals | undefined
   /** Precedes the replies to a message that has put entries into this indexed space. */
   afterPuts?(from: Sender, space: KnownSpace): void
@@ -139,7 +139,7 @@ export class OwnerRequests<Sender> {
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
         const wait = call.type === 'collection' ? call.wait : undefined
-        const leaseEnded = call.type === 'commit' ? this.#senders.beforeCommit?.(from) : undefined
+        const leaseEnded = call.type === 'commit' ? this.#senders.beforeCommit?.(from, request) : undefined
         const run = (): Promise<unknown> =>
           wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
         results.add(leaseEnded?.then(run) ?? run())

@@ -1,17 +1,50 @@
-// Contest: the further attempts of a transaction that has had several conflicts. Each has a turn in which no other
-// transaction commits. That is usually enough. If not, the conflicts come from plain writes, and the next attempts also
-// shut the gate for these (write-gate.ts). They are watched, because the writes may be their own (self-conflict.ts).
+// Contest: the further attempts of a transaction that has had several conflicts. The first has a turn among the
+// transactions (admission.ts). That is usually enough. If not, the conflicts come from plain writes, and the next attempts
+// also hold these (write-gate.ts). They are watched, because the writes may be their own (self-conflict.ts).
+//
+// The function may wait for a call that waits for the hold, for example through a mutex. So the limits of a hold follow
+// from an attempt for which nothing has waited, and holds that run out become rarer instead of longer.
 
 import { VarveError } from '../../../base/errors.ts'
-import { timers } from '../../../base/timers.ts'
 import type { Checker } from '../checks.ts'
+import type { Admission } from './admission.ts'
 import type { Attempt } from './attempt.ts'
-import type { ReadSet } from './read-set.ts'
+import { type ListedReads, RecentReads } from './recent-reads.ts'
 import { describeSelfConflict, findSelfConflict, type SelfConflict, selfConflictError } from './self-conflict.ts'
-import type { Shutting, WriteGate } from './write-gate.ts'
+import type { Hold, HoldOptions, WriteGate } from './write-gate.ts'
+import type { WrittenKeys } from './written-keys.ts'
 
-/** For how long writes wait for a transaction: twice the time of its last attempt, within these limits. @internal */
-export const holdMs = { least: 1000, most: 4000 } as const
+/** For how long writes wait for a transaction: the time of three attempts, within these limits. @internal */
+export const holdMs = { least: 250, most: 4000 } as const
+
+/** For how long other calls wait behind a held write: the time of two attempts if that is brief, or else the least. */
+const briefMs = { least: 50, most: 250 } as const
+
+/** After this many failed holds, the transaction would starve unless more calls wait for it, or wait longer. */
+const failedHoldsMax = 2
+
+/** For how long commits wait for an attempt without a hold. @internal */
+export const turnMs = 1000
+
+/** The most attempts between two holds. */
+const unheldAttemptsMax = 64
+
+/**
+ * Runs an attempt while other processes do not commit. With `holdMs` their plain writes wait too, for at most that long.
+ * With `reads`, only what meets these has to wait.
+ * @internal
+ */
+export type WithCommitLease = <Result>(
+  attempt: () => Promise<Result>,
+  holdMs?: number,
+  reads?: () => readonly ListedReads[]
+) => Promise<Result>
+
+/** An attempt that has had a conflict, and its duration without the waits for other transactions. @internal */
+export interface Failure {
+  readonly attempt: Attempt
+  readonly ms: number
+}
 
 /** A transaction is given up after this many watched attempts that have conflicted with their own writes. */
 const selfConflictsMax = 2
@@ -20,70 +53,106 @@ const selfConflictsMax = 2
 export interface ContestContext<Outcome> {
   readonly gate: WriteGate
   readonly checker: Checker
+  readonly admission: Admission
+  readonly withCommitLease: WithCommitLease | undefined
   /** Resolves to undefined after a conflict. */
-  once(onConflict?: (attempt: Attempt) => Promise<void>): Promise<Outcome | undefined>
-  /** Runs `work` while no other transaction commits. With `holdMs`, other processes do not write for that long. */
-  inTurn(work: () => Promise<Outcome | undefined>, holdMs?: number): Promise<Outcome | undefined>
+  once(hasTurn: boolean, onConflict: (failure: Failure) => Promise<void>): Promise<Outcome | undefined>
 }
 
 /** @internal */
 export class Contest<Outcome> {
-  /** What the latest attempt has read. */
-  readSet: ReadSet | undefined
+  readonly reads = new RecentReads()
+  failed: Attempt
   readonly #context: ContestContext<Outcome>
   readonly #retriesMax: number
   #conflicts: number
   readonly #selfConflicts: SelfConflict[] = []
-  #attemptMs = 0
+  /** The duration of the last attempt for which nothing has waited. */
+  #attemptMs: number
+  /** The holds that have run out, and those that have not stopped a conflicting write. */
+  readonly #failedHolds = { expired: 0, missed: 0 }
+  /** The number of attempts before the next hold. */
+  #unheldAttempts = 0
 
-  constructor(context: ContestContext<Outcome>, conflicts: number, retriesMax: number) {
+  constructor(context: ContestContext<Outcome>, { attempt, ms }: Failure, conflicts: number, retriesMax: number) {
     this.#context = context
+    this.failed = attempt
+    this.#attemptMs = ms
     this.#conflicts = conflicts
     this.#retriesMax = retriesMax
+    this.reads.end(attempt.readSet)
   }
 
   async run(): Promise<Outcome> {
-    const context = this.#context
-    let outcome = await context.inTurn(() => this.#attempt(() => context.once()))
+    let outcome = await this.#inTurn(() => this.#attempt(true))
     while (outcome === undefined) {
-      const ms = Math.min(Math.max(holdMs.least, 2 * this.#attemptMs), holdMs.most)
       // Writes would wait in vain for an attempt that takes longer than they may.
-      outcome = await (this.#attemptMs < ms
-        ? context.inTurn(() => this.#withGateShut(ms), ms)
-        : context.inTurn(() => this.#watched(undefined)))
+      if (this.#unheldAttempts-- > 0 || this.#attemptMs >= holdMs.most) outcome = await this.#watched(undefined)
+      else {
+        const options = this.#holdOptions()
+        outcome = await this.#inTurn((endTurn) => this.#holding(options, endTurn), options)
+      }
     }
     return outcome
   }
 
-  async #withGateShut(ms: number): Promise<Outcome | undefined> {
-    const shutting = await this.#context.gate.shut(ms)
-    try {
-      for (;;) {
-        const outcome = await this.#watched(shutting)
-        if (outcome !== undefined || shutting.isOpen || !shutting.wasForced) return outcome
-      }
-    } finally {
-      shutting.open()
+  #holdOptions(): HoldOptions {
+    const failures = this.#failedHolds.expired + this.#failedHolds.missed
+    const neededMs = Math.max(briefMs.least, 2 * this.#attemptMs)
+    return {
+      reads: this.reads,
+      msMax: Math.min(Math.max(holdMs.least, 3 * this.#attemptMs), holdMs.most),
+      behindMs: neededMs <= briefMs.most || failures >= failedHoldsMax ? neededMs : briefMs.least,
+      stopsUncertain: failures > 0
     }
   }
 
-  #watched(shutting: Shutting | undefined): Promise<Outcome | undefined> {
-    const { gate, checker, once } = this.#context
-    return this.#attempt(() =>
-      gate.watch(shutting, (own) =>
-        once(async ({ readSet }) => {
-          const found = await findSelfConflict(readSet, own, checker)
-          if (found !== undefined) this.#selfConflicts.push(found)
-        })
-      )
+  #inTurn(
+    work: (endTurn: () => void) => Promise<Outcome | undefined>,
+    hold?: HoldOptions
+  ): Promise<Outcome | undefined> {
+    const { admission, withCommitLease = (attempts) => attempts() } = this.#context
+    // All later calls of another process wait behind its held write, so a lease is brief too.
+    const leaseMs = hold && Math.max(holdMs.least, hold.behindMs)
+    const reads = (): ListedReads[] => this.reads.list()
+    return admission.inTurn(this, Math.max(turnMs, hold?.msMax ?? 0), (endTurn) =>
+      withCommitLease(() => work(endTurn), leaseMs, reads)
     )
   }
 
+  async #holding(options: HoldOptions, endTurn: () => void): Promise<Outcome | undefined> {
+    const hold = await this.#context.gate.hold(options)
+    void hold.ended.then(endTurn)
+    try {
+      do {
+        const outcome = await this.#watched(hold)
+        if (outcome !== undefined) return outcome
+      } while (hold.wasForced && !hold.hasEnded)
+      if (hold.hasEnded) this.#unheldAttempts = Math.min(2 ** this.#failedHolds.expired++, unheldAttemptsMax)
+      else if (++this.#failedHolds.missed >= failedHoldsMax) {
+        // Either the attempts read other keys each time, or they have become slower than was measured.
+        this.reads.coversSpaces = true
+        this.#unheldAttempts = 1
+      }
+      return undefined
+    } finally {
+      hold.end()
+    }
+  }
+
+  #watched(hold: Hold | undefined): Promise<Outcome | undefined> {
+    return this.#context.gate.watch(hold, (own) => this.#attempt(hold !== undefined, own))
+  }
+
   /** Rejects if no further attempt may follow a conflict. */
-  async #attempt(once: () => Promise<Outcome | undefined>): Promise<Outcome | undefined> {
-    const startMs = timers.monotonicMs()
-    const outcome = await once()
-    this.#attemptMs = timers.monotonicMs() - startMs
+  async #attempt(hasTurn: boolean, ownWrites?: WrittenKeys): Promise<Outcome | undefined> {
+    const outcome = await this.#context.once(hasTurn, async ({ attempt, ms }) => {
+      this.failed = attempt
+      this.reads.end(attempt.readSet)
+      if (!hasTurn) this.#attemptMs = ms
+      const found = ownWrites && (await findSelfConflict(attempt.readSet, ownWrites, this.#context.checker))
+      if (found !== undefined) this.#selfConflicts.push(found)
+    })
     if (outcome !== undefined) return outcome
     const own = this.#selfConflicts.at(-1)
     if (++this.#conflicts > this.#retriesMax) throw conflictError(this.#conflicts, own)

@@ -4,6 +4,7 @@
 import { VarveError } from '../../../base/errors.ts'
 import type { Check, KeyCheck, RangeCheck } from '../checks.ts'
 import type { Blockable } from '../claims.ts'
+import type { DeletedRange } from './pending.ts'
 
 /** A scan that may still continue. It returns one check for each consumed part of the range. */
 export interface Scanned {
@@ -16,6 +17,8 @@ export interface ScannedIndex {
   readonly space: Blockable
   /** Resolves to the keys of that space, as latin1 text, to which a part of the index leads at present. */
   keysIn(part: RangeCheck): Promise<string[]>
+  /** Whether a put of this value would make an entry in a part of the index. */
+  wouldList(key: string, value: string | Uint8Array, part: DeletedRange): boolean
 }
 
 export class ReadSet {
@@ -32,6 +35,11 @@ export class ReadSet {
   /** Number of entries and absent keys that were read. */
   get entries(): number {
     return this.#entries
+  }
+
+  /** Number of keys and scans. */
+  get size(): number {
+    return this.#keys.size + this.#scans.length
   }
 
   /** Whether the passing of time cannot change any result: nothing with an expiry was read, and no range. */

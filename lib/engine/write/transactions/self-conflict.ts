@@ -77,7 +77,7 @@ async function hasFailed(check: Check, checker: Checker): Promise<boolean> {
 /** The cause of the conflict, and its cure. @internal */
 export function describeSelfConflict({ space, key, isBound }: SelfConflict): string {
   const place = `${shownKey(bytesOf(key))}${space.name === '' ? '' : ` of the space '${space.name}'`}`
-  return `Its function ${isBound ? 'deletes a range from' : 'writes'} the key ${place} through the database or another transaction, which changes what it reads through tx. Those writes are not undone. Make the write through tx, and pass tx to the functions that you call.`
+  return `Its function ${isBound ? 'deletes a range from' : 'writes'} the key ${place} through the database or another transaction, which changes what it reads through tx. Those writes are not undone. Make the write through tx, and pass tx to the functions that you call. If the write belongs to other work, a job queue or limiter may have inherited the transaction's async context: start it outside of the transaction, or bind its jobs with AsyncResource.bind.`
 }
 
 /** @internal */

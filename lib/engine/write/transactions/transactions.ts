@@ -1,6 +1,7 @@
 // Transactions: runs functions as transactions, and repeats them after conflicts. After three conflicts a transaction
-// runs exclusively (`Admission`, contest.ts).
+// makes the writes wait that conflict with it (contest.ts).
 
+import type { Emit } from '../../../base/events.ts'
 import { textOf } from '../../../base/key-text.ts'
 import { CacheMiss } from '../../../base/source.ts'
 import { timers } from '../../../base/timers.ts'
@@ -10,12 +11,14 @@ import type { Turn } from '../../read/turn.ts'
 import type { Decisions } from '../decisions.ts'
 import type { KnownSpace, Spaces } from '../spaces/spaces.ts'
 import type { Writer } from '../writer.ts'
+import { Admission } from './admission.ts'
 import { Attempt } from './attempt.ts'
-import { Contest, conflictError } from './contest.ts'
+import { Contest, conflictError, type Failure, type WithCommitLease } from './contest.ts'
+import { LongHolds } from './long-holds.ts'
 import { ReadSet } from './read-set.ts'
 import { WriteGate } from './write-gate.ts'
 
-/** After this many conflicts a transaction runs exclusively. @internal */
+/** After this many conflicts a transaction makes other writes wait. @internal */
 export const conflictsMax = 3
 
 /** Options of `transaction`. */
@@ -38,6 +41,7 @@ export interface TransactionsContext {
   readonly lastSequence: () => number
   readonly now: () => number
   readonly turn: Turn
+  readonly emit: Emit
   /** The maximum number of entries that a transaction may read. */
   readonly entriesMax: number
   /** In an attached thread: lets the owner check and write an attempt. Resolves to false after a conflict. */
@@ -46,9 +50,6 @@ export interface TransactionsContext {
   /** Lets reads see what other threads and processes have written. */
   readonly checkView?: () => void
 }
-
-/** Runs an attempt while other processes do not commit. With `holdMs` they do not write at all, for at most that long. @internal */
-export type WithCommitLease = <Result>(attempt: () => Promise<Result>, holdMs?: number) => Promise<Result>
 
 interface Committed<Result> {
   readonly result: Result
@@ -65,8 +66,8 @@ export interface TransactionCounts {
 /** @internal */
 export class Transactions {
   readonly #context: TransactionsContext
-  readonly #admission = new Admission(() => this.#gate?.isOwn === true)
-  /** It is created for the first transaction that runs exclusively. */
+  /** These two are created for the first contest. */
+  #admission: Admission | undefined
   #gate: WriteGate | undefined
   readonly #contested = new Set<Contest<unknown>>()
   /** The number of attempts whose function has returned, and whose commit has not ended. */
@@ -82,11 +83,13 @@ export class Transactions {
     const retriesMax = options.retries ?? Number.POSITIVE_INFINITY
     const sync = options.sync === true
     let committed: Committed<Result> | undefined
+    let last: Failure | undefined
     for (let conflicts = 0; committed === undefined; conflicts++) {
       if (conflicts > retriesMax) throw conflictError(conflicts)
-      committed = await (conflicts < conflictsMax
-        ? this.#once(work, sync, this.#admission)
-        : this.#contest(work, sync, retriesMax))
+      const keep = conflicts === conflictsMax - 1 ? (failure: Failure) => (last = failure) : undefined
+      committed = await (last === undefined
+        ? this.#once(work, sync, false, keep)
+        : this.#contest(work, sync, last, retriesMax))
     }
     if (this.#gate !== undefined) this.#noteNested(committed.attempt)
     return committed.result
@@ -106,28 +109,33 @@ export class Transactions {
   #contest<Result>(
     work: (attempt: Attempt) => Promise<Result>,
     sync: boolean,
+    last: Failure,
     retriesMax: number
   ): Promise<Committed<Result>> {
-    const { spaces, decisions, turn, withCommitLease, checkView } = this.#context
+    const { spaces, decisions, turn, emit, withCommitLease, checkView } = this.#context
     this.counts.alone++
-    this.#gate ??= new WriteGate(spaces.blocked, turn)
-    const noting = async (attempt: Attempt): Promise<Result> => {
-      const result = await work(attempt)
-      contest.readSet = attempt.readSet
-      return result
+    if (this.#gate === undefined || this.#admission === undefined) {
+      const longHolds = new LongHolds(emit)
+      this.#gate = new WriteGate(spaces.blocked, turn, longHolds)
+      this.#admission = new Admission(longHolds)
+    }
+    const noting = (attempt: Attempt): Promise<Result> => {
+      contest.reads.begin(attempt.readSet)
+      return work(attempt)
     }
     const contest: Contest<Committed<Result>> = new Contest(
       {
         gate: this.#gate,
+        admission: this.#admission,
         checker: decisions.checker,
-        once: (onConflict) =>
-          this.#once(noting, sync, undefined, async (attempt) => {
+        withCommitLease,
+        once: (hasTurn, onConflict) =>
+          this.#once(noting, sync, hasTurn, (failure) => {
             checkView?.()
-            await onConflict?.(attempt)
-          }),
-        inTurn: (attempts, holdMs) =>
-          this.#admission.exclusively(() => withCommitLease?.(attempts, holdMs) ?? attempts(), holdMs)
+            return onConflict(failure)
+          })
       },
+      last,
       conflictsMax,
       retriesMax
     )
@@ -144,18 +152,18 @@ export class Transactions {
   isContested(spaceName: string, key: Uint8Array): boolean {
     if (this.#contested.size === 0) return false
     const space = this.#context.spaces.idOf(spaceName)
-    return typeof space === 'number' && [...this.#contested].some(({ readSet }) => readSet?.hasKey(space, textOf(key)))
+    return typeof space === 'number' && [...this.#contested].some(({ reads }) => reads.hasKey(space, textOf(key)))
   }
 
-  // Returns undefined after a conflict. `admission` is undefined for an exclusive transaction, which does not wait for
-  // others.
+  // Returns undefined after a conflict. An attempt that has a turn does not wait for other transactions.
   async #once<Result>(
     work: (attempt: Attempt) => Promise<Result>,
     sync: boolean,
-    admission: Admission | undefined,
-    onConflict?: (attempt: Attempt) => Promise<void>
+    hasTurn: boolean,
+    onConflict?: (failure: Failure) => unknown
   ): Promise<Committed<Result> | undefined> {
-    await admission?.wait()
+    // The function never runs within the call of `transaction`.
+    await undefined
     const { writer, spaces, now, entriesMax, turn } = this.#context
     if (spaces.blocked.gate !== undefined) await spaces.blocked.gate.read(undefined, () => Promise.resolve())
     if (spaces.blocked.held !== undefined) await spaces.blocked.held
@@ -166,6 +174,7 @@ export class Transactions {
       writer.drainDeferred()
     }
     const snapshot = this.#context.snapshot()
+    let startMs = onConflict === undefined ? 0 : timers.monotonicMs()
     let hasReturned = false
     try {
       const attempt = new Attempt(new ReadSet(entriesMax), snapshot, spaces, now, turn)
@@ -180,7 +189,10 @@ export class Transactions {
         await attempt.end()
       }
       if (!attempt.isOutdated) {
-        if (!(await this.#commit(attempt, sync, admission))) return void (await onConflict?.(attempt))
+        const prepared = await attempt.writeMany()
+        if (!hasTurn && this.#contested.size > 0) startMs += await this.#waitToCommit(attempt)
+        if (attempt.hasWrites && !(await this.#commit(attempt, sync, prepared)))
+          return void (await onConflict?.({ attempt, ms: timers.monotonicMs() - startMs }))
         this.counts.committed++
         return { result: result as Result, attempt }
       }
@@ -188,14 +200,24 @@ export class Transactions {
       if (hasReturned && --this.#committing === 0) this.#afterCommits?.()
       snapshot.close()
     }
-    return this.#once(work, sync, admission, onConflict)
+    return this.#once(work, sync, hasTurn, onConflict)
   }
 
-  async #commit(attempt: Attempt, sync: boolean, admission: Admission | undefined): Promise<boolean> {
-    if (!attempt.hasWrites) return true
+  /** Waits for the turns that the commit would disturb, and for earlier writes that are held. Resolves to the time. */
+  async #waitToCommit(attempt: Attempt): Promise<number> {
+    if (!attempt.hasWrites || this.#gate?.isOwn === true) return 0
+    const startMs = timers.monotonicMs()
+    let held: Promise<void> | undefined
+    for (;;) {
+      let obstacle = this.#admission?.obstacleOf(attempt)
+      if (held === undefined) obstacle ??= held = this.#gate?.read(undefined, () => Promise.resolve())
+      if (obstacle === undefined) return timers.monotonicMs() - startMs
+      await obstacle
+    }
+  }
+
+  async #commit(attempt: Attempt, sync: boolean, prepared: Batch | undefined): Promise<boolean> {
     const { spaces, decisions, lastSequence, commit } = this.#context
-    const prepared = await attempt.writeMany()
-    await admission?.wait()
     if (commit !== undefined) {
       const isWritten = await commit(attempt, sync, prepared)
       if (!isWritten) this.counts.conflicts++
@@ -219,56 +241,5 @@ export class Transactions {
     }
     await written.done
     return true
-  }
-}
-
-const exclusiveMsMax = 1000
-
-/**
- * Lets a transaction succeed even if other transactions keep changing the entries that it reads. Transactions normally
- * run concurrently. After too many conflicts a transaction runs exclusively: no other transaction starts or commits
- * until it has ended.
- *
- * Exclusive access is limited in time, because the function of the transaction may itself wait for another transaction,
- * which cannot start meanwhile. After the time limit the transaction continues concurrently with others.
- */
-class Admission {
-  readonly #isNested: () => boolean
-  #last: Promise<void> | undefined
-
-  /** `isNested`: whether the caller is known to descend from the function of the exclusive transaction. */
-  constructor(isNested: () => boolean) {
-    this.#isNested = isNested
-  }
-
-  /** Resolves when no transaction runs exclusively. Returns undefined if the caller need not wait. */
-  wait(): Promise<void> | undefined {
-    return this.#last === undefined || this.#isNested() ? undefined : this.#whileExclusive()
-  }
-
-  async #whileExclusive(): Promise<void> {
-    while (this.#last !== undefined) await this.#last
-  }
-
-  /** Runs `work` exclusively, after the exclusive transactions that were requested before. */
-  async exclusively<Result>(work: () => Promise<Result>, msMax = exclusiveMsMax): Promise<Result> {
-    const before = this.#last
-    let resolve: () => void = () => {}
-    const mine = new Promise<void>((accept) => {
-      resolve = accept
-    })
-    this.#last = mine
-    const leave = (): void => {
-      if (this.#last === mine) this.#last = undefined
-      resolve()
-    }
-    await before
-    const cancelTimer = timers.after(msMax, leave, true)
-    try {
-      return await work()
-    } finally {
-      cancelTimer()
-      leave()
-    }
   }
 }

@@ -2,7 +2,8 @@
 import { AsyncResource } from 'node:async_hooks'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { timers } from '../../../../../lib/base/timers.ts'
 import type { Transaction } from '../../../../../lib/index.ts'
 import { scratch } from '../../../../support/directory.ts'
 import { root, runNode } from '../../../../support/varve.ts'
@@ -78,6 +79,7 @@ describe.each(modes)('in %s', (mode) => {
     expect([code, runs, await db.has('result')]).toEqual(['VARVE_SELF_CONFLICT', 6, false])
     expect(message).toContain(`the key ${key}`)
     expect(message).toContain('Make the write through tx')
+    expect(message).toContain('a job queue')
   })
 
   test('so is one that conflicts with a nested transaction', async () => {
@@ -271,4 +273,36 @@ test('promises are tracked only while a transaction is watched', async () => {
     })`
   const { stdout } = await runNode(['-e', program])
   expect(stdout).toBe(`${'attempt,'.repeat(4)}run,attempt,disable,run,attempt,disable 0\n`)
+})
+
+/** Keeps holds and leases from running out until the test ends. */
+function stopTimers(): void {
+  const { after } = timers
+  timers.after = (ms, call, keepsAlive) => after(ms < 250 ? ms : 3_600_000, call, keepsAlive)
+  onTestFinished(() => void Object.assign(timers, { after }))
+}
+
+test.each(modes.slice(1))('the function may wait for the unrelated writes of %s', async (mode) => {
+  const { db, owner } = await opened(mode)
+  const [theirs, ours] = [db.space('new'), owner.space('new')]
+  stopTimers()
+  const unrelated = () =>
+    Promise.all([db.increment('hot'), db.list('list').push(1), db.transaction((tx) => tx.increment('n'))])
+  const read: Read = (tx) => Promise.all([tx.space(ours).get('hot'), outside(unrelated)])
+  const runs = await runsBeside(owner, read, async (run) => run < 4 && theirs.increment('hot'))
+  expect([runs, await db.getMany(['hot', 'n'])]).toEqual([5, [5, 5]])
+})
+
+test('a process that only writes is held in a space that it has created', async () => {
+  const { db, owner } = await opened('a sharing process')
+  const [theirs, ours] = [db.space('new'), owner.space('new')]
+  const writes: Promise<unknown>[] = []
+  const stalled = new Promise((resolve) => db.on('stall', ({ reason }) => resolve(reason)))
+  stopTimers()
+  await owner.transaction(async (tx) => {
+    await tx.space(ours).increment('hot')
+    await (writes.push(theirs.put('hot', 0)) <= 4 ? writes.at(-1) : stalled)
+  })
+  await Promise.all(writes)
+  expect([writes.length, await stalled]).toEqual([5, 'transaction'])
 })

@@ -163,22 +163,19 @@ describe('an exclusive transaction', () => {
     expect(await db.getMany(['first won', 'second won', 'third won'])).toEqual(['4', '4', '4'])
   })
 
-  test('excludes others until it ends, also by an error', async () => {
+  test('holds the commits that change its reads until it ends, also by an error', async () => {
     await using db = await opened()
     const order: string[] = []
     let other: Promise<void> | undefined
     const work = async (): Promise<void> => {
-      other = db.transaction((tx) => {
-        order.push('other begins')
-        tx.put('other', '1')
-      })
+      other = db.transaction((tx) => tx.put('loser', '1')).then(() => void order.push('other commits'))
       for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve))
       order.push('alone ends')
       throw new Error('boom')
     }
     await expect(alone(db, 'loser', work)).rejects.toThrow('boom')
     await other
-    expect(order).toEqual(['alone ends', 'other begins'])
+    expect(order).toEqual(['alone ends', 'other commits'])
   })
 })
 

@@ -35,7 +35,7 @@ async function besideCounter(msOf: (run: number) => number) {
 
 test.each<[string, (run: number) => number, boolean, number]>([
   ['takes 3 s succeeds', () => 3000, true, 3000],
-  ['hangs holds up writes for a second', (run) => (run < 5 ? 200 : 3_600_000), false, 1000],
+  ['hangs holds up writes for the time of three runs', (run) => (run < 5 ? 350 : 3_600_000), false, 1000],
   ['becomes ever slower holds up writes for 4 s', (run) => (run < 5 ? 3000 : 3_600_000), false, 4000],
   ['always takes longer than writes may wait holds up none', () => 5000, false, 0]
 ])('a transaction that %s', async (_, msOf, isDone, longestWaitMs) => {
