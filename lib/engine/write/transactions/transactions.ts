@@ -6,6 +6,7 @@ import { textOf } from '../../../base/key-text.ts'
 import { CacheMiss } from '../../../base/source.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Batch } from '../../../bytes/batch.ts'
+import { tiers } from '../../read/reader.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { Decisions } from '../decisions.ts'
@@ -20,6 +21,9 @@ import { WriteGate } from './write-gate.ts'
 
 /** After this many conflicts a transaction makes other writes wait. @internal */
 export const conflictsMax = 3
+
+/** A commit goes ahead after this many waits, because the turns of several queues may overlap for ever. */
+const commitWaitsMax = 8
 
 /** Options of `transaction`. */
 export interface TransactionOptions {
@@ -208,12 +212,20 @@ export class Transactions {
     if (!attempt.hasWrites || this.#gate?.isOwn === true) return 0
     const startMs = timers.monotonicMs()
     let held: Promise<void> | undefined
-    for (;;) {
-      let obstacle = this.#admission?.obstacleOf(attempt)
+    for (let waits = 0; ; waits++) {
+      let obstacle = waits < commitWaitsMax ? this.#admission?.obstacleOf(attempt) : undefined
+      if (obstacle !== undefined && waits > 0 && this.#hasConflict(attempt)) obstacle = undefined
       if (held === undefined) obstacle ??= held = this.#gate?.read(undefined, () => Promise.resolve())
       if (obstacle === undefined) return timers.monotonicMs() - startMs
       await obstacle
     }
+  }
+
+  /** Whether the commit is known to fail. It then disturbs no other transaction. */
+  #hasConflict({ readSet }: Attempt): boolean {
+    this.#context.checkView?.()
+    const failed = this.#context.decisions.firstFailed(readSet.checks(), tiers.noWait)
+    return failed !== undefined && !(failed instanceof CacheMiss)
   }
 
   async #commit(attempt: Attempt, sync: boolean, prepared: Batch | undefined): Promise<boolean> {
