@@ -5,7 +5,6 @@
 
 import type { Emit } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
-import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { Spaces } from '../../engine/write/spaces/spaces.ts'
 import { holdMs as holdLimits } from '../../engine/write/transactions/contest.ts'
 import { LongHolds } from '../../engine/write/transactions/long-holds.ts'
@@ -13,7 +12,7 @@ import {
   type ListedReads,
   RecentReads,
   type Write,
-  writesOfOperations
+  writesOfPayload
 } from '../../engine/write/transactions/recent-reads.ts'
 import type { Requests } from '../rpc/messages.ts'
 import type { ReceivedRequest } from '../rpc/owner-calls.ts'
@@ -96,7 +95,7 @@ export class CommitLeases {
 
   /** Replaces the provisional ids of the sender. */
   *#writesIn(payload: Uint8Array, names: Requests['names']): Generator<Write> {
-    for (const write of writesOfOperations(operationsOf(payload))) {
+    for (const write of writesOfPayload(payload)) {
       const name = names[write.space as number]
       yield name === undefined ? write : { ...write, space: this.#context.spaces.of(name).id }
     }

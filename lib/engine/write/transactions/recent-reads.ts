@@ -3,12 +3,11 @@
 // its head.
 
 import { textOf } from '../../../base/key-text.ts'
-import type { LoggedOperation } from '../../../bytes/batch-reader.ts'
+import { operationsOf } from '../../../bytes/batch-reader.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
-import type { Target } from '../claims.ts'
+import type { Blockable, Target } from '../claims.ts'
 import { systemSpace } from '../spaces/space-records.ts'
-import type { Attempt } from './attempt.ts'
-import { type DeletedRange, isIn, isPendingHead } from './pending.ts'
+import { type DeletedRange, isIn, isPendingHead, type PendingWrites } from './pending.ts'
 import type { ReadSet, ScannedIndex } from './read-set.ts'
 
 /** 'maybe': the operations are not known yet, or comparing them would hold the event loop. @internal */
@@ -24,6 +23,12 @@ export interface Write {
 
 /** The keys and ranges that were read in one space, in a form that JSON can carry to another process. @internal */
 export type ListedReads = readonly [space: number, keys: readonly string[], ranges: readonly DeletedRange[]]
+
+/** An Attempt, as far as this file uses it. */
+interface Committing {
+  readonly spaces: Iterable<Blockable>
+  pendingOf(space: Blockable): PendingWrites
+}
 
 interface SpaceReads {
   readonly keys: Set<string>
@@ -96,7 +101,7 @@ export class RecentReads {
   }
 
   /** Whether the commit of another transaction may meet the reads. */
-  mayMeet(attempt: Attempt): boolean {
+  mayMeet(attempt: Committing): boolean {
     this.#regroup()
     const isRead = (id: number): boolean => id !== systemSpace && (this.#before.has(id) || this.#present.has(id))
     return this.meet(writesOfAttempt(attempt, isRead)) !== 'no'
@@ -159,8 +164,8 @@ export function* writesOfTarget({ space, keys, isOpen }: Target): Generator<Writ
 }
 
 /** @internal */
-export function* writesOfOperations(operations: Iterable<LoggedOperation>): Generator<Write> {
-  for (const operation of operations) {
+export function* writesOfPayload(payload: Uint8Array): Generator<Write> {
+  for (const operation of operationsOf(payload, true)) {
     const { space } = operation
     if (operation.type === 'deleteRange') yield { space, range: rangeOf(operation.range.gte, operation.range.lt) }
     else if (operation.type === 'del') yield { space, key: textOf(operation.key), value: null }
@@ -168,7 +173,7 @@ export function* writesOfOperations(operations: Iterable<LoggedOperation>): Gene
   }
 }
 
-function* writesOfAttempt(attempt: Attempt, isWanted: (space: number) => boolean): Generator<Write> {
+function* writesOfAttempt(attempt: Committing, isWanted: (space: number) => boolean): Generator<Write> {
   for (const known of attempt.spaces) {
     const space = known.id
     if (!isWanted(space)) continue

@@ -18,12 +18,11 @@ import type { Cancel } from '../../../base/clock.ts'
 import { noop } from '../../../base/empty.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Batch } from '../../../bytes/batch.ts'
-import { operationsOf } from '../../../bytes/batch-reader.ts'
 import type { Bounds } from '../../read/bounds.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { Blockable, Target } from '../claims.ts'
 import type { LongHolds } from './long-holds.ts'
-import { type RecentReads, type Write, writesOfOperations, writesOfTarget } from './recent-reads.ts'
+import { type RecentReads, type Write, writesOfPayload, writesOfTarget } from './recent-reads.ts'
 import { WrittenKeys } from './written-keys.ts'
 
 /** Adds the keys of a call. */
@@ -151,7 +150,7 @@ export class WriteGate {
 
   /** `write` for a begun batch. */
   writeBatch(batch: Batch, spaces: readonly Blockable[], submit: () => Promise<void>): Promise<void> | undefined {
-    const writes = (): Iterable<Write> => writesOfOperations(operationsOf(batch.openPayload(), true))
+    const writes = (): Iterable<Write> => writesOfPayload(batch.openPayload())
     return this.#write((written) => written.addBatch(batch, spaces), writes, submit)
   }
 
