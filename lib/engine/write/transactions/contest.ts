@@ -2,8 +2,8 @@
 // transactions (admission.ts). That is usually enough. If not, the conflicts come from plain writes, and the next attempts
 // also hold these (write-gate.ts). They are watched, because the writes may be their own (self-conflict.ts).
 //
-// The function may wait for a call that waits for the hold, for example through a mutex. So the limits of a hold follow
-// from an attempt for which nothing has waited, and holds that run out become rarer instead of longer.
+// The function may wait for a call that waits for the hold, for example through a mutex. Such an attempt lasts as long
+// as the hold, so only attempts without a hold are timed. After a hold has run out, the next attempts go without one.
 
 import { VarveError } from '../../../base/errors.ts'
 import type { Checker } from '../checks.ts'
@@ -17,7 +17,7 @@ import type { WrittenKeys } from './written-keys.ts'
 /** For how long writes wait for a transaction: the time of three attempts, within these limits. @internal */
 export const holdMs = { least: 250, most: 4000 } as const
 
-/** For how long other calls wait behind a held write: the time of two attempts if that is brief, or else the least. */
+/** Other calls wait behind a held write for the time of two attempts. If that is outside these limits, they wait `least`. */
 const briefMs = { least: 50, most: 250 } as const
 
 /** After this many failed holds, the transaction would starve unless more calls wait for it, or wait longer. */
@@ -84,8 +84,13 @@ export class Contest<Outcome> {
   }
 
   async run(): Promise<Outcome> {
+    this.reads.coversSpaces = this.#conflicts === this.#retriesMax
     let outcome = await this.#inTurn(() => this.#attempt(true))
     while (outcome === undefined) {
+      if (this.#isNearLimit) {
+        this.reads.coversSpaces = true
+        this.#unheldAttempts = 0
+      }
       // Writes would wait in vain for an attempt that takes longer than they may.
       if (this.#unheldAttempts-- > 0 || this.#attemptMs >= holdMs.most) outcome = await this.#watched(undefined)
       else {
@@ -96,8 +101,16 @@ export class Contest<Outcome> {
     return outcome
   }
 
+  /**
+   * Whether `retries` leaves too few attempts to widen the hold step by step. The widest hold needs two, because a call
+   * that cannot wait may spoil the first.
+   */
+  get #isNearLimit(): boolean {
+    return this.#conflicts + 1 >= this.#retriesMax
+  }
+
   #holdOptions(): HoldOptions {
-    const failures = this.#failedHolds.expired + this.#failedHolds.missed
+    const failures = this.#isNearLimit ? failedHoldsMax : this.#failedHolds.expired + this.#failedHolds.missed
     const neededMs = Math.max(briefMs.least, 2 * this.#attemptMs)
     return {
       reads: this.reads,
@@ -123,8 +136,10 @@ export class Contest<Outcome> {
   async #holding(options: HoldOptions, endTurn: () => void): Promise<Outcome | undefined> {
     const hold = await this.#context.gate.hold(options)
     void hold.ended.then(endTurn)
+    const isWidest = this.#isNearLimit
     try {
       do {
+        if (this.#isNearLimit && !isWidest) return undefined
         const outcome = await this.#watched(hold)
         if (outcome !== undefined) return outcome
       } while (hold.wasForced && !hold.hasEnded)

@@ -144,8 +144,14 @@ test.each([
       const keys = ['a', 'b']
       const loops = keys.map((key) => repeat(() => (isAwaited ? db.increment(key) : void db.increment(key))))
       loops.push(repeat(() => waits.push(msOf(() => db.put('cold', 1)))))
-      const add = (key: string) =>
-        db.transaction((tx) => tx.increment(key).then(() => pause(runMs)), { retries: runsMax - 1 })
+      const add = (key: string): Promise<void> => {
+        let runs = 0
+        return db.transaction(async (tx) => {
+          expect(++runs).toBeLessThanOrEqual(runsMax)
+          await tx.increment(key)
+          await pause(runMs)
+        })
+      }
       await Promise.all(keys.map(add)).finally(() => (isDone = true))
       await Promise.all(loops)
       expect(Math.max(...(await Promise.all(waits)))).toBeLessThanOrEqual(waitMsMax)
@@ -164,3 +170,35 @@ test('a transaction succeeds that conflicts at another key in each run', () =>
     await db.transaction(work, { retries: 20 })
     expect(await Promise.all(writes)).toEqual([0, 0, 0, 0, 0, 0, 0, 10])
   }))
+
+test.each([4, 5, 6, 10])('a slow transaction with %i retries succeeds beside steady writes', (retries) =>
+  withDb(async (db) => {
+    let isDone = false
+    const write = async (): Promise<void> => {
+      for (; !isDone; await pause(23)) void Promise.all([db.increment('hot'), db.put('cold', 1)])
+    }
+    const work = async (tx: Transaction<string, unknown>): Promise<void> => {
+      await Promise.all([tx.get('hot'), pause(300)])
+      tx.put('result', 1)
+    }
+    await Promise.all([write(), db.transaction(work, { retries }).finally(() => (isDone = true))])
+    expect(await db.get('result')).toBe(1)
+  })
+)
+
+test.each<[string, number, (db: JsonDb, key: string) => Promise<unknown>]>([
+  ['commits', 3, (db, key) => db.transaction((tx) => tx.put(key, 1))],
+  ['puts', 4, (db, key) => db.put(key, 1)]
+])('beside %s of another key in each run, %i retries are enough', (_, retries, write) =>
+  withDb(async (db) => {
+    const writes: Promise<number>[] = []
+    const work = async (tx: Transaction<string, unknown>): Promise<void> => {
+      const key = `key${writes.length}`
+      writes.push(msOf(() => write(db, key)))
+      await pause(10)
+      await tx.increment(key)
+    }
+    await db.transaction(work, { retries })
+    expect(await Promise.all(writes)).toEqual([...Array(retries).fill(0), 10])
+  })
+)
