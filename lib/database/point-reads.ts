@@ -40,7 +40,7 @@ interface FixedState {
 }
 
 /**
- * A failed attempt at the page cache starts a read, which is half of the event loop's work for a cold get. So after
+ * A failed attempt at the page cache takes a system call, and may wake the thread that starts the read. So after
  * one, while `lookupsMin` gets wait and their thread is awake, the next `misses` of the block cache go straight to it.
  */
 const skipping = { lookupsMin: 8, misses: 7 } as const

@@ -11,6 +11,7 @@
 #include "binding/exports.h"
 #include "binding/random.h"
 #include "binding/scratch.h"
+#include "core/file/event_loop_thread.h"
 #include "core/util/crc32c.h"
 #include "core/util/free_memory.h"
 #include "core/util/huge_pages.h"
@@ -24,6 +25,7 @@ Environment::Environment(napi_env env)
 Environment::~Environment() = default;
 
 Environment* Environment::Create(napi_env env) {
+  is_event_loop_thread = true;
   std::unique_ptr<Environment> environment(new Environment(env));
   Environment* raw = environment.get();
   const auto destroy = [](napi_env, void* data, void*) {

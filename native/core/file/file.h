@@ -59,10 +59,12 @@ class File {
   virtual Status ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* read) const = 0;
   // Starts reading a range into the page cache without waiting for the data, so that the disk works
   // on several ranges at once. It is a hint: Windows ignores it, and so does a closed
-  // ReopenableFile. Like ReadAtNoWait, it may have to wait for metadata or a full queue.
+  // ReopenableFile. Like ReadAtNoWait, it may have to wait for metadata or a full queue. After
+  // AdviseRandom, an event loop leaves that wait to another thread.
   virtual void StartRead(uint64_t offset, uint64_t size) const = 0;
   // Turns the system's read-ahead off for this handle, so that a read takes only the pages that it
-  // covers. Sequential readers then need a ReadAhead (read_ahead.h).
+  // covers. Sequential readers then need a ReadAhead (read_ahead.h). REQUIRES: the file does not
+  // change any more, and no other thread uses the handle yet.
   virtual void AdviseRandom() {}
   // Writes all of `bytes`, in several system calls if necessary.
   virtual Status WriteAt(uint64_t offset, Slice bytes) = 0;

@@ -14,7 +14,10 @@
 #include <map>
 #include <mutex>
 
+#include "core/file/event_loop_thread.h"
 #include "core/file/posix.h"
+#include "core/file/posix_pages.h"
+#include "core/file/posix_read_starter.h"
 #include "core/file/reopenable.h"
 #include "core/util/immortal.h"
 
@@ -58,11 +61,11 @@ class PosixFile final : public File {
       : File(std::move(path)),
         place_(std::move(place)),
         descriptor_(descriptor),
+        pages_(std::make_shared<FilePages>(descriptor)),
         key_(key),
         nowait_works_(NoWaitWorks(key.first)) {}
   ~PosixFile() override {
     if (direct_descriptor_ >= 0) close(direct_descriptor_);
-    close(descriptor_);
   }
 
   Status ReadAt(uint64_t offset, size_t size, char* to, size_t* read) const override;
@@ -90,6 +93,10 @@ class PosixFile final : public File {
     status.At(path(), offset);
     return status;
   }
+  bool IsTableOnEventLoop() const { return starter_ && is_event_loop_thread; }
+  // Reads with RWF_NOWAIT, which starts the read of missing pages.
+  Status TryRead(uint64_t offset, size_t size, char* to, size_t* read) const;
+  bool CanTryRead() const;
   // Grows the file to `size`. Blocks are reserved only if the file system does that by itself.
   Status Grow(uint64_t size);
   template <typename Call>
@@ -97,6 +104,9 @@ class PosixFile final : public File {
 
   const Place place_;
   const int descriptor_;
+  std::shared_ptr<ReadStarter> starter_;  // only tables have it, from AdviseRandom
+  const std::shared_ptr<FilePages> pages_;
+  mutable std::atomic<bool> has_tried_nowait_{false};
   const FileKey key_;
   bool has_stable_key_ = true;
   std::atomic<bool>* const nowait_works_;
@@ -108,6 +118,7 @@ class PosixFile final : public File {
 };
 
 Status PosixFile::ReadAt(uint64_t offset, size_t size, char* to, size_t* read) const {
+  const ReadStarter::Busy busy(starter_.get());
   *read = 0;
   while (*read < size) {
     const size_t part = std::min(size - *read, kTransferBytesMax);
@@ -121,6 +132,42 @@ Status PosixFile::ReadAt(uint64_t offset, size_t size, char* to, size_t* read) c
 }
 
 Status PosixFile::ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* read) const {
+  if (!IsTableOnEventLoop()) {
+    const ReadStarter::Busy busy(starter_.get());
+    return TryRead(offset, size, to, read);
+  }
+  *read = 0;
+  if (!CanTryRead()) return Status::WouldBlock();
+  const bool is_idle = starter_->IsIdle();
+  const Residency residency =
+      is_idle && pages_->WasAllCached() ? Residency::kCached : pages_->Find(offset, size);
+  if (residency == Residency::kMissing) {
+    starter_->StartMissing(pages_, offset, size);
+    return Status::WouldBlock();
+  }
+  // An attempt that may start a read is made only while the process waits for no other.
+  if (residency == Residency::kUnknown && !is_idle) return Status::WouldBlock();
+  Status status = TryRead(offset, size, to, read);
+  if (status.IsWouldBlock()) {
+    pages_->NoteMiss();
+    starter_->Watch(pages_, offset + size - 1);
+  }
+  return status;
+}
+
+bool PosixFile::CanTryRead() const {
+  // A read beyond the end reveals a refusal without using the disk. It comes before any mapping,
+  // for which a network file system would ask its server.
+  if (!has_tried_nowait_) {
+    char byte = 0;
+    size_t read = 0;
+    (void)TryRead(INT64_MAX / 2, 1, &byte, &read);
+    has_tried_nowait_ = true;
+  }
+  return nowait_works_->load(std::memory_order_relaxed);
+}
+
+Status PosixFile::TryRead(uint64_t offset, size_t size, char* to, size_t* read) const {
   *read = 0;
 #if defined(__linux__)
   if (!nowait_works_->load(std::memory_order_relaxed)) return Status::WouldBlock();
@@ -149,6 +196,7 @@ Status PosixFile::ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* r
   return Status::Ok();
 #else
   (void)offset, (void)size, (void)to;
+  nowait_works_->store(false, std::memory_order_relaxed);
   return Status::WouldBlock();
 #endif
 }
@@ -233,25 +281,13 @@ Status PosixFile::Size(uint64_t* size) const {
 }
 
 void PosixFile::StartRead(uint64_t offset, uint64_t size) const {
-#if defined(__linux__)
-  // Linux cuts the range off at the larger of the device's read-ahead and its largest request.
-  constexpr uint64_t kStepBytes = 256 << 10;
-  for (const uint64_t end = offset + size; offset < end;) {
-    const uint64_t step = std::min(end - offset, kStepBytes - offset % DirectWrite::kBlockBytes);
-    (void)posix_fadvise(descriptor_, static_cast<off_t>(offset), static_cast<off_t>(step),
-                        POSIX_FADV_WILLNEED);
-    offset += step;
-  }
-#elif defined(__APPLE__)
-  radvisory advice{static_cast<off_t>(offset),
-                   static_cast<int>(std::min<uint64_t>(size, kTransferBytesMax))};
-  (void)fcntl(descriptor_, F_RDADVISE, &advice);
-#else
-  (void)offset, (void)size;
-#endif
+  if (IsTableOnEventLoop()) return starter_->Start(pages_, offset, size);
+  const ReadStarter::Busy busy(starter_.get());
+  pages_->Start(offset, size);
 }
 
 void PosixFile::AdviseRandom() {
+  if (starter_ == nullptr) starter_ = ReadStarter::Of(key_.first);
 #if defined(__linux__)
   (void)posix_fadvise(descriptor_, 0, 0, POSIX_FADV_RANDOM);
 #elif defined(__APPLE__)
