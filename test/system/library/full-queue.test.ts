@@ -9,8 +9,7 @@ import { hasCommand, skipUnless } from '../../support/skip.ts'
 
 const support = (name: string): string => fileURLToPath(new URL(`../support/${name}`, import.meta.url))
 const tmpfs = 0x01021994
-const canPause =
-  process.platform === 'linux' && hasCommand('cc') && statfsSync(tmpdir()).type !== tmpfs
+const canPause = process.platform === 'linux' && hasCommand('cc') && statfsSync(tmpdir()).type !== tmpfs
 
 function duringPause(kind: string, variables: NodeJS.ProcessEnv = {}, setUp = ':') {
   using directory = temporaryDirectory()

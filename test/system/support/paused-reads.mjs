@@ -36,7 +36,8 @@ for (let i = 0; i < passed; i++) await scan?.next()
 function read() {
   if (scan !== undefined) return scan.all()
   if (kind === 'getMany') return db.getMany(some(keys))
-  if (kind === 'ranges') return Promise.all(some(keys).map(async (gte) => (await db.values({ gte, limit: 9 }).all())[0]))
+  if (kind === 'ranges')
+    return Promise.all(some(keys).map(async (gte) => (await db.values({ gte, limit: 9 }).all())[0]))
   return Promise.all(some(keys).map((key) => db.get(key)))
 }
 
