@@ -4,14 +4,16 @@
 //   node scripts/releases.mjs               the last release
 //   node scripts/releases.mjs 0.3.0 0.4.0   the named ones
 //   node scripts/releases.mjs --all
+//   node scripts/releases.mjs --optimized   the builds for `npm run bench -- regressions` instead
 import { helpIfAsked } from './support/help.mjs'
 import { build, lastRelease, ReleaseError, releaseOf, releases } from './support/releases.mjs'
 
 helpIfAsked(import.meta.url)
-const words = process.argv.slice(2)
+const isOptimized = process.argv.includes('--optimized')
+const words = process.argv.slice(2).filter((word) => word !== '--optimized')
 try {
   const named = words.includes('--all') ? releases : words.map(releaseOf)
-  for (const release of named.length > 0 ? named : [lastRelease]) await build(release)
+  for (const release of named.length > 0 ? named : [lastRelease]) await build({ ...release, isOptimized })
 } catch (error) {
   console.error(error instanceof ReleaseError ? error.message : error)
   process.exit(1)

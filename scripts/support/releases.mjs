@@ -1,4 +1,5 @@
-// The released versions of varve, and their builds in the cache. The tests of upgrades run them beside this checkout.
+// The released versions of varve, and their builds in the cache. The tests of upgrades and the benchmark `regressions`
+// run them beside this checkout.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { withLock } from '../setup/lock.mjs'
@@ -12,6 +13,7 @@ import { inRoot, output, run } from './project.mjs'
  * @property {number} clusterVersion The newest cluster version that it knows.
  * @property {string[]} tools The development packages that its build needs.
  * @property {string[]} steps The steps of its scripts/setup.mjs that make it run, after the packages are installed.
+ * @property {boolean} [isOptimized] Chooses a second build, which is compiled as for users.
  */
 
 const withTsc = ['node-gyp', 'typescript', '@types/node']
@@ -84,15 +86,30 @@ export function releaseOf(version) {
 }
 
 /**
+ * Describes the optimized build of a released version, or of any commit that builds as the last release does.
+ *
+ * @param {string} name
+ * @returns {Release | undefined} undefined if the name is neither
+ */
+export function optimizedOf(name) {
+  const commit =
+    releases.find(({ version }) => version === name)?.commit ??
+    output('git', ['rev-parse', '--verify', '--quiet', '--end-of-options', `${name}^{commit}`])?.trim()
+  if (commit === undefined) return undefined
+  const release = releases.find((one) => one.commit === commit)
+  return { ...(release ?? { ...lastRelease, version: commit.slice(0, 8), commit }), isOptimized: true }
+}
+
+/**
  * The addon uses only Node-API, so one build serves all versions of Node.js.
  *
  * @param {Release} release
  */
-export const directoryOf = ({ version }) =>
+export const directoryOf = ({ version, isOptimized }) =>
   resolve(
     process.env.VARVE_CHECK_CACHE || inRoot('.cache'),
     'releases',
-    `${version}-${process.platform}-${process.arch}`
+    `${version}-${process.platform}-${process.arch}${isOptimized ? '-optimized' : ''}`
   )
 
 /** @param {Release} release */
@@ -184,7 +201,7 @@ function installTools({ version, tools }, directory) {
  * @param {Release} release
  * @param {string} directory
  */
-function compile({ version, steps }, directory) {
+function compile({ version, steps, isOptimized }, directory) {
   // The packages that only a check of the types needs are missing.
   editJson(join(directory, 'tsconfig.json'), (config) => ({
     ...config,
@@ -193,9 +210,10 @@ function compile({ version, steps }, directory) {
   // A Node.js with a shared libuv has uv.h one folder above its own headers, where the releases do not look.
   const libuv = `-idirafter "${resolve(dirname(process.execPath), '..', 'include')}"`
   // The tests check no speed, and optimizing takes most of the compiler's time.
+  const flags = isOptimized ? '' : '-O0 -w'
   const env = {
     NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? process.env.VARVE_NPM_CA_CERTS,
-    CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -O0 -w ${libuv}`
+    CXXFLAGS: `${process.env.CXXFLAGS ?? ''} ${flags} ${libuv}`
   }
   if (run(process.execPath, [join('scripts', 'setup.mjs'), ...steps], { cwd: directory, env }) !== 0)
     throw new ReleaseError(`varve ${version} did not build; its setup says why above.`)
