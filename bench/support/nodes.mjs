@@ -32,7 +32,7 @@ const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 =
  * Runs the work with a new cluster of three nodes, and ends all nodes afterwards. `directoryOf` returns the data directory of a
  * node. `mayElect`: the work does not depend on which node leads. `size`: fewer nodes. `config`: further sections of
  * their configuration, or a function that returns them for a node. `isWatched`: `ask` works. `prefixOf` returns the words
- * before the command of a node.
+ * before the command of a node. `program`: the `cli.js` of another build.
  */
 export async function withNodes(directory, work, options = {}) {
   const nodes = new Nodes(directory, await steadyPorts(8), options)
@@ -108,7 +108,7 @@ class Nodes {
       .filter((other) => other !== id || this.founders.length === 1)
       .map((other) => this.peerPort(other))
     const member = { id, port: this.port(id), peerPort: this.peerPort(id), peers, directory: this.directory(id) }
-    const { config, prefixOf, isWatched = false } = this.#options
+    const { config, prefixOf, program, isWatched = false } = this.#options
     const sections = {
       ...(typeof config === 'function' ? config(id) : config),
       node: { role: id === 1 ? 'leader' : 'follower' },
@@ -123,7 +123,7 @@ class Nodes {
     const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
     const node = [...(prefixOf?.(id) ?? []), process.execPath, ...options, ...(isWatched ? ['--import', watcher] : [])]
     const logFile = this.#fileOf(id, '.log')
-    const server = spawnVarve(['-f', this.#fileOf(id, '.yaml')], { node, logFile, ipc: isWatched })
+    const server = spawnVarve(['-f', this.#fileOf(id, '.yaml')], { program, node, logFile, ipc: isWatched })
     this.#running.set(id, server)
     if (isWatched) this.#greetings.set(id, greetingOf(server.child))
   }
@@ -149,7 +149,7 @@ class Nodes {
   async kill(id, signal = 'SIGKILL') {
     const server = this.#running.get(id)
     this.#running.delete(id)
-    await server.end(signal)
+    return await server.end(signal)
   }
 
   /** Runs the work with a new connection, which does not reconnect. */

@@ -82,6 +82,7 @@ export const suites = {
   capacity: { file: './capacity.mjs', names: ['capacity'] },
   beyond_memory: { file: './beyond-memory.mjs', names: ['beyond_memory'], entries: 4_000_000 },
   compare: { file: './compare.mjs', names: ['compare'] },
+  regressions: { file: './regressions.mjs', names: ['regressions'] },
   manual: { file: './manual.mjs', names: ['manual'] },
   machine: { file: './machine.mjs', names: ['machine'], entries: 500_000 },
   picture: { file: './picture.mjs', names: ['picture'] }
@@ -140,6 +141,7 @@ export function requestOf(args) {
       busy: { type: 'boolean', default: false },
       trial: { type: 'boolean', default: false },
       instructions: { type: 'boolean', default: false },
+      baseline: { type: 'string' },
       checkout: { type: 'string' },
       engine: { type: 'string' }
     }

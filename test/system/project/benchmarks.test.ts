@@ -1,10 +1,14 @@
 // Every benchmark runs to its end in a tiny form (`--trial`). No figure is judged.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { pageFiles, resultFile, withFigures } from '../../../bench/manual/pages.mjs'
 import { sections } from '../../../bench/manual/sections.mjs'
+import { programNames } from '../../../bench/regressions/measure.mjs'
+import { compileProbe, Probe } from '../../../bench/regressions/probe.mjs'
+import type { Comparison } from '../../../bench/regressions/verdict.mjs'
 import { engines as rivals } from '../../../bench/support/engines.mjs'
 import { suites } from '../../../bench/support/request.mjs'
 import { canPart } from '../../../scripts/support/network/network.mjs'
@@ -37,6 +41,7 @@ const withOwnTest = [
   'capacity',
   'beyond_memory',
   'compare',
+  'regressions',
   'manual',
   'picture',
   'server',
@@ -121,6 +126,51 @@ describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('w
       { store: 'lmdb', name: 'load' },
       { store: 'lmdb', name: 'gets.c1' }
     ])
+  })
+})
+
+describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('regressions', () => {
+  const regressions = (...args: string[]) => runNode(['bench/run.mjs', 'regressions', '--trial', ...args])
+
+  test('every program has its figures', async () => {
+    const { results = [] } = (await trial('regressions')) as { results?: Comparison[] }
+    expect(results.map(({ program, failure }) => failure ?? program)).toEqual(programNames)
+    for (const { program, runs } of results) {
+      expect(runs.checkout[0]?.failed, program).toBe(0)
+      for (const figure of ['readMB', 'syncs', 'peakMiB', 'cpuMs', 'totalMs', 'closeMs'] as const)
+        expect(runs.checkout[0]?.[figure], `${figure} of ${program}`).toBeGreaterThan(0)
+    }
+  })
+
+  test('the probe counts each synced write once, also on a slow disk', () => {
+    const probe = new Probe(compileProbe(directory.path), directory.path)
+    const syncsOf = (puts: number, syncMs: number): number => {
+      const program = `const { open } = await import('${pathToFileURL(join(root, 'dist/lib/index.js'))}')
+        const db = await open(process.argv[1], { durability: 'sync' })
+        for (let i = 0; i < ${puts}; i++) await db.put('key', 'value')
+        await db.close()`
+      probe.reset()
+      probe.slowDown({ syncMs })
+      const [command = '', ...args] = [...probe.prefix, process.execPath, '--input-type=module', '-e', program]
+      execFileSync(command, [...args, at(`synced-${syncMs}`)])
+      return probe.usage().syncs
+    }
+    // Opening and closing add some syncs.
+    for (const syncMs of [0, 1]) expect(Math.floor(syncsOf(200, syncMs) / 100)).toBe(2)
+  })
+
+  test('it reports the programs that fail on the chosen build, and goes on', async () => {
+    mkdirSync(at('broken/dist/lib'), { recursive: true })
+    writeFileSync(at('broken/dist/lib/index.js'), 'throw new Error("This build is broken.")')
+    writeFileSync(at('broken/package.json'), '{ "version": "1.0.0" }')
+    const { stdout, stderr } = await regressions(`--checkout=${at('broken')}`, '--only=cache,sessions')
+    expect(stderr).toMatch(/^cache has failed on the checkout.*This build is broken.*^sessions has failed/ms)
+    expect(stdout).toMatch(/^MISSED programs that failed +2,/m)
+  })
+
+  test('it refuses an unknown program or build', async () => {
+    expect(await regressions('--only=shop')).toMatchObject({ code: 2, stderr: expect.stringContaining('takes web, ') })
+    expect(await regressions('--baseline=0.0')).toMatchObject({ code: 2, stderr: expect.stringMatching(/^0.0 is no /) })
   })
 })
 
