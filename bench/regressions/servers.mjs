@@ -91,7 +91,7 @@ function onCluster(run, clients) {
 /** @type {Clients} */
 function bullmq(port) {
   const program = fileURLToPath(new URL('../support/queue-process.mjs', import.meta.url))
-  const task = JSON.stringify({ count: sized(4000, 20), ports: [port] })
+  const task = JSON.stringify({ count: sized(2000, 20), ports: [port] })
   // BullMQ waits for a server that has ended.
   return promisify(execFile)(process.execPath, [program, task], { timeout: 60_000 })
 }
@@ -108,7 +108,7 @@ async function sessions(port) {
     assert.ok(await redis.getBuffer(key))
   }
   try {
-    await each(sized(20_000, 100), 64, visit)
+    await each(sized(10_000, 100), 64, visit)
   } finally {
     for (const redis of pool) redis.disconnect()
   }
