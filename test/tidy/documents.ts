@@ -29,7 +29,7 @@ export function documentationFaults(codes: Readonly<Record<string, string>>, mar
 
 // Environment variables, whose names look like error codes.
 const environment =
-  /^VARVE_(NATIVE_BINDING|LONG|SEED|TEST_SUMMARY|SKIP_REPORT|INSTRUMENTED|RAFT_TESTDATA|(SOURCE_)?PASSWORD|(SERVER|STORAGE|LOGGING|AUTH|TLS|LIMITS|PEERS)[A-Z_]*|[A-Z]+_(HOST|PORT|DIR|FILE))$/
+  /^VARVE_(NATIVE_BINDING|MINCORE|LONG|SEED|TEST_SUMMARY|SKIP_REPORT|INSTRUMENTED|RAFT_TESTDATA|(SOURCE_)?PASSWORD|(SERVER|STORAGE|LOGGING|AUTH|TLS|LIMITS|PEERS)[A-Z_]*|[A-Z]+_(HOST|PORT|DIR|FILE))$/
 
 /** Returns the string literals in a file that look like error codes but are not in the table of codes. */
 export function unknownCodes(file: SourceFile, codes: Readonly<Record<string, string>>): string[] {

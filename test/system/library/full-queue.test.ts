@@ -1,5 +1,5 @@
 // A call that starts a read sleeps while the disk's queue is full, so the event loop must leave it to other threads.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -38,6 +38,16 @@ describe.runIf(skipUnless('full queue', canPause, 'needs Linux, cc, and a tempor
       const { sleeps, hasWaited } = duringPause('getMany', { MINCORE })
       expect(sleeps).toBeLessThanOrEqual(1)
       expect(hasWaited).toBe(true)
+    })
+
+    test('makes no call for which the filter of a systemd unit ends the process', () => {
+      using directory = temporaryDirectory()
+      const filtered = `${directory.path}/without-mincore`
+      execFileSync('cc', ['-o', filtered, support('without-mincore.c')])
+      const env = { ...process.env, INVOCATION_ID: '1', PAUSE_FILE: `${directory.path}/pause` }
+      const command = [process.execPath, support('paused-reads.mjs'), `${directory.path}/db`, 'gets']
+      const { status, signal } = spawnSync(filtered, command, { env, cwd: directory.path })
+      expect({ status, signal }).toEqual({ status: 0, signal: null })
     })
 
     test.each([{}, { MINCORE: 'refused' }])('reads from the page cache: %o', (variables) => {
