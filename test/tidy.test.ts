@@ -324,6 +324,7 @@ describe('tiers of tests', () => {
     const lists = [
       ...Object.values(features),
       longOnly,
+      releaseCheck.privileged,
       releaseCheck.slow,
       releaseCheck.alone,
       releaseCheck.campaigns,

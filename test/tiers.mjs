@@ -160,8 +160,12 @@ export const longParts = {
 
 /** `npm run test:long -- --release` runs every test that CI leaves out, at its short size. These lists complete its plan. */
 export const releaseCheck = {
+  /** CI may skip these files, because they need mounts, strace or namespaces. So the check runs them whole. */
+  privileged: `system/cluster/disk-full system/cluster/partition system/cluster/power-cut system/deploy/volume
+    system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
+    system/library/power-cut system/library/refused-calls system/processes/accounts`,
   /** These files take minutes, so they start first. */
-  slow: 'system/operations/ system/project/benchmarks',
+  slow: 'system/operations/alerts system/operations/archive system/project/benchmarks',
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/stop system/cluster/languages
     system/server/console-browser`,
@@ -185,6 +189,7 @@ export const releaseCheck = {
   skips: {
     'released data': 'It is not part of this repository.',
     'released API': 'Its programs are not part of this repository.',
+    'raft conformance': 'Its files are not part of this repository.',
     powershell: 'Debian does not have it.',
     'redis-py': 'It comes from PyPI.',
     'go-redis': 'It needs a checkout of that client.',

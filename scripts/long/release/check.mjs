@@ -6,7 +6,7 @@ import { randomInt } from 'node:crypto'
 /** @typedef {import('./results.mjs').Results} Results */
 
 /**
- * Yields the steps that have not passed, then the seeds that have failed, and then new seeds until the time is over.
+ * Yields the steps that have not passed, then the seeds that have failed, and then new seeds.
  *
  * @type {(plan: Plan, results: Results) => Generator<Step>}
  */
@@ -15,7 +15,7 @@ export function* stepsLeft({ steps, campaigns, minutes }, results) {
   const seeded = results.latest.filter(({ seed }) => seed !== undefined)
   for (const { name, seed, faults } of seeded)
     if (faults.length > 0) yield { ...campaigns.find((step) => step.name === name), seed }
-  for (let turn = seeded.length; results.minutes < minutes; turn++)
+  for (let turn = seeded.length; turn < campaigns.length || results.minutes < minutes; turn++)
     yield { ...campaigns[turn % campaigns.length], seed: randomInt(2 ** 32) }
 }
 
@@ -45,12 +45,14 @@ export function verdictOf(plan, results) {
   const { commit, all, latest, minutes } = results
   const missing = plan.steps.filter((step) => results.latestOf(step) === undefined).map(({ name }) => name)
   const failed = latest.filter(({ faults }) => faults.length > 0)
+  const newSeeds = latest.filter(({ seed }) => seed !== undefined).length
+  const isComplete = missing.length === 0 && newSeeds >= plan.campaigns.length && minutes >= plan.minutes
   return {
     commit,
-    hasPassed: missing.length === 0 && failed.length === 0 && minutes >= plan.minutes,
+    hasPassed: isComplete && failed.length === 0,
     minutes,
     steps: plan.steps.length - missing.length,
-    newSeeds: latest.filter(({ seed }) => seed !== undefined).length,
+    newSeeds,
     passedTests: latest.reduce((sum, { counts }) => sum + (counts?.passed ?? 0), 0),
     skips: [...new Set(latest.flatMap(({ skips }) => skips))],
     missing,

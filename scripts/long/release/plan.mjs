@@ -23,10 +23,11 @@ import {
 /**
  * @typedef {object} Plan
  * @property {Step[]} steps Each of them has to pass.
- * @property {Step[]} campaigns They run in turn with new seeds, until the check has taken its `minutes`.
+ * @property {Step[]} campaigns They run in turn with new seeds: once, and then until the check has taken its `minutes`.
  * @property {number} minutes
  */
 
+const isPrivileged = isIn(releaseCheck.privileged)
 const isSlow = isIn(releaseCheck.slow)
 const isAlone = isIn(releaseCheck.alone)
 const hasMutants = isIn(longParts.mutants.tests)
@@ -49,11 +50,12 @@ const fileSteps = (paths) => paths.toSorted((a, b) => rankOf(a) - rankOf(b)).map
 
 /** @returns {Plan} */
 export function planOfRelease() {
-  const leftOutByCi = fileSteps(testFiles.filter((path) => isLongOnly(path) || hasTaggedTests(path)))
+  const runsWhole = (path) => isLongOnly(path) || isPrivileged(path)
+  const leftOutByCi = fileSteps(testFiles.filter((path) => runsWhole(path) || hasTaggedTests(path)))
   return {
     steps: [
       programStep('scripts/releases.mjs --all'),
-      ...leftOutByCi.map((step) => ({ ...step, tagged: isLongOnly(step.name) ? 'too' : 'only' })),
+      ...leftOutByCi.map((step) => ({ ...step, tagged: runsWhole(step.name) ? 'too' : 'only' })),
       ...releaseCheck.programs.map(programStep)
     ],
     campaigns: fileSteps(testFiles.filter(isIn(releaseCheck.campaigns))),

@@ -26,7 +26,16 @@ import { readSkips } from '../../support/skips.mjs'
 const hangMinutes = 30
 
 /** These variables of the caller would change what a step runs or may skip. */
-const overridden = ['CI', 'VARVE_LONG', 'VARVE_SEEDS', 'VARVE_SHAPES', 'VARVE_SOURCES', 'VARVE_INSTRUMENTED', 'REWRITE']
+const overridden = [
+  'CI',
+  'VARVE_BENCH_TRIAL',
+  'VARVE_LONG',
+  'VARVE_SEEDS',
+  'VARVE_SHAPES',
+  'VARVE_SOURCES',
+  'VARVE_INSTRUMENTED',
+  'REWRITE'
+]
 
 /**
  * The process groups of the steps that are running.

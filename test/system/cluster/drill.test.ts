@@ -5,7 +5,7 @@ import { campaign, isLong, report } from '../../support/campaign.ts'
 import { built } from '../released/support/builds.ts'
 import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters } from './support/counters.ts'
 import { Drill } from './support/drill.ts'
-import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
+import { ClusterProcesses, type Node } from './support/nodes.ts'
 
 const sizes = campaign('drill', { short: { transfers: 3, kills: 1 }, long: { transfers: 30, kills: 3 } })
 
@@ -17,19 +17,17 @@ function show(name: string, figures: Record<string, unknown>): void {
 }
 
 test('no call fails during planned events', async () => {
-  await using cluster = await ClusterProcesses.start(isLong ? {} : withoutElections)
+  await using cluster = await ClusterProcesses.start()
   const drill = new Drill(cluster, await startCounters(portsOf(cluster)))
   const follower = async () => (await drill.followers()).at(-1) as Node
-  if (isLong) await drill.event('a dead node replaced', async () => drill.replace(await follower()))
+  await drill.event('a dead node replaced', async () => drill.replace(await follower()))
   for (let i = 0; i < sizes.transfers; i++) await drill.event('transfer', () => drill.command('transfer'))
   // Clients have a second to leave a member that stops, so these events need a machine that is not overloaded.
-  if (isLong) {
-    await drill.event('the leader restarted', async () => drill.restart(await cluster.leader()))
-    for (const node of cluster.nodes) await drill.event('rolling restart', () => drill.restart(node))
-    for (const id of [4, 5]) await drill.event('a member added', () => drill.add(id))
-    await drill.event('a follower removed', async () => drill.remove(await follower()))
-    await drill.event('the leader removed', async () => drill.remove(await cluster.leader()))
-  }
+  await drill.event('the leader restarted', async () => drill.restart(await cluster.leader()))
+  for (const node of cluster.nodes) await drill.event('rolling restart', () => drill.restart(node))
+  for (const id of [4, 5]) await drill.event('a member added', () => drill.add(id))
+  await drill.event('a follower removed', async () => drill.remove(await follower()))
+  await drill.event('the leader removed', async () => drill.remove(await cluster.leader()))
   show('planned events', await drill.end())
   expect(drill.failures).toEqual({})
 })

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { run } from '../../server/cli/support/in-process.ts'
-import { isLong } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
 
@@ -58,9 +57,9 @@ test('a running cluster turns TLS on and replaces its CA', async () => {
   for (const name of ['old', 'new']) expect((await run(['certs', at(name), '127.0.0.1'])).code).toBe(0)
   for (const id of [1, 2, 3]) for (const name of ['ca.pem', 'cert.pem', 'key.pem']) install(id, name, `old/${name}`)
   await using cluster = await ClusterProcesses.start({
-    yaml: (id) => `cluster: { writes: forward }\n${isLong ? '' : sectionOf(id, 'require')}`
+    yaml: 'cluster: { writes: forward }\n'
   })
-  if (isLong) await turnTlsOn(cluster, sectionOf, at('old/ca.pem'))
+  await turnTlsOn(cluster, sectionOf, at('old/ca.pem'))
   const { code, stderr } = await varve(cluster.nodes[0] as Node, 'ping')
   expect([code, stderr]).toEqual([3, expect.stringContaining('give --tls')])
 
@@ -76,7 +75,7 @@ test('a running cluster turns TLS on and replaces its CA', async () => {
   }
   await Promise.all(cluster.nodes.map((node) => reloaded(node, () => install(node.id, 'ca.pem', 'new/ca.pem'))))
   for (const node of cluster.nodes) {
-    if (isLong) await restart(cluster, node)
+    await restart(cluster, node)
     await allServe(cluster, '--ca', at('new/ca.pem'))
     expect((await varve(node, 'ping', '--ca', at('old/ca.pem'))).stderr).toContain('not signed by a trusted CA')
   }

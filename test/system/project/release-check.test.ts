@@ -16,7 +16,7 @@ const stepOf = (name: string, isAlone = false): Step => ({ name, args: [], isAlo
 test('its plan has each file that CI leaves out, and the tagged tests of the others', () => {
   const { steps } = planOfRelease()
   const names = (tagged: string) => steps.filter((step) => step.tagged === tagged).map(({ name }) => name)
-  expect([...Object.values(tiers).flat(), ...names('too')].sort()).toEqual(testFiles)
+  expect(new Set([...Object.values(tiers).flat(), ...names('too')])).toEqual(new Set(testFiles))
   expect(names('only')).toContain('test/system/released/rolling-upgrade.test.ts')
 })
 
@@ -73,15 +73,15 @@ describe('a check', () => {
   const plan = { steps: [stepOf('a'), stepOf('b')], campaigns: [stepOf('x'), stepOf('y')], minutes: 60 }
   let days = 0
 
-  /** One call of the command. Each step takes ten minutes, and a day passes before it. */
-  function call(directory: string, { commit = 'c1', failing = '', stepsMax = 99 } = {}) {
+  /** One call of the command. A day passes before each step. */
+  function call(directory: string, { commit = 'c1', failing = '', stepsMax = 99, seconds = 600 } = {}) {
     const results = new Results(directory, commit)
     const ran: Step[] = []
     for (const step of stepsLeft(plan, results)) {
       if (ran.length === stepsMax) break
       ran.push(step)
       const faults = step.name === failing ? ['It failed.'] : []
-      results.add({ ...step, startedMs: ++days * 86_400_000, seconds: 600, skips: [], faults, log: '' })
+      results.add({ ...step, startedMs: ++days * 86_400_000, seconds, skips: [], faults, log: '' })
     }
     return { ran, names: ran.map(({ name }) => name).join(''), ...verdictOf(plan, results) }
   }
@@ -93,6 +93,12 @@ describe('a check', () => {
     expect(call(directory)).toMatchObject({ names: 'yxy', minutes: 60, newSeeds: 4, hasPassed: true })
     expect(call(directory)).toMatchObject({ names: '', hasPassed: true })
     expect(call(directory, { commit: 'c2', stepsMax: 0 })).toMatchObject({ missing: ['a', 'b'], hasPassed: false })
+  })
+
+  test('runs each campaign once, even if the other steps have taken the hour', () => {
+    const directory = scratch()
+    expect(call(directory, { seconds: 3600, stepsMax: 3 })).toMatchObject({ names: 'abx', hasPassed: false })
+    expect(call(directory)).toMatchObject({ names: 'y', hasPassed: true })
   })
 
   test.each(['b', 'y'])('repeats the failed step %s with the same seed, and names it afterwards', (failing) => {
