@@ -65,6 +65,7 @@ export async function listen(
         else log.info({ event: 'fresh' }, 'this member is up to date again')
       },
       onLimit: (client, setting) => log.warn({ client }, `a client is disconnected because of ${setting}`),
+      onClosedEvent: (fields) => log.warn(fields, closedTexts[fields.event]),
       onSlow: slowCommandLogger(log, () => performance.now()),
       onScriptLog: scriptLogger(log, () => performance.now())
     })
@@ -235,4 +236,10 @@ export function clusterPortsOf(
   if (cluster.writes === 'reject' || !isLoopback(server.host) || !isLoopback(host) || port !== server.port) return []
   const usual = port + clusterPortOffset < 2 ** 16 ? port + clusterPortOffset : port - clusterPortOffset
   return port === 0 || [...members, ...peers].some((other) => other.port === usual) ? [0] : [usual, 0]
+}
+
+const closedTexts = {
+  'writes-dropped': 'writes did not run because their connection was closed; let clients wait for their replies',
+  'closed-backlog':
+    'connections close faster than their writes can run in order, so these run in any order; let clients wait for their replies'
 }

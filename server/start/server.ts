@@ -36,6 +36,7 @@ import { Memory } from '../core/connection/memory.ts'
 import { exec } from '../core/execute/transaction.ts'
 import { type ScriptMessage, Scripts } from '../core/lua/scripts.ts'
 import { Activity } from '../core/services/activity.ts'
+import type { ClosedEvent } from '../core/services/closed-connections.ts'
 import { CursorTable } from '../core/services/cursors.ts'
 import { type Observer, Observers } from '../core/services/observers.ts'
 import { Broker } from '../core/services/pubsub/broker.ts'
@@ -106,6 +107,8 @@ export interface ServerOptions extends Listening {
   readonly onScriptLog?: (message: ScriptMessage) => void
   /** A command took longer than the threshold of the slow log. */
   readonly onSlow?: ((entry: SlowEntry) => void) | undefined
+  /** Writes of closed connections were dropped, or lose their order. */
+  readonly onClosedEvent?: ((event: ClosedEvent) => void) | undefined
   /** A client is disconnected because of the limit with this name. */
   readonly onLimit?: ((client: string, setting: string) => void) | undefined
 }
@@ -168,6 +171,7 @@ export class Server {
       this.#clusterClients?.deliveries
     )
     this.#activity.notifications.setting = options.keyspaceEvents ?? ''
+    this.#activity.closedConnections.onEvent = options.onClosedEvent
     this.#activity.quota.bytesMax = options.dataBytesMax ?? 0
     this.#activity.quota.policy = options.evictionPolicy ?? 'noeviction'
     this.#view = this.#makeView(options)

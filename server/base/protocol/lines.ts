@@ -54,6 +54,14 @@ export class LineSplitter {
     return this.isUnfinished ? this.#finish(Buffer.alloc(0)) : undefined
   }
 
+  /** A splitter in the same state, which goes on independently. */
+  copy(): LineSplitter {
+    const copy = new LineSplitter(this.lineBytesMax)
+    if (this.#held !== undefined) copy.#append(this.#held.subarray(0, this.#heldBytes))
+    copy.#isDiscarding = this.#isDiscarding
+    return copy
+  }
+
   #finish(tail: Buffer): Buffer | undefined {
     let line = tail
     if (this.#heldBytes > 0) {

@@ -60,7 +60,7 @@ export class RespCodec implements Codec {
   /** The length of the unfinished argument, or -1 if its header has not arrived. */
   #bulk = -1
   #isBroken = false
-  readonly #inline = new LineSplitter(0)
+  #inline = new LineSplitter(0)
   #decoded: Decoded[] = []
 
   readonly #findsBursts: boolean
@@ -86,6 +86,21 @@ export class RespCodec implements Codec {
     const decoded = this.#decoded
     this.#decoded = []
     return decoded
+  }
+
+  /** A decoder in the same state, which goes on independently. */
+  copy(): RespCodec {
+    const copy = new RespCodec(this.limits, { findsBursts: this.#findsBursts })
+    copy.#held = Buffer.allocUnsafeSlow(this.#heldBytes)
+    copy.#heldBytes = this.#held.copy(copy.#held, 0, 0, this.#heldBytes)
+    copy.#missing = this.#missing
+    copy.#args = [...this.#args]
+    copy.#argsBytes = this.#argsBytes
+    copy.#firstInChunk = this.#firstInChunk
+    copy.#bulk = this.#bulk
+    copy.#isBroken = this.#isBroken
+    copy.#inline = this.#inline.copy()
+    return copy
   }
 
   #read(chunk: Buffer): void {

@@ -35,7 +35,7 @@ const foreignEnd = / HTTP\/1\.\d$/
 
 export class LineCodec implements Codec {
   readonly name = 'line'
-  readonly #lines: LineSplitter
+  #lines: LineSplitter
   readonly #shapeOf: (name: string) => ArgumentShape | undefined
   #limits: RequestLimits
   #isFirst = true
@@ -82,6 +82,14 @@ export class LineCodec implements Codec {
 
   get heldBytes(): number {
     return this.#lines.heldBytes
+  }
+
+  /** A decoder in the same state, which goes on independently. */
+  copy(): LineCodec {
+    const copy = new LineCodec(this.#limits, this.#shapeOf)
+    copy.#lines = this.#lines.copy()
+    copy.#isFirst = this.#isFirst
+    return copy
   }
 
   #tooLong(): Decoded {

@@ -364,6 +364,10 @@ export class ClusterMember implements Store {
     return this.#writes.isLocked
   }
 
+  hurry(): () => void {
+    return this.#writes.hurry()
+  }
+
   putZeroCopy(puts: Spans): Promise<void> {
     return this.#writes.putZeroCopy(puts).catch(this.#disks.refer)
   }

@@ -20,11 +20,14 @@ import {
   storeSets
 } from '../execute/fast-path.ts'
 import type { Output } from '../execute/sliced-execution.ts'
+import { mayWait } from '../execute/waiting.ts'
+import { phases } from '../services/key-claims.ts'
 import type { Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Requests } from './requests.ts'
-import type { Unanswered } from './write-order.ts'
+import type { Unanswered } from './used-keys.ts'
+import type { WriteOrder } from './write-order.ts'
 
 /** Values count as long when fewer than this many of them fill a slice of replies. */
 const longReadsMax = 4
@@ -33,10 +36,13 @@ const growthMax = 8
 /** So many GETs leave a burst together. */
 const singlesMax = 32
 
+const writesAfterCommit = ({ kind, command }: AdmittedRequest): boolean => kind === 'serve' && command.isWrite
+
 /** The part of a connection that takes the replies. */
 export interface Asking extends Holder {
   readonly caller: Caller
   readonly hasInput: boolean
+  readonly isGone: boolean
   setWaiting(isWaiting: boolean): void
   /** Continues after replies that were not ready at once. It takes them from `finish`, which may throw. */
   readonly resume: (finish: () => Reply[]) => void
@@ -63,6 +69,7 @@ export class Answering implements Output, Asker {
   readonly #caller: Caller
   readonly #connection: Asking
   readonly #writer: ReplyWriter
+  readonly #order: WriteOrder
   readonly #limits: Limits
   readonly #memory: Memory
   /** The maximum number of reads in the next group. */
@@ -79,10 +86,11 @@ export class Answering implements Output, Asker {
   #group: readonly AdmittedRequest[] | undefined
   #transaction: Transaction | undefined
 
-  constructor(connection: Asking, writer: ReplyWriter, limits: Limits, memory: Memory) {
+  constructor(connection: Asking, writer: ReplyWriter, order: WriteOrder, limits: Limits, memory: Memory) {
     this.#caller = connection.caller
     this.#connection = connection
     this.#writer = writer
+    this.#order = order
     this.#limits = limits
     this.#memory = memory
     this.#readsMax = limits.firstLookupMax
@@ -108,7 +116,18 @@ export class Answering implements Output, Asker {
 
   get running(): readonly Unanswered[] {
     if (this.#pending !== undefined) return [this.#pending.whole]
-    return [...(this.#group ?? []), ...(this.#transaction?.requests ?? [])]
+    return this.#group ?? []
+  }
+
+  get queued(): readonly AdmittedRequest[] | undefined {
+    return (this.#transaction ?? this.#caller.transaction)?.requests as AdmittedRequest[] | undefined
+  }
+
+  /** @see Link.decided. A job that is only a part of a command, as of MIGRATE, does not count. */
+  decided(requests: readonly AdmittedRequest[], count: number): void {
+    if (requests !== this.#group && requests[0]?.transaction?.requests.some(writesAfterCommit) !== false) return
+    // A member's reads see a write only after its commit.
+    this.#order.placed(count, this.#caller.server.store.cluster === undefined ? phases.visible : phases.placed)
   }
 
   /** The time of the next requests counts from this call. */
@@ -123,24 +142,37 @@ export class Answering implements Output, Asker {
   /**
    * Answers the next group of requests, or its beginning; the unanswered rest comes first in the next call. There may
    * be no replies at all. Returns undefined if it will call `resume` with them. With `isSingly` a group has one request,
-   * so that the connection can check each before it runs.
+   * so that the connection can check each before it runs. After a promise, which waits for closed connections, the call
+   * has to be repeated.
    */
-  next(requests: Requests, isSingly: boolean): Reply[] | undefined {
+  next(requests: Requests, isSingly: boolean): Reply[] | Promise<undefined> | undefined {
     const { next } = requests
     const command = requests.takeBurst()
     this.isRead = false
     if (command !== undefined) {
+      const burst = next as Burst
+      if (burst.name === 'GET' && this.#connection.isGone) return this.#skip(burst.count - burst.from)
+      const earlier = this.#order.waitFor(burst)
+      if (earlier !== undefined) {
+        requests.putBackBurst(burst)
+        return earlier
+      }
       this.#isLast = requests.isAtEnd && !this.#connection.hasInput
-      return this.#startBurst(next as Burst, command, requests)
+      return this.#startBurst(burst, command, requests)
     }
     const group = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, this.#limits.batchMax)
+    if (group[0]?.kind === 'read' && this.#connection.isGone && !mayWait(group[0])) return this.#skip(group.length)
+    const earlier = this.#order.waitFor(group)
+    if (earlier !== undefined) {
+      requests.putBack(group)
+      return earlier
+    }
     this.#isLast = requests.isAtEnd && !this.#connection.hasInput
     if (group[0]?.kind !== 'read') storeGatheredSets()
-    const { transaction } = this.#caller
+    this.#group = group
+    this.#transaction = this.#caller.transaction
     const replies = dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
-    this.#group = group
-    this.#transaction = transaction
     replies.then((late) => this.#connection.resume(() => this.#finish(group, late, requests)), this.#connection.abandon)
     return undefined
   }
@@ -202,6 +234,13 @@ export class Answering implements Output, Asker {
     }
   }
 
+  /** Leaves out reads whose replies could not be sent. */
+  #skip(count: number): Reply[] {
+    this.#order.answered(count)
+    this.bytes = 0
+    return []
+  }
+
   #endLookup(): void {
     if (this.#isLookingUp) this.#memory.endLookup()
     this.#isLookingUp = this.#isLongNext = false
@@ -209,6 +248,7 @@ export class Answering implements Output, Asker {
 
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
     this.#group = this.#transaction = undefined
+    this.#order.answered(replies.length)
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)
@@ -235,7 +275,11 @@ export class Answering implements Output, Asker {
     const asked = isWhole ? whole : { ...whole, count: whole.from + this.#readsMax }
     const pending = { requests, command, whole, asked, hasWaited: false }
     this.#pending = pending
-    if (whole.name === 'SET') return void storeSets(this, caller.server.store, turn.isServing)
+    if (whole.name === 'SET') {
+      storeSets(this, caller.server.store, turn.isServing)
+      // A burst reads nothing, so it does not leave the queue for the disk.
+      return void this.#order.placed(whole.count - whole.from, phases.placed)
+    }
     if (this.expectsLong) return this.#finishGets(pending, undefined)
     const barrier = caller.reads.barrier()
     pending.hasWaited = barrier !== undefined
@@ -264,6 +308,7 @@ export class Answering implements Output, Asker {
     const caller = this.#caller
     const answered = { command, burst: whole, count, replies }
     this.#pending = undefined
+    this.#order.answered(count)
     caller.lastCommand = command
     for (const observer of caller.server.observers.always.answeredBurst)
       observer.answeredBurst(answered, caller, micros)

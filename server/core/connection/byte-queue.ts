@@ -33,6 +33,13 @@ export class ByteQueue {
     this.#room = block.subarray(length)
   }
 
+  /** A queue with the first chunks, up to the one that reaches `bytesMax`. It shares their memory. */
+  copy(bytesMax: number): ByteQueue {
+    const copy = new ByteQueue()
+    for (const chunk of this.#chunks) if (copy.bytes < bytesMax) copy.push(chunk)
+    return copy
+  }
+
   clear(): void {
     this.#chunks.length = 0
     this.bytes = 0

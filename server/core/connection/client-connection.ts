@@ -7,7 +7,7 @@
 // about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before they read, so a
 // connection whose replies are not taken goes on reading, as far as memory.ts allows.
 //
-// The input that was read is served even if the client closes the connection, before later writes to its keys (write-order.ts).
+// The writes that were read run even if the client closes the connection, before later requests for their keys (write-order.ts).
 
 import { assert } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'
@@ -19,6 +19,7 @@ import type { Codec } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
 import type { Identity } from '../auth/users.ts'
 import { Caller, type Link, type ServerView } from '../commands/base/caller.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { Answering, type Asking } from './answering.ts'
 import type { Limits } from './limits.ts'
@@ -30,7 +31,8 @@ import type { Requests } from './requests.ts'
 import { type Stage, stages } from './stages.ts'
 import { Timeouts } from './timeouts.ts'
 import { cutAtUnsent, dropUnwanted } from './unsent-replies.ts'
-import { type Ordered, type Unanswered, WriteOrder } from './write-order.ts'
+import type { Remaining, Unanswered } from './used-keys.ts'
+import { type Ordered, WriteOrder } from './write-order.ts'
 
 export interface ConnectionContext {
   readonly id: number
@@ -81,8 +83,6 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   #isServing = false
   /** The bytes sent and the requests decoded up to the last tick. */
   #progress = 0
-  /** The number of groups of requests that are answered. */
-  #groups = 0
   #stage: Stage = stages.open
   /** Input has arrived since the last tick. */
   #isActive = false
@@ -110,8 +110,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#reader = new RequestReader(this.caller, this, limits, memory)
     this.#writer = new ReplyWriter(socket, this, limits, memory)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
-    this.#answering = new Answering(this, this.#writer, limits, memory)
     this.#order = new WriteOrder(this)
+    this.#answering = new Answering(this, this.#writer, this.#order, limits, memory)
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
@@ -145,16 +145,28 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   get goesOn(): boolean {
     if (this.#stage >= stages.closing) return false
-    return !this.#socket.destroyed || (!this.#isDestroyed && this.caller.isAuthenticated && !this.#order.isOvertaken)
+    return !this.#socket.destroyed || (!this.isCutOff && this.caller.isAuthenticated)
   }
 
-  get hasUndecoded(): boolean {
-    return this.#reader.hasUndecoded
+  /** Unlike `goesOn`, it does not depend on a login, which may be running. */
+  get isCutOff(): boolean {
+    return this.#stage >= stages.closing || this.#isDestroyed || (this.isGone && this.#order.isOvertaken)
   }
 
-  unanswered(): Unanswered[] {
-    const following = this.goesOn ? [this.caller.transaction?.requests ?? [], this.#requests?.rest ?? []] : []
-    return [this.#answering.running, ...following].flat()
+  get running(): readonly Unanswered[] {
+    return this.#answering.running
+  }
+
+  get queued(): readonly AdmittedRequest[] | undefined {
+    return this.#answering.queued
+  }
+
+  following(bytesMax: number): Remaining['chunks'][] {
+    return [[this.#requests?.rest ?? []], this.#reader.peek(bytesMax)]
+  }
+
+  decided(requests: readonly CommandRequest[], count: number): void {
+    this.#answering.decided(requests as readonly AdmittedRequest[], count)
   }
 
   get isDraining(): boolean {
@@ -234,7 +246,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
-    this.#order.tick(this.#groups)
+    this.#order.tick()
     const exceeded = this.#timeouts.exceeded(
       {
         isAuthenticated: this.caller.isAuthenticated,
@@ -327,6 +339,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   #receive(chunk: Buffer): void {
     if (this.#stage === stages.ended) return
     this.#isActive = true
+    this.#order.received()
     const { counts } = this.#context.server.statistics
     counts.bytesReceived += chunk.length
     counts.socketReads++
@@ -367,6 +380,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
       this.onAnswered?.()
+      if (this.#reader.hasUndecoded && !this.goesOn) this.#order.drop()
       if (this.#stage === stages.closing) this.#end()
       if (!this.goesOn) return undefined
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
@@ -404,13 +418,12 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       const isHeld = hold?.holds(this.caller) === true
       if (isHeld && isPaused(requests.next, 'WRITE', this.caller))
         return writer.write() ?? this.#waitReading(hold.wait(this.caller))
-      const { mayWait } = this.#order
-      const earlier = mayWait ? this.#order.waitFor(requests.next) : undefined
-      if (earlier !== undefined) return writer.write() ?? earlier
-      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined || mayWait)
+      const next = this.#answering.next(requests, isHeld || pause.mode !== undefined)
       if (next === undefined) return 'replies'
+      if (!Array.isArray(next)) return writer.write()?.then(() => next) ?? next
       this.#take(next)
     }
+    if (!requests.isAtEnd) this.#order.drop()
     this.#requests = undefined
     this.caller.tracking?.answered()
     return writer.write()
@@ -424,7 +437,6 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   #take(replies: Reply[]): void {
     if (this.#stage === stages.ended) return
-    this.#groups++
     if (this.language === 'resp' && cutAtUnsent(replies, this.#stage)) this.close()
     if (this.caller.repliesToDrop === 0) this.#writer.add(replies, this.#answering.bytes, this.#answering.isRead)
     else {

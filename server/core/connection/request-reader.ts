@@ -2,6 +2,7 @@
 // plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
 // memory of their bytes. It reports the memory of undecoded input and unfinished requests to `Memory`.
 
+import { noop } from '../../../lib/internal/base.ts'
 import type { Codec, Decoded } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
 import type { Caller } from '../commands/base/caller.ts'
@@ -12,6 +13,10 @@ import { Requests } from './requests.ts'
 import { TextInput } from './text-input.ts'
 
 const star = 0x2a
+/** `peek` ends at a longer request, because it would need its memory a second time. */
+const peekedRequestBytesMax = 4 * 2 ** 20
+
+type InputMemory = Pick<Memory, 'input' | 'requestArrived'>
 
 export class RequestReader {
   /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
@@ -21,15 +26,16 @@ export class RequestReader {
   readonly #caller: Caller
   readonly #holder: Holder
   readonly #limits: Limits
-  readonly #memory: Memory
-  readonly #inbox = new ByteQueue()
-  readonly #resp: RespCodec
+  readonly #memory: InputMemory
+  #inbox = new ByteQueue()
+  #resp: RespCodec
   #text: TextInput | undefined
   /** The input with which a connection changes from plain text to RESP. */
   #afterText: Buffer | undefined
   #chunkBytes = 0
+  #isCopy = false
 
-  constructor(caller: Caller, holder: Holder, limits: Limits, memory: Memory) {
+  constructor(caller: Caller, holder: Holder, limits: Limits, memory: InputMemory) {
     this.#caller = caller
     this.#holder = holder
     this.#limits = limits
@@ -78,8 +84,35 @@ export class RequestReader {
     if (segment !== undefined) return segment
     this.#chunkBytes = 0
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
-    const chunk = this.#inbox.next(this.#limits.chunkBytesMax, !this.#caller.isAuthenticated)
+    const chunk = this.#inbox.next(this.#limits.chunkBytesMax, this.#isEarly)
     return chunk && this.#decode(chunk)
+  }
+
+  /**
+   * The requests that `next` will return, chunk by chunk and as of this call. It takes none. If it ends early, as after
+   * about `bytesMax`, its last item is undefined.
+   */
+  peek(bytesMax: number): Iterable<readonly Decoded[] | undefined> {
+    if (!this.hasUndecoded) return []
+    if (this.decoder.heldBytes > peekedRequestBytesMax) return [undefined]
+    const copy = new RequestReader(this.#caller, this.#holder, this.#limits, { input: noop, requestArrived: noop })
+    copy.codec = this.codec
+    copy.#inbox = this.#inbox.copy(bytesMax)
+    copy.#resp = this.#resp.copy()
+    copy.#text = this.#text?.copy()
+    copy.#afterText = this.#afterText
+    copy.#isCopy = true
+    return copy.#all(copy.#inbox.bytes === this.#inbox.bytes)
+  }
+
+  *#all(isWhole: boolean): Generator<readonly Decoded[] | undefined> {
+    while (this.hasUndecoded && this.decoder.heldBytes <= peekedRequestBytesMax) yield this.next()?.rest as Decoded[]
+    if (this.hasUndecoded || !isWhole) yield undefined
+  }
+
+  /** A copy reads ahead, so it assumes that a login succeeds. */
+  get #isEarly(): boolean {
+    return !this.#caller.isAuthenticated && !this.#isCopy
   }
 
   #decode(chunk: Buffer): Requests {
@@ -88,7 +121,7 @@ export class RequestReader {
       this.codec = this.#text.codec
     }
     const { decoder } = this
-    decoder.limits = this.#caller.isAuthenticated ? this.#limits : earlyLimits
+    decoder.limits = this.#isEarly ? earlyLimits : this.#limits
     this.#chunkBytes = chunk.length
     const requests =
       this.#text === undefined

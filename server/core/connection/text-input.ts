@@ -25,7 +25,7 @@ const headBytes = 1_024
 const lineBreak = Buffer.from('\r\n')
 
 export class TextInput {
-  readonly codec: LineCodec
+  codec: LineCodec
   /** The decoded requests, which the reader takes. */
   readonly segments: Segment[] = []
   /** The client has sent an inline command, so empty lines and unknown words are treated as in Redis. */
@@ -53,6 +53,16 @@ export class TextInput {
       return first === undefined
     })
     return first && Buffer.concat([first, lineBreak, chunk.subarray(end)])
+  }
+
+  /** A decoder in the same state, which goes on independently. */
+  copy(): TextInput {
+    const copy = new TextInput(this.codec.limits, lineBreak)
+    copy.codec = this.codec.copy()
+    for (const { language, requests } of this.segments) copy.segments.push({ language, requests: [...requests] })
+    copy.#hasInline = this.#hasInline
+    copy.#isOutOfStep = this.#isOutOfStep
+    return copy
   }
 
   #add(language: Segment['language'], request: Decoded | undefined): void {

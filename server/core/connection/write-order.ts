@@ -1,141 +1,177 @@
-// WriteOrder: one connection's part in the order of writes around a close (services/closed-connections.ts). Its writes wait
-// for connections that have closed, and after its own close it tells the others what it may still write.
+// WriteOrder: one connection's part in the order around a close (services/closed-connections.ts). Its requests wait for the
+// writes of connections that have closed, and after its own close it tells the others how far its writes have come.
 
-import { acceptsCount, keysOf, mayWrite } from '../../base/protocol/description.ts'
-import type { Decoded } from '../../base/protocol/request.ts'
-import { requestsOf } from '../../base/protocol/resp-bursts.ts'
+import type { Burst } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { type AdmittedRequest, isPublication } from '../commands/base/command.ts'
-import { lineCommands } from '../commands/line.ts'
-import { commandOf } from '../execute/admit.ts'
-import type { ClosedConnection, ClosedConnections, Writes } from '../services/closed-connections.ts'
-import type { ObservedRequest } from '../services/observers.ts'
-import { isPaused } from './pausing.ts'
-
-export type Unanswered = Decoded | AdmittedRequest | ObservedRequest
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { type ClosedConnection, type ClosedConnections, claimsMax, type Scan } from '../services/closed-connections.ts'
+import { type Phase, phases } from '../services/key-claims.ts'
+import { claimedBy, needsOf, type Remaining, type Unanswered, WriteScanner, writeCountsOf } from './used-keys.ts'
 
 /** The part of a connection that the order needs. */
 export interface Ordered {
   readonly caller: Caller
-  /** Whether requests behind the running ones will run. */
-  readonly goesOn: boolean
-  readonly hasUndecoded: boolean
-  /** The running requests, and the decoded ones that will follow them. */
-  unanswered(): readonly Unanswered[]
+  /** The server has given it up, so no request will follow the running ones. */
+  readonly isCutOff: boolean
+  readonly running: readonly Unanswered[]
+  /** The requests of the running or open transaction. */
+  readonly queued: readonly AdmittedRequest[] | undefined
+  /** The requests behind the running ones, with those in about so many bytes of undecoded input. */
+  following(bytesMax: number): Remaining['chunks'][]
   close(): void
 }
 
 /** A request of a closed connection may keep others waiting for so many ticks. It then runs only if it has begun to write. */
 const delayTicksMax = 5
-/** The same for all its requests together. */
+/** The same for all its requests together, and with their syncs. */
 const totalTicksMax = 30
+/** So much input is examined if no request depends on the result. */
+const examinedBytesMax = 2 ** 20
 
 export class WriteOrder {
   readonly #connection: Ordered
   readonly #all: ClosedConnections
+  /** The entry that others wait for, and the one that they overtake. A reset after a stall leaves both. */
   #closed: ClosedConnection | undefined
-  /** The decoded requests need not wait for the closed connections up to this number. */
-  #passed = 0
-  /** The last closed connection at the time when a wait began. Later ones do not prolong it. */
-  #awaited: number | undefined
-  #writes: Writes | undefined
+  #stalled: ClosedConnection | undefined
+  /** The closes before the last input, and before the decoded requests. */
+  #received: ClosedConnections['arrival']
+  #decoded: ClosedConnections['arrival']
+  /** The number of requests that are answered, and of those that have reached `#phase`. */
+  #answered = 0
+  #placed = 0
+  #phase: Phase = phases.placed
+  /** Set while the connection waits. */
+  #wake: (() => void) | undefined
   #delayTicks = 0
   #totalTicks = 0
   #isOverdue = false
-  #groups = 0
+  #hasDropped = false
 
   constructor(connection: Ordered) {
     this.#connection = connection
     this.#all = connection.caller.server.activity.closedConnections
-  }
-
-  /** Whether the next requests have to be taken one by one, and passed to `waitFor`. */
-  get mayWait(): boolean {
-    return this.#all.last > this.#passed
+    this.#received = this.#decoded = this.#all.arrival
   }
 
   get isOvertaken(): boolean {
-    return this.#closed?.isOvertaken === true
+    return this.#stalled?.isOvertaken === true
   }
 
-  /** Undefined if the request may run. Otherwise the connection has to ask again after the promise. */
-  waitFor(next: Decoded | AdmittedRequest | undefined): Promise<undefined> | undefined {
-    const { caller } = this.#connection
-    const last = this.#awaited ?? this.#all.last
-    this.#writes ??= writesOf(this.#connection.unanswered(), caller)
-    const earlier = this.#all.delaying(this.#writes, Math.min(last, (this.#closed?.number ?? Infinity) - 1))
-    this.#awaited = earlier && last
-    if (earlier === undefined) this.#passed = last
-    return earlier !== undefined && isPaused(next, 'WRITE', caller) && !isKill(next, caller)
-      ? earlier.whenChanged()
-      : undefined
+  received(): void {
+    this.#received = this.#all.arrival
   }
 
-  /** The connection has decoded further requests. */
   decoded(): void {
-    this.#passed = 0
-    this.#writes = this.#awaited = undefined
-    this.#closed?.changed()
+    this.#decoded = this.#received
+  }
+
+  /** Undefined if the requests may run. Otherwise the connection has to ask again after the promise. */
+  waitFor(group: readonly AdmittedRequest[] | Burst): Promise<undefined> | undefined {
+    return this.#all.isEmpty ? undefined : this.#waitFor(group)
+  }
+
+  /** So many of the running requests have reached the phase. */
+  placed(count: number, phase: Phase): void {
+    this.#placed = this.#answered + count
+    this.#phase = phase
+    this.#report(phase, this.#placed)
+  }
+
+  answered(count: number): void {
+    this.#answered += count
+    this.#delayTicks = 0
+    this.#report(phases.answered, this.#answered)
   }
 
   /** The connection has closed while it is served. `isStalled`: it waits for its client to take replies. */
   close(isStalled: boolean): void {
-    this.#closed ??= this.#all.add(() => this.#writesLeft())
-    this.#closed.isStalled = isStalled
-    this.#closed.changed()
+    this.#closed ??= this.#all.add(this.#scan())
+    this.#report(this.#phase, this.#placed)
+    this.#report(phases.answered, this.#answered)
+    this.#wake?.()
+    if (isStalled) this.stalled()
+    this.#releaseIfCutOff()
   }
 
   stalled(): void {
-    if (this.#closed?.isStalled === false) this.close(true)
+    if (this.#closed === undefined || this.#stalled !== undefined) return
+    this.#stalled = this.#closed
+    this.#closed = undefined
+    this.#all.stall(this.#stalled)
   }
 
-  /** `groups` counts the groups of requests that are answered. */
-  tick(groups: number): void {
-    if (groups !== this.#groups) this.#delayTicks = 0
-    this.#groups = groups
-    if (this.#closed?.isAwaited !== true) return
-    if (this.#awaited === undefined)
-      this.#isOverdue ||= ++this.#delayTicks === delayTicksMax || ++this.#totalTicks === totalTicksMax
+  tick(): void {
+    if (this.#closed === undefined) return
+    if (this.#all.isOverloaded) this.#wake?.()
+    if (this.#wake !== undefined || !this.#closed.isAwaited) return
+    // Other writes need the same sync or the same leader, so to drop the next requests would not help them.
+    const waitsForStore = this.#placed > this.#answered || this.#connection.caller.forwardsWrites
+    if (!waitsForStore) this.#delayTicks++
+    this.#isOverdue ||= this.#delayTicks === delayTicksMax || ++this.#totalTicks === totalTicksMax
     if (this.#isOverdue) this.#connection.close()
-    this.#closed.changed()
+    this.#releaseIfCutOff()
+  }
+
+  /** The requests that have not begun will not run. */
+  drop(): void {
+    const { caller, queued } = this.#connection
+    if (this.#hasDropped || !caller.isAuthenticated) return
+    this.#hasDropped = true
+    const chunks = joined(this.#connection.following(examinedBytesMax))
+    const counts = writeCountsOf({ answered: this.#answered, queued, chunks }, caller)
+    this.#all.droppedInSlices(counts, caller.link.address, (error) => caller.server.onFault(error))
   }
 
   /** The connection has no request left. */
   served(): void {
     if (this.#closed !== undefined) this.#all.remove(this.#closed)
+    if (this.#stalled !== undefined) this.#all.remove(this.#stalled)
   }
 
-  #writesLeft(): Writes {
-    const connection = this.#connection
-    const { keys, hasOthers } = writesOf(connection.unanswered(), connection.caller)
+  #waitFor(group: readonly AdmittedRequest[] | Burst): Promise<undefined> | undefined {
+    const { caller } = this.#connection
+    const own = this.#stalled ?? this.#closed
+    const needs = own !== undefined && this.#all.isOverloaded ? undefined : needsOf(group, caller)
+    // READONLY accepts stale data, and has to work without a leader.
+    if (needs === undefined || (!needs.writes && caller.readsLocally && caller.server.cluster !== undefined))
+      return undefined
+    const delay = this.#all.delay(needs, Math.min(this.#decoded.last, (own?.number ?? Infinity) - 1))
+    if (delay === undefined) return undefined
+    if (own !== undefined) own.isWaiting = own.hasWaited = true
+    return new Promise<void>((resolve, reject) => {
+      this.#wake = resolve
+      delay.then(resolve, reject)
+    }).then(() => {
+      this.#wake = undefined
+      if (own !== undefined) own.isWaiting = false
+      return undefined
+    })
+  }
+
+  #report(phase: Phase, position: number): void {
+    this.#closed?.reach(phase, position)
+    this.#stalled?.reach(phase, position)
+  }
+
+  *#scan(): Scan {
+    const { caller, running, queued, isCutOff } = this.#connection
+    const bytesMax = this.#closed === undefined ? examinedBytesMax : Infinity
+    const chunks = joined([[running], ...(isCutOff ? [] : this.#connection.following(bytesMax))])
+    return yield* new WriteScanner(caller, this.#all.room).scan({ answered: this.#answered, queued, chunks })
+  }
+
+  #releaseIfCutOff(): void {
+    if (!this.#connection.isCutOff) return
+    const { caller, running, queued = [] } = this.#connection
     // A script may run for any time. `checkConnected` keeps it from writing later, but not on another member.
-    if (this.#isOverdue && !connection.caller.forwardsWrites) return { keys, hasOthers: false }
-    return { keys, hasOthers: hasOthers || (connection.goesOn && connection.hasUndecoded) }
+    const isNamedOnly = this.#isOverdue && !caller.forwardsWrites
+    const isBusy = isNamedOnly && caller.server.scripts.isBusy
+    const kept = isBusy ? [] : [...running, ...queued.slice(0, claimsMax.each)]
+    this.#closed?.releaseAll(claimedBy(kept, caller, isNamedOnly))
   }
 }
 
-/** The script of a closed connection has to be stoppable. */
-const isKill = (next: Unanswered | undefined, caller: Caller): boolean =>
-  next !== undefined &&
-  'args' in next &&
-  /^(SCRIPT|FUNCTION) KILL$/.test(commandOf(next.name, next.args, caller)?.name ?? '')
-
-/** A channel counts as a key, so that messages keep their order too. */
-function writesOf(requests: readonly Unanswered[], caller: Caller): Writes {
-  const keys = new Set<string>()
-  let hasOthers = false
-  for (const request of requests.flatMap((one) =>
-    'spans' in one ? (one.name === 'SET' ? requestsOf(one) : []) : one
-  )) {
-    if (!('args' in request)) continue
-    const { name, args } = request
-    const known = 'command' in request ? [request.command] : [commandOf(name, args, caller), lineCommands.get(name)]
-    for (const command of known) {
-      if (command === undefined || !mayWrite(command) || !acceptsCount(command, args)) continue
-      const named = isPublication(command) ? args.slice(0, 1) : keysOf(command, args)
-      for (const key of named) keys.add(key.toString('latin1'))
-      hasOthers ||= named.length === 0 || command.rangesIn !== undefined || command.flags.includes('script')
-    }
-  }
-  return { keys, hasOthers }
+function* joined<Item>(parts: readonly Iterable<Item>[]): Generator<Item> {
+  for (const part of parts) yield* part
 }

@@ -41,7 +41,14 @@ import { runImported } from './imported.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
 import { loadAhead, loadDeclared } from './rehearsal.ts'
 import { runScript } from './scripts.ts'
-import { checkConnected, inSlices, type Output, type SlicedExecution, type SlicedJob } from './sliced-execution.ts'
+import {
+  checkConnected,
+  Disconnected,
+  inSlices,
+  type Output,
+  type SlicedExecution,
+  type SlicedJob
+} from './sliced-execution.ts'
 
 type State =
   | 'preparing'
@@ -201,7 +208,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     const outcomes = attempted.outcomes.map((run, i) => {
       const job = jobs[i] as Job
       job.#note(run)
-      if (run.failure === undefined) return { result: run.replies }
+      if (run.failure === undefined) {
+        // A blocking command may run again.
+        if (job.waiting === undefined) job.caller.link.decided?.(job.requests, run.replies.length)
+        return { result: run.replies }
+      }
       // The disk is read while the batch is being stored.
       job.#load(run.failure.obstacle)
       return { error: run.failure.obstacle }
@@ -286,7 +297,12 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
         return new Job([{ ...first, reply: error.reply }], caller).run()
       // If no request has begun, the store has refused the whole job. All requests then fail together, because each
       // would otherwise wait for the same refusal in a job of its own.
-      return requests.slice(0, this.#begun || requests.length).map((request) => errorReplyTo(request, error, caller))
+      const failed = requests.slice(0, this.#begun || requests.length)
+      if (error instanceof Disconnected) {
+        const writes = (first.transaction?.requests ?? failed).filter(({ kind }) => kind === 'write')
+        caller.server.activity.closedConnections.dropped(writes.length, caller.link.address)
+      }
+      return failed.map((request) => errorReplyTo(request, error, caller))
     }
   }
 

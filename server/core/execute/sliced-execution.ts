@@ -69,9 +69,12 @@ export const abandoned: Reply = errorReply(
   'The query was stopped, because its connection is closing. Keep it open until the reply.'
 )
 
+export class Disconnected extends Error {}
+
 /** Keeps a delayed request from running after the server has given up its connection, because newer writes may have passed it. */
 export function checkConnected({ link }: Runner['caller']): void {
-  if (!(link.goesOn ?? !link.isGone)) throw new Error('The request did not run, because its connection is closed.')
+  if (!(link.goesOn ?? !link.isGone))
+    throw new Disconnected('The request did not run, because its connection is closed.')
 }
 
 /** Calls `use` when the first request of the job may run. Scripts and heavy commands have to wait for others of their kind. */
@@ -92,6 +95,15 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
   })
   return before.then(() => run(undefined, leave)).finally(leave)
 }
+
+/**
+ * A write may follow one of a closed connection that is not committed yet, which a member's snapshot would not show. An empty
+ * decision waits for that commit.
+ */
+const barrierOfWrite = ({ server: { store, activity } }: Runner['caller']): Promise<unknown> | undefined =>
+  store.cluster === undefined || activity.closedConnections.isEmpty
+    ? store.reads.barrier()
+    : store.decide({ keys: [], decide: noop })
 
 /** A rehearsal cannot store a part of its writes, so it ends when they have this size. */
 const rehearsedBytesMax = 16 * 2 ** 20
@@ -127,7 +139,7 @@ export class SlicedExecution {
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
     const run = (source: Source): Promise<Reply[]> => this.#read(source, 'snapshot')
     // A job that reads has passed its barrier before its short attempt.
-    return onSnapshot(reads, run, first.kind === 'write' ? reads.barrier() : undefined)
+    return onSnapshot(reads, run, first.kind === 'write' ? barrierOfWrite(caller) : undefined)
   }
 
   /** The mode `streaming`. */

@@ -22,7 +22,7 @@ import type { Statistics } from './statistics/statistics.ts'
 export class Activity {
   readonly monitors: Monitors
   readonly pause: Pause
-  readonly closedConnections: ClosedConnections = new ClosedConnections()
+  readonly closedConnections: ClosedConnections
   readonly quota: Quota
   readonly importGuard: ImportGuard
   readonly usage: KeyUsage
@@ -48,6 +48,7 @@ export class Activity {
     this.#store = store
     this.monitors = new Monitors(clock.dateMs)
     this.pause = new Pause(clock)
+    this.closedConnections = new ClosedConnections(store, statistics)
     this.crossSlots = new CrossSlots(clock.monotonicMs)
     this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
@@ -77,6 +78,7 @@ export class Activity {
 
   /** Has to be called about once a second. */
   tick(): void {
+    this.closedConnections.tick()
     this.usage.tick()
     this.longStrings.tick()
     this.quota.tick()
@@ -86,6 +88,7 @@ export class Activity {
   }
 
   close(): void {
+    this.closedConnections.tick()
     this.pause.close()
     this.notifications.close()
     this.fieldExpiry.close()

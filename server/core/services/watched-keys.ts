@@ -52,6 +52,10 @@ export class WatchedKeys {
     return this.#keys.size
   }
 
+  get keys(): Key[] {
+    return Array.from(this.#keys.values(), ({ key }) => key)
+  }
+
   get memoryBytes(): number {
     return this.#bytes + objectBytes * this.size + this.#addedBytes
   }

@@ -10,7 +10,7 @@
 //
 // 1. Decisions take effect in the order of their calls, whether they are synced or not.
 // 2. While a synced batch is being written, further synced writes gather for the next one (group commit). They would
-//    have to wait for another sync anyway.
+//    have to wait for another sync anyway. `hurry` suspends this, and leaves the group commit to the log.
 // 3. A batch ends early when it is too large, after a swap of databases, and before a decision that needs the disk. The
 //    remaining decisions are *carried over* until it is written and the fetch has ended, and all later calls wait
 //    behind them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
@@ -136,6 +136,9 @@ export class DecisionQueue {
   #isScheduled = false
   /** The number of synced batches that are being written. */
   #syncing = 0
+  /** The calls of `hurry` that have not ended, and whether one has ended since the last batch. */
+  #hurries = 0
+  #wasHurried = false
   readonly #running = new Set<Promise<unknown>>()
 
   constructor(database: QueuedDatabase, options: QueueOptions = {}) {
@@ -192,6 +195,19 @@ export class DecisionQueue {
     })
   }
 
+  /**
+   * Lets batches begin during a sync, because a request waits for a decision to run. The result ends this after one more
+   * batch, which is that of the request.
+   */
+  hurry(): () => void {
+    this.#hurries++
+    if (this.#batchCount > 0) this.#schedule()
+    return () => {
+      this.#hurries--
+      this.#wasHurried = true
+    }
+  }
+
   /** Rejects the carried-over decisions. They have not run. */
   rejectCarriedOver(error: unknown, count = this.#carriedOver.length): void {
     const rejected = this.#carriedOver.splice(0, count)
@@ -239,13 +255,16 @@ export class DecisionQueue {
     // A very long value took several turns to arrive and takes time to write. Other clients are served in between.
     if (isFull && this.#batchBytes < veryLongBytes) this.#run(true)
     else if (isFull) setImmediate(() => this.#run(true))
-    else if (!this.#isScheduled) {
-      this.#isScheduled = true
-      this.#atEnd(() => {
-        this.#isScheduled = false
-        this.#run()
-      })
-    }
+    else this.#schedule()
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#atEnd(() => {
+      this.#isScheduled = false
+      this.#run(this.#hurries > 0 || this.#wasHurried)
+    })
   }
 
   /** Executes the batch. A synced batch waits, and grows, while another one is being written, unless `isForced`. */
@@ -255,6 +274,7 @@ export class DecisionQueue {
     const sync = this.#sync
     if (this.#isBlocked || zeroCopy.length + waiting.length === 0) return
     if ((sync || this.#isAlwaysSynced) && this.#syncing > 0 && !isForced) return
+    this.#wasHurried = false
     this.#zeroCopy = []
     this.#waiting = []
     this.#batchCount = this.#batchBytes = 0

@@ -145,6 +145,10 @@ export class DatabaseStore implements Store {
     return this.#queue.isLocked
   }
 
+  hurry(): () => void {
+    return this.#queue.hurry()
+  }
+
   putZeroCopy(puts: Spans): Promise<void> {
     return this.#queue.putZeroCopy(puts)
   }

@@ -332,6 +332,8 @@ export interface Store extends BasicStore {
   readonly isLocked?: boolean
   /** Has to follow writes. Returns what their replies have to wait for, if the removal of dead collections is behind. */
   keepUpWithOrphans?(): Promise<void> | undefined
+  /** @see DecisionQueue.hurry */
+  hurry?(): () => void
   /** Linearizable reads. */
   readonly reads: Reads
   readsAt(consistency: ReadConsistency): Reads

@@ -19,6 +19,7 @@ export interface StatisticsView {
   readonly counts: {
     readonly connectionsReceived: number
     readonly connectionsRejected: number
+    readonly writesDropped: number
     readonly bytesReceived: number
     readonly bytesSent: number
     readonly messagesPublished: number
@@ -59,6 +60,11 @@ export function exposeServer(
   const { counts, tallies, errors } = statistics
   to.counter('varve_connections_received_total', 'Connections that clients opened.', counts.connectionsReceived)
   to.counter('varve_connections_rejected_total', 'Connections over the limit.', counts.connectionsRejected)
+  to.counter(
+    'varve_dropped_writes_total',
+    'Writes that did not run because their connection was closed.',
+    counts.writesDropped
+  )
   to.counter('varve_received_bytes_total', 'Bytes that clients sent.', counts.bytesReceived)
   to.counter('varve_sent_bytes_total', 'Bytes that were sent to clients.', counts.bytesSent)
   to.counter('varve_published_messages_total', 'Messages that clients published.', counts.messagesPublished)

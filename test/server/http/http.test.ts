@@ -20,6 +20,7 @@ const statistics: StatisticsView = {
   counts: {
     connectionsReceived: 5,
     connectionsRejected: 1,
+    writesDropped: 3,
     bytesReceived: 10,
     bytesSent: 20,
     hits: 7,
@@ -129,6 +130,7 @@ describe('metrics', () => {
       'varve_level_tables{level="0"} 1',
       'varve_connections 2',
       'varve_connections_rejected_total 1',
+      'varve_dropped_writes_total 3',
       'varve_errors_total{code="ERR"} 4',
       'varve_commands_rejected_total{command="client id"} 1',
       'varve_command_duration_seconds_bucket{command="client id",le="0.000064"} 0',

@@ -104,6 +104,10 @@ export class LeaderWrites {
     return this.#queue.isLocked
   }
 
+  hurry(): () => void {
+    return this.#queue.hurry()
+  }
+
   putZeroCopy(puts: Spans): Promise<void> {
     return this.#whenReady(() => this.#queue.putZeroCopy(puts))
   }

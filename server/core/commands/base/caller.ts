@@ -56,6 +56,8 @@ export interface Link {
   readonly hasEnded: boolean
   /** The next requests that have arrived behind the running ones. They are not taken. */
   upcoming?(countMax: number): readonly CommandRequest[]
+  /** The first `count` requests of a job have run in the store's queue. Their batch is not durable yet. */
+  decided?(requests: readonly CommandRequest[], count: number): void
   /** Sends a message that is no reply to a request. */
   push(message: Reply): void
   /** Closes the connection after the reply is sent. */

@@ -33,6 +33,7 @@ function statistics({ statistics: { counts, samples, expiring }, broker, trackin
     ['instantaneous_output_kbps', (samples.perSecond('bytesSent') / 1_024).toFixed(2)],
     ['rejected_connections', counts.connectionsRejected],
     ['client_output_buffer_limit_disconnections', counts.subscribersCut],
+    ['dropped_writes', counts.writesDropped],
     ['expired_subkeys', counts.fieldsExpired],
     ['expired_subkeys_active', counts.fieldsExpiredInBackground],
     ['expired_keys', counts.keysExpired],

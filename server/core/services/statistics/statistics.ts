@@ -36,6 +36,8 @@ interface Counts {
   subscribersCut: number
   /** Connections closed because of the limits for the memory of all connections. */
   connectionsEvicted: number
+  /** Writes that were received and did not run, because their connection was closed. */
+  writesDropped: number
   bytesReceived: number
   bytesSent: number
   /** The chunks in which these bytes were read and written. */
@@ -63,6 +65,7 @@ const noCounts = (): Counts => ({
   connectionsRejected: 0,
   subscribersCut: 0,
   connectionsEvicted: 0,
+  writesDropped: 0,
   bytesReceived: 0,
   bytesSent: 0,
   socketReads: 0,

@@ -1,4 +1,4 @@
-// What becomes of the requests of a connection that closes, and of the writes that other connections send afterwards.
+// What becomes of the requests of a connection that closes, and of the requests that other connections send afterwards.
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import { turns } from '../../support/turns.ts'
 
 const encoded = (...lines: string[]): Buffer => Buffer.concat(lines.map((line) => respOf(...line.split(' '))))
 
-/** A server whose UNLINK waits for the disk until `read` is called, and an old connection to it. */
+/** A server whose UNLINK and TOUCH wait for the disk until `read` is called, and an old connection to it. */
 async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
   const del = commands.get('DEL') as Command
   const disk = { isAsked: false, isRead: false, read: () => {} }
@@ -55,7 +55,14 @@ async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
       return ok
     }
   }
+  const touch: Command['run'] = () => {
+    disk.isAsked = true
+    if (!disk.isRead) throw new CacheMiss(() => whenRead)
+    return ok
+  }
+  const events: unknown[] = []
   const all = new Map(commands)
+    .set('TOUCH', { ...(commands.get('EXISTS') as Command), name: 'TOUCH', run: touch })
     .set('UNLINK', { ...del, name: 'UNLINK', run })
     .set('SLOW', slow)
     .set('STEP', step)
@@ -65,6 +72,7 @@ async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
     store: await databaseStore(),
     commands: all,
     clock,
+    onClosedEvent: (event) => events.push(event),
     ...(socket && { socket }),
     ...(tls && { tls })
   })
@@ -85,11 +93,16 @@ async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
   }
   const whenClosed = () => expect.poll(() => caller?.link.isDraining).toBe(true)
   const whenServed = () => expect.poll(() => server.view.clients.has(caller?.id as number)).toBe(false)
-  return { server, clock, disk, old, id: String(caller?.id), ask, send, whenClosed, whenServed }
+  return { server, events, clock, disk, old, id: String(caller?.id), ask, send, whenClosed, whenServed }
 }
 
 const endings = ['end', 'destroy', 'resetAndDestroy'] as const satisfies (keyof Socket)[]
+const manyReads = Array.from({ length: 1_500 }, (_, i) => `${i % 100 === 0 ? 'EXISTS' : 'GET'} other:${i}`)
 const inputs = {
+  'a write behind many reads': [encoded('TOUCH a', ...manyReads, 'SET key old', 'INCR ran')],
+  'a divided request': [`${encoded('TOUCH a')}*3\r\n$3\r\nSET\r\n$3\r\nke`, `y\r\n$3\r\nold\r\n${encoded('INCR ran')}`],
+  'a divided line': ['TOUCH a\nPUT k', 'ey old\nMULTI\nINCR ran\nEXEC\n'],
+  'a write of very many keys': [encoded('TOUCH a', `DEL ${'a '.repeat(5_000)}key`, 'INCR ran')],
   'the waiting write': [encoded('UNLINK key', 'INCR ran')],
   'a write behind it': [encoded('UNLINK other', 'GET a', 'SET key old', 'INCR ran')],
   'later input': [encoded('UNLINK other'), encoded('SET key old'), encoded('INCR ran')],
@@ -122,9 +135,70 @@ test('reads and writes of other keys do not wait, and a client that has ended it
   await send(encoded('MULTI', 'UNLINK key', 'EXEC', 'INCR key'))
   old.end()
   await whenClosed()
-  expect([await ask('SET', 'other', '1'), await ask('EXISTS', 'key')]).toEqual(['+OK', ':0'])
+  expect([await ask('SET', 'other', '1'), await ask('EXISTS', 'a'), await ask('GET a'), await ask('PING')]).toEqual([
+    '+OK',
+    ':0',
+    '$-1',
+    '+PONG'
+  ])
   disk.read()
   expect((await old.toArray()).join('')).toBe('+OK\r\n+QUEUED\r\n*1\r\n:0\r\n:1\r\n')
+})
+
+test.each([
+  [encoded('GET key'), '$3\r\nold'],
+  [encoded('MGET a key'), '$3\r\nold'],
+  [encoded('EXISTS key'), ':1'],
+  [encoded('HGET hash field'), '$3\r\nold'],
+  [encoded('MULTI', 'GET key', 'EXEC'), '$3\r\nold'],
+  [encoded('WATCH key', 'GET key', 'MULTI', 'SET key new', 'EXEC'), '*1\r\n+OK'],
+  [encoded("EVAL_RO return(redis.call('GET','key')) 0"), '$3\r\nold'],
+  [encoded('KEYS k*'), '$3\r\nkey'],
+  [Buffer.from('GET key\n'), 'old']
+])('read %# waits for the write of a closed connection', async (request, reply) => {
+  const { server, disk, old, ask, send, whenClosed } = await start()
+  await ask('EVAL return 0')
+  await send(encoded('MULTI', 'UNLINK other', 'SET key old', 'HSET hash field old', 'EXEC'))
+  old.resume().end()
+  await whenClosed()
+  const { counts } = server.view.statistics
+  const total = counts.bytesReceived + request.length
+  const replies = socketTo(server.address, true).end(request).toArray()
+  await expect.poll(() => counts.bytesReceived).toBe(total)
+  await turns(20)
+  disk.read()
+  expect((await replies).join('')).toContain(reply)
+})
+
+test.each(endings)('after %s, a connection whose writes have run delays no request', async (ending) => {
+  const { disk, old, ask, send, whenClosed } = await start()
+  await send(encoded('SET key old', 'TOUCH a', ...manyReads, 'MULTI', 'GET key', 'EXEC', 'EVAL_RO return 0'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  old.resume()[ending]()
+  await whenClosed()
+  expect([await ask('SET key new'), await ask('DBSIZE'), await ask('FLUSHDB')]).toEqual(['+OK', ':1', '+OK'])
+})
+
+test('after a reset, only the writes run', async () => {
+  const { server, disk, old, ask, send, whenClosed, whenServed } = await start()
+  await send(encoded('UNLINK a', ...manyReads, 'INCR ran'))
+  old.resetAndDestroy()
+  await whenClosed()
+  disk.read()
+  await whenServed()
+  expect(server.view.statistics.counts.commands).toBe(2)
+  expect(await ask('GET ran')).toBe('$1 1')
+})
+
+test('dropped writes are counted, and reported once a second', async () => {
+  const { events, clock, disk, id, ask, send } = await start()
+  await send(encoded('UNLINK key', 'GET a', 'INCR key', ...manyReads, 'SET a 1', 'SET b 1'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  await ask('CLIENT', 'KILL', 'ID', id)
+  disk.read()
+  await expect.poll(() => ask('INFO stats')).toContain('dropped_writes:4 ')
+  clock.pass(2)
+  expect(events).toEqual([{ event: 'writes-dropped', writes: 4, client: expect.stringContaining('127.0.0.1:') }])
 })
 
 test('a transaction of a closed connection still depends on its watched keys', async () => {

@@ -94,8 +94,8 @@ export const turnMutants: readonly TurnMutant[] = [
     'lets writes overtake a closed connection',
     ['a closed connection is not overtaken'],
     'connection/write-order.ts',
-    'this.#all.last > this.#passed',
-    'false'
+    'this.#all.isEmpty',
+    'true'
   ),
   mutant(
     'publishes the messages of a transaction after its commit',
