@@ -276,9 +276,12 @@ export class Answering implements Output, Asker {
     const pending = { requests, command, whole, asked, hasWaited: false }
     this.#pending = pending
     if (whole.name === 'SET') {
-      storeSets(this, caller.server.store, turn.isServing)
-      // A burst reads nothing, so it does not leave the queue for the disk.
-      return void this.#order.placed(whole.count - whole.from, phases.placed)
+      const { store } = caller.server
+      storeSets(this, store, turn.isServing)
+      // A burst loses its place if the store hands it back (`needsRequests`): in a shard, or after a lock that declares an index.
+      if (store.isLocked !== true && store.shard?.ownership === undefined)
+        this.#order.placed(whole.count - whole.from, phases.placed)
+      return undefined
     }
     if (this.expectsLong) return this.#finishGets(pending, undefined)
     const barrier = caller.reads.barrier()

@@ -8,7 +8,15 @@ import type { Caller } from '../commands/base/caller.ts'
 import { type AdmittedRequest, type Command, isPublication } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { commandOf } from '../execute/admit.ts'
-import { type Claimed, claimsMax, everyKey, type Needs, type Scan, someKey } from '../services/closed-connections.ts'
+import {
+  type Claimed,
+  claimsMax,
+  everyKey,
+  everyWrite,
+  type Needs,
+  type Scan,
+  someKey
+} from '../services/closed-connections.ts'
 import { type Phase, phases } from '../services/key-claims.ts'
 
 export type Unanswered = Decoded | AdmittedRequest
@@ -52,6 +60,7 @@ const usesData = ({ kind, command }: AdmittedRequest): boolean =>
 export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Caller): Needs | undefined {
   const keys: Claimed[] = [everyKey]
   if ('spans' in group) {
+    if (group.name === 'SET') keys.push(everyWrite)
     for (let item = group.from; item < group.count; item++) keys.push(textOf(fieldOf(group, item, 0)))
     return { keys, phase: group.name === 'SET' ? phases.placed : phases.visible, writes: group.name === 'SET' }
   }
@@ -61,6 +70,7 @@ export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Calle
   const requests = all.filter((request) => request.reply === undefined && usesData(request))
   if (requests.length === 0) return undefined
   const writes = requests.some(({ command }) => mayWrite(command))
+  if (writes) keys.push(everyWrite)
   let phase: Phase = isExec || writes ? phases.placed : phases.visible
   // These do not pass through the store's queue, except for the messages of a transaction.
   if (
@@ -109,7 +119,7 @@ export function claimedBy(running: readonly Unanswered[], caller: Caller, isName
     for (const key of write ? claimsOf(write, claimsMax.each) : []) claimed.add(key)
   }
   if (isNamedOnly) claimed.delete(everyKey)
-  else if (claimed.size > 0) claimed.add(everyKey)
+  else if (claimed.size > 0) claimed.add(everyKey).add(everyWrite)
   if (claimed.size === 1) claimed.delete(someKey)
   return claimed
 }
@@ -187,7 +197,8 @@ export class WriteScanner {
   }
 
   #claim(keys: Iterable<Claimed>): void {
-    for (const key of keys) {
+    for (const wanted of keys) {
+      const key = wanted === everyKey && !this.#caller.isAuthenticated ? everyWrite : wanted
       // This keeps the map in the order of the positions.
       this.#positions.delete(key)
       this.#positions.set(key, this.#position)

@@ -28,6 +28,10 @@ const totalTicksMax = 30
 /** So much input is examined if no request depends on the result. */
 const examinedBytesMax = 2 ** 20
 
+/** Reads have to work while CLIENT PAUSE holds the writes. READONLY accepts stale data, and has to work without a leader. */
+const readsAtOnce = ({ readsLocally, server }: Caller): boolean =>
+  server.activity.pause.mode === 'WRITE' || (readsLocally && server.cluster !== undefined)
+
 export class WriteOrder {
   readonly #connection: Ordered
   readonly #all: ClosedConnections
@@ -133,9 +137,7 @@ export class WriteOrder {
     const { caller } = this.#connection
     const own = this.#stalled ?? this.#closed
     const needs = own !== undefined && this.#all.isOverloaded ? undefined : needsOf(group, caller)
-    // READONLY accepts stale data, and has to work without a leader.
-    if (needs === undefined || (!needs.writes && caller.readsLocally && caller.server.cluster !== undefined))
-      return undefined
+    if (needs === undefined || (!needs.writes && readsAtOnce(caller))) return undefined
     const delay = this.#all.delay(needs, Math.min(this.#decoded.last, (own?.number ?? Infinity) - 1))
     if (delay === undefined) return undefined
     if (own !== undefined) own.isWaiting = own.hasWaited = true

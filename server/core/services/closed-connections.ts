@@ -19,9 +19,11 @@ import type { Statistics } from './statistics/statistics.ts'
 export const someKey: unique symbol = Symbol('some key')
 /** Writes claim it if they may change keys that they do not name, as a script does. Every request for a key waits for it. */
 export const everyKey: unique symbol = Symbol('every key')
+/** It replaces `everyKey` before a login, so that a client without a password cannot delay all reads. Only writes wait for it. */
+export const everyWrite: unique symbol = Symbol('every write')
 
 /** A key or a channel as latin1 text, without regard to the database. */
-export type Claimed = string | typeof someKey | typeof everyKey
+export type Claimed = string | typeof someKey | typeof everyKey | typeof everyWrite
 
 /** What has to happen to earlier writes before some requests may run. */
 export interface Needs {
@@ -44,7 +46,7 @@ export type ClosedEvent =
 export const claimsMax = { each: 4_000, total: 100_000 } as const
 /** A shorter backlog always keeps its order. */
 const backlogMin = 16
-/** So many ticks have to find a backlog that moves, but needs more than another tick. */
+/** The order is given up after so many ticks in which the backlog moved, but no more connections left it than remain. */
 const slowTicksMax = 2
 /** The input of so many connections may be kept to count its dropped writes. */
 const countingsMax = 32
@@ -66,7 +68,7 @@ export class ClosedConnection {
   readonly scan: Scan
   /** A write of one of its keys has passed it while it was stalled. */
   isOvertaken = false
-  /** For another closed connection. */
+  /** Whether it waits for another closed connection. */
   isWaiting = false
   hasWaited = false
   readonly #table: Table

@@ -15,7 +15,7 @@ export type Phase = (typeof phases)[keyof typeof phases]
 export const allPhases: readonly Phase[] = [phases.placed, phases.visible, phases.answered]
 
 export interface Claim {
-  /** That of the closed connection. */
+  /** The number of the closed connection. */
   readonly number: number
   /** The phase that its last write of the key has reached; -1 before the first. */
   reached: Phase | -1

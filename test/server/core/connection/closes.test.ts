@@ -3,11 +3,12 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../../lib/base/source.ts'
 import { ok } from '../../../../server/base/protocol/reply.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
+import { needsRequests } from '../../../../server/core/store/signals.ts'
 import { scratch } from '../../../support/directory.ts'
 import { needsReactor, needsUnixSockets, skipUnless } from '../../../support/skip.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -177,6 +178,59 @@ test.each(endings)('after %s, a connection whose writes have run delays no reque
   old.resume()[ending]()
   await whenClosed()
   expect([await ask('SET key new'), await ask('DBSIZE'), await ask('FLUSHDB')]).toEqual(['+OK', ':1', '+OK'])
+})
+
+test('reads go on while CLIENT PAUSE holds the write of a closed connection', async () => {
+  const { old, ask, send, whenClosed } = await start()
+  await ask('CLIENT PAUSE 60000 WRITE')
+  await send(encoded("EVAL redis.call('SET','key','old') 0"))
+  old.resume().end()
+  await whenClosed()
+  expect([await ask('GET key'), await ask('EXISTS other')]).toEqual(['$-1', ':0'])
+  await ask('CLIENT UNPAUSE')
+  expect(await ask('GET key')).toBe('$3 old')
+})
+
+test('a closed connection whose login is running delays writes, but not the reads of all keys', async () => {
+  const { server, old, ask, send, whenClosed, whenServed } = await start()
+  const { users } = server.view
+  await users.seed('default', Buffer.from('secret'))
+  await ask('AUTH secret')
+  await send(encoded('RESET'))
+  const login = await users.login('default', Buffer.from('secret'), '127.0.0.1')
+  let logIn = () => {}
+  vi.spyOn(users, 'login').mockReturnValueOnce(new Promise((resolve) => (logIn = () => resolve(login))))
+  atEnd(logIn)
+  await send(encoded('AUTH secret', 'FLUSHDB'))
+  old.resume().end()
+  await whenClosed()
+  expect([await ask('GET key'), await ask('EXISTS key')]).toEqual(['$-1', ':0'])
+  const newer = ask('SET key new')
+  await turns(20)
+  logIn()
+  await newer
+  await whenServed()
+  expect(await ask('GET key')).toBe('$3 new')
+})
+
+test('SETs that the store hands back after a write lock run before a newer write', async () => {
+  const { server, old, ask, send, whenClosed, whenServed } = await start()
+  const { store } = server.view
+  let handBack = () => {}
+  const isLocked = vi.spyOn(store, 'isLocked', 'get').mockReturnValue(true)
+  const put = vi.spyOn(store, 'putZeroCopy')
+  put.mockReturnValueOnce(new Promise((_, reject) => (handBack = () => reject(needsRequests))))
+  await send(encoded(...Array.from({ length: 20 }, () => 'SET key old')))
+  await expect.poll(() => put.mock.calls.length).toBe(1)
+  isLocked.mockRestore()
+  old.resume().end()
+  await whenClosed()
+  const newer = ask('MSET key new')
+  await turns(20)
+  handBack()
+  await newer
+  await whenServed()
+  expect(await ask('GET key')).toBe('$3 new')
 })
 
 test('after a reset, only the writes run', async () => {
