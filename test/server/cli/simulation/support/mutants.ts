@@ -1,28 +1,9 @@
 // Bugs that Raft implementations have had, as patches of the sources. The simulator must detect each of them.
-import { readdirSync, readFileSync } from 'node:fs'
-import ts from 'typescript'
-
-interface Edit {
-  readonly file: string
-  /** Source text that must occur exactly `times` times, by default once. */
-  readonly find: string
-  readonly replace: string
-  readonly times?: number
-}
-
-export interface Mutant {
-  readonly name: string
-  readonly edits: readonly Edit[]
-}
-
-export interface SimulatedMutant extends Mutant {
-  /** The seed class that detects the mutant. Its seeds are tried from 1 upwards. */
-  readonly seedClass: string
-}
+import type { Mutant } from '../../../../support/mutants/patches.ts'
 
 const core = (name: string): string => `server/cluster/raft/${name}.ts`
 
-export const mutants: readonly SimulatedMutant[] = [
+export const mutants: readonly Mutant[] = [
   {
     name: 'commits entries of older terms by counting',
     seedClass: 'losses',
@@ -168,55 +149,3 @@ export const mutants: readonly SimulatedMutant[] = [
     ]
   }
 ]
-
-const root = new URL('../../../../../', import.meta.url)
-
-/** The sources in these folders and below them, and these files, by path. */
-export function sourcesIn(folders: readonly string[], files: readonly string[] = []): Map<string, string> {
-  const below = folders.flatMap((folder) =>
-    readdirSync(new URL(folder, root), { recursive: true }).map((name) =>
-      `${folder}/${String(name)}`.replaceAll('\\', '/')
-    )
-  )
-  const paths = [...below.filter((path) => path.endsWith('.ts')), ...files]
-  return new Map(paths.map((path) => [path, readFileSync(new URL(path, root), 'utf8')]))
-}
-
-/** The sources that a simulation imports. */
-export const readSources = (): Map<string, string> =>
-  new Map(
-    [...sourcesIn(['server/cluster/raft', 'server/cli/simulation'])].filter(
-      ([path]) => !/\/(production|shards)\//.test(path)
-    )
-  )
-
-/** Applies the patches of a mutant. Throws if a patch does not fit. */
-export function mutate(sources: ReadonlyMap<string, string>, { name, edits }: Mutant): Map<string, string> {
-  const mutated = new Map(sources)
-  for (const { file, find, replace, times = 1 } of edits) {
-    const text = mutated.get(file)
-    const found = (text?.split(find).length ?? 1) - 1
-    if (text === undefined || found !== times) {
-      throw new Error(`The mutant "${name}" must find ${times} times in ${file}, but finds ${found} times: ${find}`)
-    }
-    mutated.set(file, text.split(find).join(replace))
-  }
-  return mutated
-}
-
-/** Compiles a source to JavaScript with imports that Node.js resolves. */
-export function compile(path: string, text: string): string {
-  const { outputText, diagnostics } = ts.transpileModule(text, {
-    fileName: path,
-    reportDiagnostics: true,
-    compilerOptions: {
-      target: ts.ScriptTarget.ES2023,
-      module: ts.ModuleKind.ESNext,
-      verbatimModuleSyntax: true,
-      rewriteRelativeImportExtensions: true
-    }
-  })
-  const [fault] = diagnostics ?? []
-  if (fault) throw new Error(`${path}: ${ts.flattenDiagnosticMessageText(fault.messageText, ' ')}`)
-  return outputText
-}

@@ -1,8 +1,8 @@
 // Bugs that storage engines and consensus servers have had, as patches of the sources. The simulation of production
 // code must detect each of them.
-import { type SimulatedMutant, sourcesIn } from './mutants.ts'
+import type { Mutant } from '../../../../support/mutants/patches.ts'
 
-export const productionMutants: readonly SimulatedMutant[] = [
+export const productionMutants: readonly Mutant[] = [
   {
     name: 'stores the applied index separately from the data',
     seedClass: 'snapshots',
@@ -360,12 +360,11 @@ export const productionMutants: readonly SimulatedMutant[] = [
   }
 ]
 
-/** Bugs that lose no data, and show only under lasting conditions. `breaks` names the guarantees that may find them. */
-export const lastingMutants: readonly (SimulatedMutant & { readonly breaks: readonly string[] })[] = [
+/** Bugs that lose no data, and show only under lasting conditions. */
+export const lastingMutants: readonly Mutant[] = [
   {
     name: 'gives up its leadership after a slow sync, although no disk is better',
     seedClass: 'syncs',
-    breaks: ['terms stay few', 'writes go on'],
     edits: [
       {
         file: 'server/cluster/member/maintenance.ts',
@@ -377,13 +376,11 @@ export const lastingMutants: readonly (SimulatedMutant & { readonly breaks: read
   {
     name: 'campaigns again while the votes wait for slow disks',
     seedClass: 'elections',
-    breaks: ['terms stay few', 'writes go on'],
     edits: [{ file: 'server/cluster/member/driver.ts', find: 'if (awaitsVotes) this.#node.postpone()', replace: '' }]
   },
   {
     name: 'keeps no more log during a snapshot than for an absent member',
     seedClass: 'joins',
-    breaks: ['catching up is economical', 'liveness'],
     edits: [
       { file: 'lib/member/log-limits.ts', find: 'const spaceShareMax = 3 / 4', replace: 'const spaceShareMax = 0' }
     ]
@@ -391,14 +388,8 @@ export const lastingMutants: readonly (SimulatedMutant & { readonly breaks: read
   {
     name: 'lets any member continue an interrupted snapshot',
     seedClass: 'interruptions',
-    breaks: ['catching up is economical'],
     edits: [
       { file: 'server/cluster/snapshots/sources.ts', find: 'if (tables.length === 0) return 0', replace: 'return 0' }
     ]
   }
 ]
-
-const folders = ['lib', 'server']
-
-/** The sources that a simulation of production code imports. */
-export const readProductionSources = (): Map<string, string> => sourcesIn(folders)

@@ -1,68 +1,43 @@
 // Weakenings of the handover of slots, as patches of the sources. The simulation of shards must detect each of them.
-import type { Guarantee } from '../../../../../server/cli/simulation/violation.ts'
-import type { SimulatedMutant } from './mutants.ts'
-
-export interface ShardMutant extends SimulatedMutant {
-  /** The seed that detects it. If a change of the sources alters that run, the following seeds are tried. */
-  readonly seed: number
-  /** The violation must be one of these. */
-  readonly breaks: readonly Guarantee[]
-}
+import type { Mutant } from '../../../../support/mutants/patches.ts'
 
 const source = 'server/cluster/shards/moves/source.ts'
 const target = 'server/cluster/shards/moves/target.ts'
 const whileFenced = 'this.#fence ??= { sequence, timeMs, indexes }'
-const lostWrite: readonly Guarantee[] = [
-  'linearizability',
-  'each increment counts once',
-  'nothing acknowledged is lost'
-]
 
-const ofDisks = (name: string, seed: number, file: string, find: string, replace: string): ShardMutant => ({
+const ofDisks = (name: string, file: string, find: string, replace: string): Mutant => ({
   name,
   seedClass: 'disks',
-  seed,
-  breaks: ['one owner a slot', 'a copy changes nothing', 'liveness'],
   edits: [{ file: `server/${file}.ts`, find, replace }]
 })
 
 const guard = 'cluster/shards/links/guard'
 
-export const shardMutants: readonly ShardMutant[] = [
+export const shardMutants: readonly Mutant[] = [
   ofDisks(
     'keeps superseded slots of old disks',
-    7,
     'base/topology/shards/suspension',
     'if (slots.length === 0)',
     'if (true)'
   ),
   ofDisks(
     'serves from suspended disks',
-    1,
     'base/topology/shards/ownership',
     'if (suspension !== undefined)',
     'if (false)'
   ),
-  ofDisks('ignores that its disks were replaced', 6, guard, 'if (this.#live.isReplaced)', 'if (false)'),
-  ofDisks('accepts its disks on new hosts', 1, guard, ' && before === now', ''),
-  ofDisks('accepts copied disks on new ports', 13, guard, ' && !directory.isCopy', ''),
+  ofDisks('ignores that its disks were replaced', guard, 'if (this.#live.isReplaced)', 'if (false)'),
+  ofDisks('accepts its disks on new hosts', guard, ' && before === now', ''),
+  ofDisks('accepts copied disks on new ports', guard, ' && !directory.isCopy', ''),
   ofDisks(
     'accepts its disks beside their original',
-    1,
     'cluster/shards/links/map-probe',
     'return answer !== undefined',
     'return false'
   ),
-  ofDisks(
-    'calls others from cloned disks',
-    1,
-    'cluster/shards/links/connections',
-    'if (muted !== undefined',
-    'if (false'
-  ),
+  ofDisks('calls others from cloned disks', 'cluster/shards/links/connections', 'if (muted !== undefined', 'if (false'),
   ofDisks(
     'does not announce disks from before an election',
-    9,
     'cluster/shards/links/announcer',
     'this.#describe(stamp[1])',
     ''
@@ -70,8 +45,6 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'lifts the fence after 2 s',
     seedClass: 'partitions',
-    seed: 76,
-    breaks: ['one owner a slot'],
     edits: [
       {
         file: source,
@@ -85,8 +58,6 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'keeps the fence only in the memory of its leader',
     seedClass: 'crashes',
-    seed: 10,
-    breaks: ['one owner a slot'],
     edits: [
       // The record stands for that memory: the next leader drops a fence that it has not set itself.
       {
@@ -101,8 +72,6 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'accepts batches after it has taken over',
     seedClass: 'orders',
-    seed: 8,
-    breaks: [...lostWrite, 'each key is in one shard'],
     edits: [
       {
         file: target,
@@ -115,22 +84,16 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'takes over without having the log up to the fence',
     seedClass: 'crashes',
-    seed: 87,
-    breaks: lostWrite,
     edits: [{ file: target, find: ' && position.sequence >= fence.sequence', replace: '' }]
   },
   {
     name: 'takes over before its log time has reached that of the fence',
     seedClass: 'clocks',
-    seed: 19,
-    breaks: ['an expired key never returns'],
     edits: [{ file: target, find: 'if (waitMs > 0)', replace: 'if (false)' }]
   },
   {
     name: 'puts no element back whose slot has moved',
     seedClass: 'queues',
-    seed: 21,
-    breaks: ['each element goes to one client'],
     edits: [
       {
         file: 'server/cluster/forwarding/waits/member-waits.ts',
@@ -142,8 +105,6 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'checks ownership without the entries that are only proposed',
     seedClass: 'partitions',
-    seed: 23,
-    breaks: [...lostWrite, 'each key is in one shard'],
     edits: [
       {
         file: 'server/cluster/member/writes/writes.ts',
