@@ -3,7 +3,6 @@
 
 #if defined(__linux__)
 #include <sys/mman.h>
-#include <unistd.h>
 #endif
 
 #include <algorithm>
@@ -15,6 +14,7 @@
 #include "core/util/huge_pages.h"
 #include "core/util/immortal.h"
 #include "core/util/poison.h"
+#include "core/util/residency.h"
 #include "core/util/spare_blocks.h"
 
 namespace varve {
@@ -57,11 +57,7 @@ void UnmapRegion(void* start, size_t size) { munmap(start, size); }
 
 // Whether a small region has its pages already, judging by the one in its middle.
 bool IsResident(void* region) {
-  const auto page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
-  const uintptr_t middle = reinterpret_cast<uintptr_t>(region) + kSmallRegionBytes / 2;
-  unsigned char state = 0;
-  return mincore(reinterpret_cast<void*>(middle - middle % page_bytes), 1, &state) == 0 &&
-         (state & 1) != 0;
+  return ResidencyOf(static_cast<char*>(region) + kSmallRegionBytes / 2, 1) == Residency::kCached;
 }
 
 #else

@@ -1,16 +1,12 @@
-// FilePages: the calls of mincore, and the mappings that they need.
+// FilePages: the mappings through which it asks for the page cache.
 #include "core/file/posix_pages.h"
 
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
-#if defined(__linux__)
-#include <sys/prctl.h>
-#endif
 
 #include <algorithm>
 #include <climits>
-#include <cstdlib>
 
 #include "core/file/posix.h"
 
@@ -45,36 +41,6 @@ char* MapWithoutAccess(int descriptor, uint64_t offset, uint64_t size) {
 uint64_t SystemPageBytes() {
   static const auto bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
   return bytes;
-}
-
-#if defined(__linux__)
-// systemd's usual filter of system calls lacks mincore, and by default ends the process at a call
-// that it lacks. A process cannot read its filter, so the unit has to say that the call is allowed.
-bool MayCallMincore() {
-  const bool is_filtered_unit = getenv("INVOCATION_ID") != nullptr && prctl(PR_GET_SECCOMP) > 0;
-  const char* const setting = getenv("VARVE_MINCORE");
-  return setting != nullptr ? *setting == '1' : !is_filtered_unit;
-}
-#endif
-
-Residency ResidencyOf(char* start, uint64_t size) {
-#if defined(__linux__)
-  static const bool may_call = MayCallMincore();
-  if (!may_call) return Residency::kUnknown;
-  unsigned char states[1024];
-  const uint64_t page_bytes = SystemPageBytes(), step_max = sizeof states * page_bytes;
-  for (uint64_t done = 0; done < size; done += step_max) {
-    const uint64_t step = std::min(size - done, step_max);
-    if (mincore(start + done, step, states) == -1) return Residency::kUnknown;
-    for (uint64_t page = 0; page * page_bytes < step; ++page) {
-      if ((states[page] & 1) == 0) return Residency::kMissing;
-    }
-  }
-  return Residency::kCached;
-#else
-  (void)start, (void)size;
-  return Residency::kUnknown;
-#endif
 }
 
 }  // namespace

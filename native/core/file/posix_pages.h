@@ -9,13 +9,9 @@
 #include <cstdint>
 #include <mutex>
 
-namespace varve::posix {
+#include "core/util/residency.h"
 
-enum class Residency : uint8_t {
-  kCached,
-  kMissing,  // also while a page is being read
-  kUnknown,  // the system does not tell
-};
+namespace varve::posix {
 
 class FilePages {
  public:

@@ -45,7 +45,7 @@ describe.runIf(skipUnless('full queue', canPause, 'needs Linux, cc, and a tempor
       const filtered = `${directory.path}/without-mincore`
       execFileSync('cc', ['-o', filtered, support('without-mincore.c')])
       const env = { ...process.env, INVOCATION_ID: '1', PAUSE_FILE: `${directory.path}/pause` }
-      const command = [process.execPath, support('paused-reads.mjs'), `${directory.path}/db`, 'gets']
+      const command = [process.execPath, support('paused-reads.mjs'), `${directory.path}/db`, 'long scan']
       const { status, signal } = spawnSync(filtered, command, { env, cwd: directory.path })
       expect({ status, signal }).toEqual({ status: 0, signal: null })
     })
