@@ -55,6 +55,7 @@ export function planOfRelease() {
   return {
     steps: [
       programStep('scripts/releases.mjs --all'),
+      programStep('scripts/releases.mjs --optimized'),
       ...leftOutByCi.map((step) => ({ ...step, tagged: runsWhole(step.name) ? 'too' : 'only' })),
       ...releaseCheck.programs.map(programStep)
     ],
