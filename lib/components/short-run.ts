@@ -13,6 +13,7 @@ import { noop } from '../base/empty.ts'
 import { timers } from '../base/timers.ts'
 import type { OrphanGc } from '../collections/calls/orphan-gc.ts'
 import type { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
+import type { CloseDeadline } from '../engine/tree/close-deadline.ts'
 import { IndexedSpace, logWarning } from '../indexes/local/indexed-space.ts'
 import type { IndexContext } from '../indexes/local/store.ts'
 import type { Recovered } from './recovery.ts'
@@ -21,6 +22,7 @@ import { freezeBeforeClose, type ShrinkingContext } from './shrinking.ts'
 type ShortRunContext = IndexContext &
   ShrinkingContext & {
     readonly recovered: Recovered
+    readonly closeDeadline: CloseDeadline
     readonly idleMaintenance: IdleMaintenance
     readonly orphanGc: OrphanGc
   }
