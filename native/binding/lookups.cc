@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "binding/environment.h"
+#include "core/file/event_loop_thread.h"
 
 namespace varve::binding {
 
@@ -24,7 +25,6 @@ struct LookupRoute {
 namespace {
 
 constexpr size_t kCollectedMax = LookupQueue::kGroupMax;
-constexpr size_t kPolledMax = 4;
 // A local SSD answers within this time. Beside a longer one the wake-ups matter little.
 constexpr std::chrono::microseconds kPollTime{150};
 constexpr uint32_t kAttemptsOnLoopMax = 8;
@@ -71,6 +71,7 @@ napi_value Lookups::Start(std::shared_ptr<Executor> executor, std::unique_ptr<Lo
                           std::span<JobLookup* const> lookups) {
   const Route route = RouteOf(executor);
   ++route->jobs;
+  ++awaited_lookup_jobs;
   job->has_lookups = true;
   job->route_ = route;
   job->executor = executor.get();
@@ -117,6 +118,7 @@ Lookups::Route Lookups::RouteOf(const std::shared_ptr<Executor>& executor) {
 
 void Lookups::Forget(const Route& route, size_t held_bytes) {
   --route->jobs;
+  --awaited_lookup_jobs;
   if (held_bytes == 0) return;
   if (!route->follows_loop) return route->queue->Release(held_bytes);
   route->delivered_bytes += held_bytes;
@@ -171,7 +173,7 @@ void Lookups::HandOver(const Route& route) {
 bool Lookups::MayPoll(const LookupRoute& route) {
   const auto& lookups = route.collected;
   const auto may_run = [](QueuedLookup* lookup) { return OfJob(lookup)->may_run_on_loop; };
-  if (lookups.empty() || lookups.size() > kPolledMax || route.jobs > lookups.size() ||
+  if (lookups.empty() || lookups.size() > kPolledLookupsMax || route.jobs > lookups.size() ||
       !std::all_of(lookups.begin(), lookups.end(), may_run)) {
     return false;
   }

@@ -138,6 +138,14 @@ Status PosixFile::ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* r
   }
   *read = 0;
   if (!CanTryRead()) return Status::WouldBlock();
+  if (starter_->MayStartItself(size)) {
+    Status status = TryRead(offset, size, to, read);
+    if (status.IsWouldBlock()) {
+      pages_->NoteMiss();
+      starter_->NoteOwnStart(pages_, offset, size);
+    }
+    return status;
+  }
   const bool is_idle = starter_->IsIdle();
   const Residency residency =
       is_idle && pages_->WasAllCached() ? Residency::kCached : pages_->Find(offset, size);
@@ -281,7 +289,10 @@ Status PosixFile::Size(uint64_t* size) const {
 }
 
 void PosixFile::StartRead(uint64_t offset, uint64_t size) const {
-  if (IsTableOnEventLoop()) return starter_->Start(pages_, offset, size);
+  if (IsTableOnEventLoop()) {
+    if (!starter_->MayStartItself(size)) return starter_->Start(pages_, offset, size);
+    starter_->NoteOwnStart(pages_, offset, size);
+  }
   const ReadStarter::Busy busy(starter_.get());
   pages_->Start(offset, size);
 }

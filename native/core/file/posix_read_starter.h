@@ -40,6 +40,7 @@ class ReadStarter {
   // The files of a device share it. It ends with the last one, because the addon may be unloaded
   // after that.
   static std::shared_ptr<ReadStarter> Of(uint64_t device);
+  explicit ReadStarter(uint64_t device);
   ~ReadStarter();
 
   // Whether no thread of the process reads a table of the device, or is about to.
@@ -49,6 +50,10 @@ class ReadStarter {
   // For a range that the caller needs next, and may ask for again and again. The calling thread
   // starts it if the disk has just shown that its queue is short, which saves a wake-up.
   void StartMissing(const Pages& pages, uint64_t offset, uint64_t size);
+  // The calling thread may then start a few more reads without asking for their pages. It reports
+  // each one that has missed the page cache.
+  bool MayStartItself(uint64_t size) const;
+  void NoteOwnStart(const Pages& pages, uint64_t offset, uint64_t size);
   // The device is not idle until this byte is read.
   void Watch(const Pages& pages, uint64_t offset) { Start(pages, offset, 0); }
 
@@ -65,15 +70,21 @@ class ReadStarter {
     Clock::time_point time;
   };
 
+  // Returns false if the range was missed just before. REQUIRES: the mutex is held.
+  bool Remember(const Miss& miss);
+  static bool HasJustArrived(const Miss& miss, Clock::time_point now);
   void Work();
 
+  const int own_starts_max_;
   std::atomic<size_t> busy_{0};
   std::mutex mutex_;
   std::atomic<bool> is_working_{false};  // changes under the mutex
   std::condition_variable done_;
   std::vector<Request> requests_;
   std::array<Miss, 251> misses_;  // recent ones, by their offset
-  Miss last_miss_;
+  Miss last_miss_, first_own_start_;
+  std::atomic<int> own_starts_left_{0};
+  std::atomic<Clock::rep> own_starts_until_{0};
   ThreadPool::Queue queue_{.after_task = [] {}, .tasks = {}};
   ThreadPool thread_{{.thread_name = "varve-start", .threads_max = 1}};
 };

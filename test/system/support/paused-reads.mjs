@@ -41,8 +41,8 @@ function read() {
   return Promise.all(some(keys).map((key) => db.get(key)))
 }
 
-// The disk's last answer is over a millisecond old.
-await sleep(5)
+// The disk's last answer is over 5 ms old.
+await sleep(10)
 writeFileSync(pauseFile, '')
 const reading = read()
 if (kind === 'cached') await reading
