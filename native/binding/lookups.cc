@@ -174,6 +174,7 @@ bool Lookups::MayPoll(const LookupRoute& route) {
   const auto& lookups = route.collected;
   const auto may_run = [](QueuedLookup* lookup) { return OfJob(lookup)->may_run_on_loop; };
   if (lookups.empty() || lookups.size() > kPolledLookupsMax || route.jobs > lookups.size() ||
+      awaited_lookup_jobs > kPolledLookupsMax ||
       !std::all_of(lookups.begin(), lookups.end(), may_run)) {
     return false;
   }

@@ -77,8 +77,11 @@ void ReadStarter::Start(const Pages& pages, uint64_t offset, uint64_t size) {
 bool ReadStarter::Remember(const Miss& miss) {
   const auto& [pages, offset, size] = miss.request;
   Miss& known = misses_[offset % misses_.size()];
+  // A lock could make this thread the last owner, which closes the file.
+  const bool is_same_file =
+      !pages.owner_before(known.request.pages) && !known.request.pages.owner_before(pages);
   const bool is_repeated = miss.time - known.time < kRecentMiss && known.request.offset == offset &&
-                           known.request.size >= size && known.request.pages.lock() == pages.lock();
+                           known.request.size >= size && is_same_file;
   if (!is_repeated) last_miss_ = known = miss;
   return !is_repeated;
 }
