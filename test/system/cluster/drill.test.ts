@@ -5,7 +5,7 @@ import { campaign, isLong, report } from '../../support/campaign.ts'
 import { built } from '../released/support/builds.ts'
 import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters } from './support/counters.ts'
 import { Drill } from './support/drill.ts'
-import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
+import { ClusterProcesses, type Node } from './support/nodes.ts'
 
 const sizes = campaign('drill', { short: { transfers: 3, kills: 1 }, long: { transfers: 30, kills: 3 } })
 
@@ -17,19 +17,17 @@ function show(name: string, figures: Record<string, unknown>): void {
 }
 
 test('no call fails during planned events', async () => {
-  await using cluster = await ClusterProcesses.start(isLong ? {} : withoutElections)
+  await using cluster = await ClusterProcesses.start()
   const drill = new Drill(cluster, await startCounters(portsOf(cluster)))
   const follower = async () => (await drill.followers()).at(-1) as Node
-  if (isLong) await drill.event('a dead node replaced', async () => drill.replace(await follower()))
+  await drill.event('a dead node replaced', async () => drill.replace(await follower()))
   for (let i = 0; i < sizes.transfers; i++) await drill.event('transfer', () => drill.command('transfer'))
   // Clients have a second to leave a member that stops, so these events need a machine that is not overloaded.
-  if (isLong) {
-    await drill.event('the leader restarted', async () => drill.restart(await cluster.leader()))
-    for (const node of cluster.nodes) await drill.event('rolling restart', () => drill.restart(node))
-    for (const id of [4, 5]) await drill.event('a member added', () => drill.add(id))
-    await drill.event('a follower removed', async () => drill.remove(await follower()))
-    await drill.event('the leader removed', async () => drill.remove(await cluster.leader()))
-  }
+  await drill.event('the leader restarted', async () => drill.restart(await cluster.leader()))
+  for (const node of cluster.nodes) await drill.event('rolling restart', () => drill.restart(node))
+  for (const id of [4, 5]) await drill.event('a member added', () => drill.add(id))
+  await drill.event('a follower removed', async () => drill.remove(await follower()))
+  await drill.event('the leader removed', async () => drill.remove(await cluster.leader()))
   show('planned events', await drill.end())
   expect(drill.failures).toEqual({})
 })
@@ -81,27 +79,25 @@ test('in a rolling upgrade from 0.1.0, only direct calls to the old leader fail,
 })
 
 // The gaps depend on the machine, so they are reported and not judged.
-if (isLong) {
-  describe('write gaps', () => {
-    let cluster: ClusterProcesses
-    beforeAll(async () => {
-      cluster = await ClusterProcesses.start()
-    })
-    afterAll(() => cluster[Symbol.asyncDispose]())
-
-    test.each(libraries)('%s alone: no call fails or runs twice during transfers', async (...library) => {
-      const counters = await startCounters(portsOf(cluster), [library])
-      const drill = new Drill(cluster, counters)
-      const gaps: number[] = []
-      for (let i = 0; i < sizes.transfers; i++) {
-        await using wire = await Wire.connect({ host: '127.0.0.1', port: (await cluster.leader()).port })
-        for (const counter of counters) counter.gapMs = 0
-        await drill.event('transfer', () => wire.call('VARVE.CLUSTER', 'TRANSFER'))
-        gaps.push(Math.round(Math.max(...counters.map(({ gapMs }) => gapMs))))
-      }
-      const { failures, surplus } = await drill.end()
-      show(`write gaps of ${library[0]}`, { worstMs: Math.max(...gaps), gaps })
-      expect([failures, surplus]).toEqual([{}, {}])
-    })
+describe('write gaps', () => {
+  let cluster: ClusterProcesses
+  beforeAll(async () => {
+    cluster = await ClusterProcesses.start()
   })
-}
+  afterAll(() => cluster[Symbol.asyncDispose]())
+
+  test.each(libraries)('%s alone: no call fails or runs twice during transfers', async (...library) => {
+    const counters = await startCounters(portsOf(cluster), [library])
+    const drill = new Drill(cluster, counters)
+    const gaps: number[] = []
+    for (let i = 0; i < sizes.transfers; i++) {
+      await using wire = await Wire.connect({ host: '127.0.0.1', port: (await cluster.leader()).port })
+      for (const counter of counters) counter.gapMs = 0
+      await drill.event('transfer', () => wire.call('VARVE.CLUSTER', 'TRANSFER'))
+      gaps.push(Math.round(Math.max(...counters.map(({ gapMs }) => gapMs))))
+    }
+    const { failures, surplus } = await drill.end()
+    show(`write gaps of ${library[0]}`, { worstMs: Math.max(...gaps), gaps })
+    expect([failures, surplus]).toEqual([{}, {}])
+  })
+})

@@ -70,8 +70,8 @@ export const turnMutants: readonly Mutant[] = [
   mutant(
     'lets writes overtake a closed connection',
     'connection/write-order.ts',
-    'this.#all.last > this.#passed',
-    'false'
+    'this.#all.isEmpty',
+    'true'
   ),
   mutant(
     'publishes the messages of a transaction after its commit',
