@@ -92,6 +92,10 @@ describe('simulation of production code', () => {
     await checkedRun({ seed: 2274973119, steps, seedClass: 'cache' })
   })
 
+  test('a node that lacks megabytes catches up at the end, although its seed has the lowest rate', { tags: 'long' }, async () => {
+    await checkedRun({ seed: 7, steps, seedClass: 'collections' })
+  })
+
   // The short form of the first campaign has no seed of this class.
   test('lost disks and old copies violate no guarantee', async () => {
     await checkedRun({ seed: 1, steps, seedClass: 'losses' })

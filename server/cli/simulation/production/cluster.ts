@@ -6,6 +6,7 @@ import type { FlushedState } from '../../../../lib/internal/member.ts'
 import { entryPayloads } from '../../../cluster/member/log/payloads.ts'
 import { type MemberList, memberListOf, storedOf } from '../../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../../cluster/member/membership/peers.ts'
+import { payloadBytes } from '../../../cluster/raft/entry.ts'
 import { emptyMembership } from '../../../cluster/raft/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } from '../../../cluster/raft/types.ts'
 import type { SnapshotEvent } from '../../../cluster/snapshots/context.ts'
@@ -78,6 +79,8 @@ export class ProductionCluster {
   /** By index: the state after each applied entry, which must be equal on all nodes. */
   readonly #applied = new Map<LogIndex, string>()
   #appliedLast: LogIndex = 0
+  /** By index: the size of the entry that was sent last. */
+  readonly #payloadBytes = new Map<LogIndex, number>()
   readonly #deferredWork: (() => Promise<void>)[] = []
   #violation: Violation | undefined
 
@@ -196,6 +199,15 @@ export class ProductionCluster {
     if (this.#random.chance(resetPercent)) this.#tellLost(node.id)
   }
 
+  /** Raises the catch-up rate of the next processes if it is too low to send what a node lacks within `ms`. */
+  allowCatchUpWithin(ms: number): void {
+    const appliedMin = Math.min(...this.nodes.map(({ applied }) => applied))
+    let missingBytes = 0
+    for (const [index, bytes] of this.#payloadBytes) if (index > appliedMin) missingBytes += bytes
+    const bytesPerTick = Math.ceil((missingBytes * this.#options.settings.node.tickMs) / ms)
+    for (const node of this.nodes) node.catchUpBytesPerTick = Math.max(node.catchUpBytesPerTick, bytesPerTick)
+  }
+
   /** Stops all nodes and releases their resources. */
   async end(): Promise<void> {
     for (const copy of this.#copies) await copy.end()
@@ -252,8 +264,10 @@ export class ProductionCluster {
   #send(message: PeerMessage): void {
     const bytes = encoded(message)
     const send = (): void => this.network.send(message, () => decoded(message, bytes))
-    if (message.kind === 'append') this.#carry(message.to, bytes.length, send)
-    else send()
+    if (message.kind === 'append') {
+      for (const entry of message.entries) this.#payloadBytes.set(entry.index, payloadBytes(entry))
+      this.#carry(message.to, bytes.length, send)
+    } else send()
   }
 
   /** The channel `log` has the appends and the peer messages. It carries nothing to a node that is down. */

@@ -65,6 +65,8 @@ export class ProductionNode {
   clockJumpMs = 0
   /** Whether faults change bytes of its tables. */
   mayBeDamaged = false
+  /** A change takes effect at the next start. */
+  catchUpBytesPerTick: number
   readonly #context: NodeContext
   readonly #random: Random
   readonly #clockSkewMs: number
@@ -89,7 +91,8 @@ export class ProductionNode {
     this.peers = new SimulatedPeers(id, context)
     this.#context = context
     this.#random = random
-    const { clockSkewMsMax } = context.settings
+    const { clockSkewMsMax, catchUpBytesPerTick } = context.settings
+    this.catchUpBytesPerTick = catchUpBytesPerTick
     this.#clockSkewMs = random.between(-clockSkewMsMax, clockSkewMsMax)
     this.sent = new SentState(id)
   }
@@ -313,7 +316,7 @@ export class ProductionNode {
     const incarnation = this.#incarnation
     const store = new ClusterMember({
       member,
-      config: configOf(settings, this.#random),
+      config: configOf({ ...settings, catchUpBytesPerTick: this.catchUpBytesPerTick }, this.#random),
       send: (messages) => {
         if (incarnation === this.#incarnation) this.#send(messages)
       },

@@ -94,6 +94,8 @@ const searchStepsMax = 100_000
 const joinUnderLoadMsMax = 29_000
 /** Under many writes, the events of a phase would be used up before that time. */
 const joinUnderLoadEventsMax = 170_000
+/** Half the time limit of the agreement. At the lowest catch-up rate of a seed, a few megabytes would exceed that limit. */
+const lastCatchUpMs = 15_000
 const faultyShare = 0.7
 
 export function productionClassOf(seed: number, name?: string): ProductionClass {
@@ -275,6 +277,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
     clients.isStopped = true
     this.#transactions.isStopped = true
     yield until('an end of open operations', () => clients.isIdle && this.#transactions.isIdle)
+    cluster.allowCatchUpWithin(lastCatchUpMs)
     for (const node of cluster.nodes) cluster.cutPower(node)
     // Otherwise the next event could run a job of a dead process on its disk.
     await cluster.finishEvent()
