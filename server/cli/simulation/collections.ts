@@ -12,12 +12,17 @@ import type { CheckOptions, ClientConnection, RequestWords, TransactionsContext,
 interface CollectionsContext extends Pick<TransactionsContext, 'random' | 'objectsInUse' | 'now' | 'isSharded'> {
   /** The number of members that some commands add at once. */
   readonly bulkCount?: number
+  /** Whether the other clients mostly read a key while it is built in several batches. */
+  readonly readsBuilds?: boolean
 }
 
-interface Draws {
-  readonly random: Random
+interface Keys {
   readonly key: string
   readonly other: string
+}
+
+interface Draws extends Keys {
+  readonly random: Random
   readonly member: string
 }
 
@@ -26,7 +31,7 @@ interface Kind {
   add(key: string, members: readonly string[], serial: number): RequestWords
   readAll(key: string): RequestWords
   /** Fills `key` in several batches, if the sources are large. */
-  build(draws: Draws): RequestWords
+  build(keys: Keys): RequestWords
   others(draws: Draws): readonly RequestWords[]
 }
 
@@ -38,7 +43,7 @@ const operationsPerObject = 40
 /** @see Transactions */
 const unknownWeight = 10
 
-const copy = ({ key, other }: Draws): RequestWords => ['COPY', other, key, 'REPLACE']
+const copy = ({ key, other }: Keys): RequestWords => ['COPY', other, key, 'REPLACE']
 const someCount = (random: Random): string => String(random.oneOf([1, 1, 1, 3, 3, 1_500]))
 
 const kinds: readonly Kind[] = [
@@ -106,6 +111,8 @@ export class Collections implements Workload {
   readonly #history: HistoryOperation<readonly RequestWords[], string>[] = []
   /** The keys that probably have thousands of members. */
   readonly #bulky = new Set<string>()
+  /** For each large build that awaits its reply: the read of its target. */
+  readonly #builds = new Set<{ readonly object: number; readonly read: RequestWords }>()
   #serial = 0
 
   constructor(context: CollectionsContext) {
@@ -126,9 +133,13 @@ export class Collections implements Workload {
   }
 
   perform(connection: ClientConnection): Promise<boolean> {
-    const { random, objectsInUse } = this.#context
+    const { random, objectsInUse, readsBuilds } = this.#context
+    const [build] = this.#builds
+    if (build !== undefined && random.chance(80)) return this.#run(connection, build.object, [build.read])
     if (random.chance(2)) return this.read(connection, random.below(this.objectCount))
     const object = this.objectCount - random.between(1, objectsInUse)
+    const cell = [0, 1].find((one) => this.#bulky.has(this.#keyOf(object, 1 - one)))
+    if (readsBuilds && cell !== undefined && random.chance(25)) return this.#build(connection, object, cell)
     const requests = Array.from({ length: random.chance(15) ? random.between(2, 3) : 1 }, () => this.#request(object))
     return this.#run(connection, object, requests)
   }
@@ -136,6 +147,15 @@ export class Collections implements Workload {
   read(connection: ClientConnection, object: number): Promise<boolean> {
     const { readAll } = kindOf(object)
     return this.#run(connection, object, [readAll(this.#keyOf(object, 0)), readAll(this.#keyOf(object, 1))])
+  }
+
+  #build(connection: ClientConnection, object: number, cell: number): Promise<boolean> {
+    const kind = kindOf(object)
+    const key = this.#keyOf(object, cell)
+    const request = kind.build({ key, other: this.#keyOf(object, 1 - cell) })
+    const build = { object, read: kind.readAll(key) }
+    this.#builds.add(build)
+    return this.#run(connection, object, [request]).finally(() => this.#builds.delete(build))
   }
 
   #keyOf(object: number, cell: number): string {

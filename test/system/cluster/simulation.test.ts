@@ -92,8 +92,13 @@ describe('simulation of production code', () => {
     await checkedRun({ seed: 2274973119, steps, seedClass: 'cache' })
   })
 
-  test('a node that lacks megabytes catches up at the end, although its seed has the lowest rate', { tags: 'long' }, async () => {
-    await checkedRun({ seed: 7, steps, seedClass: 'collections' })
+  test('a node that lacks megabytes catches up at the end, although its seed has the lowest rate', {
+    tags: 'long'
+  }, async () => {
+    const plan = [{ kind: 'leaveBehind', atMs: 500, forMs: 0, pick: 0, second: 0 }] as const
+    const { violation, totals } = await simulateProduction({ seed: 7, steps: 40_000, seedClass: 'collections', plan })
+    expect(violation).toBeUndefined()
+    expect(totals).toMatchObject({ faults: 1, snapshots: 0 })
   })
 
   // The short form of the first campaign has no seed of this class.

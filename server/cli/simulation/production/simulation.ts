@@ -94,8 +94,8 @@ const searchStepsMax = 100_000
 const joinUnderLoadMsMax = 29_000
 /** Under many writes, the events of a phase would be used up before that time. */
 const joinUnderLoadEventsMax = 170_000
-/** Half the time limit of the agreement. At the lowest catch-up rate of a seed, a few megabytes would exceed that limit. */
-const lastCatchUpMs = 15_000
+/** It is far below the time limit of the agreement, because repeated appends also count against the catch-up rate. */
+const lastCatchUpMs = 5_000
 const faultyShare = 0.7
 
 export function productionClassOf(seed: number, name?: string): ProductionClass {
@@ -178,7 +178,8 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
       now: () => scheduler.events,
       nowMs: () => scheduler.nowMs,
       think: () => this.#transactions.think(),
-      hasLongScripts: false
+      hasLongScripts: false,
+      readsBuilds: random.stream('reads of builds').chance(50)
     })
     const connect = () => connectTo(this.cluster, random.next(), kind === 'queues')
     return new TransactionClients<NodeConnection>(workload, { scheduler, random, thinkMsMax: 20, connect })
