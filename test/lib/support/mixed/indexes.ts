@@ -26,9 +26,24 @@ const keysWith = (state: State, space: string, index: Index, term: Term): string
   rowsOf(state, space, index).flatMap((row) => (textOfTerm(row.term) === textOfTerm(term) ? [row.key] : []))
 
 /** Declares an index, and writes while it is built. */
-export async function declare(world: World, kind: 'field' | 'function'): Promise<void> {
+export function declare(world: World, kind: 'field' | 'function'): Promise<void> {
   const space = kind === 'field' ? someSpace(world) : world.oneOf(['', 'people'])
   const index = world.oneOf(kind === 'field' ? fieldIndexes : functionIndexes)
+  return declareIn(world, space, index)
+}
+
+/** Two consecutive starts declare different functions with the same source text, and no write lies between them. */
+export async function changeFunction(world: World): Promise<void> {
+  for (const index of functionIndexes.filter(({ name }) => name === 'year')) {
+    await world.open()
+    await world.host.run(declareIn(world, '', index))
+    await world.host.run(checkIndex(world, world.db, '', index))
+    await world.close()
+  }
+}
+
+async function declareIn(world: World, space: string, index: Index): Promise<void> {
+  const kind = typeof index.source === 'function' ? 'function' : 'field'
   const { name, source, unique } = index
   const version = kind === 'field' ? { version: world.below(2) } : {}
   world.tell(`declare '${space}' ${name} as ${source} ${JSON.stringify(version)}`)

@@ -7,7 +7,7 @@ import { Archiving } from './archive.ts'
 import { Copies } from './copies.ts'
 import { evict } from './eviction.ts'
 import { changeField, setFields } from './hashes.ts'
-import { checkIndex, declare, dropIndex, transact } from './indexes.ts'
+import { changeFunction, checkIndex, declare, dropIndex, transact } from './indexes.ts'
 import type { Mirror } from './mirror.ts'
 import { type Stored, spaceIn } from './model.ts'
 import { check, Violation } from './promises.ts'
@@ -341,6 +341,7 @@ export async function runMixed({ seed, steps: stepCount, isEncrypted, counts = n
     for (const mirror of world.mirrors) await checkMirror(world, mirror)
     await world.close()
     await checkFiles(world, false)
+    await changeFunction(world)
     return {}
   } catch (error) {
     const isKnown = error instanceof Violation
