@@ -126,9 +126,9 @@ test.each(Object.entries(features))('with %s', async (_, [timersMax, use]) => {
 test.runIf(skipUnless('inotify', isLinux, 'only Linux has it'))(
   'a reader polls rarely, until a file changes',
   async () => {
-    const { time, pauses, close, opened } = virtualTime()
     const path = scratch()
     await (await open(path, { historyBytes: 1 << 20 })).close()
+    const { time, pauses, close, opened } = virtualTime()
     const feed = (await opened(path, { readOnly: true })).changes({ follow: true })
     feed.next().catch(ignore)
     const isResting = (): boolean => {
@@ -148,9 +148,9 @@ test.runIf(skipUnless('inotify', isLinux, 'only Linux has it'))(
 )
 
 test.runIf(skipUnless('inotify', isLinux, 'only Linux has it'))('a reader on NFS goes on polling', async () => {
-  const { time, pauses, opened } = virtualTime()
   const path = scratch()
   await (await open(path, { historyBytes: 1 << 20 })).close()
+  const { time, pauses, opened } = virtualTime()
   const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue({ type: 0x6969 } as never)
   const watch = vi.spyOn(fs, 'watch')
   syncBuiltinESMExports()
