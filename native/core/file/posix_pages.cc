@@ -80,7 +80,7 @@ Residency FilePages::Ask(uint64_t start, uint64_t end) const {
 }
 
 Residency FilePages::Find(uint64_t offset, uint64_t size) {
-  if (!is_prepared_) {
+  if (!is_prepared_.load(std::memory_order_acquire)) {
     const std::lock_guard<std::mutex> guard(prepare_mutex_);
     if (!is_prepared_) Prepare();
     is_prepared_ = true;

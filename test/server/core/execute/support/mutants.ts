@@ -67,12 +67,7 @@ export const turnMutants: readonly Mutant[] = [
     'this.#lock = lock',
     'this.#lock = undefined'
   ),
-  mutant(
-    'lets writes overtake a closed connection',
-    'connection/write-order.ts',
-    'this.#all.isEmpty',
-    'true'
-  ),
+  mutant('lets writes overtake a closed connection', 'connection/write-order.ts', 'this.#all.isEmpty', 'true'),
   mutant(
     'publishes the messages of a transaction after its commit',
     'execute/transaction.ts',
