@@ -5,7 +5,7 @@
 //   node scripts/check-docker.mjs --built    uses the existing image "varve"
 //   node scripts/check-docker.mjs --shards   checks only compose.shards.yml
 //
-// An engine that reaches no registry needs local images of Node.js and etcd: name them in VARVE_NODE_IMAGE and
+// An engine that reaches no registry needs local images of Node.js and etcd: name them in VARVE_BASE_IMAGE and
 // VARVE_ETCD_IMAGE.
 //
 // Exits with 77 if no Docker engine answers.

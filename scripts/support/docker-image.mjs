@@ -1,4 +1,4 @@
-// Builds the image of the Dockerfile. VARVE_NODE_IMAGE replaces its base, for an engine that reaches no registry.
+// Builds the image of the Dockerfile. VARVE_BASE_IMAGE replaces its base, for an engine that reaches no registry.
 import { readFileSync } from 'node:fs'
 import { inRoot, run } from './project.mjs'
 
@@ -7,7 +7,7 @@ const dockerfile = readFileSync(inRoot('Dockerfile'), 'utf8')
 const pinnedImage = /^FROM (\S+)/m.exec(dockerfile)[1]
 
 export const image = 'varve'
-export const baseImage = process.env.VARVE_NODE_IMAGE || pinnedImage
+export const baseImage = process.env.VARVE_BASE_IMAGE || pinnedImage
 
 /**
  * Returns whether the build has succeeded.
