@@ -21,7 +21,8 @@ const program = `
   const { open, repair, restore } = require(library)
   const encryptionKey = form === 'plain' ? undefined : Buffer.alloc(32, 1)
   const url = (name) => require('node:url').pathToFileURL(name).href
-  const options = { encryptionKey, compression: 'none', memtableBytes: 64 << 10 }
+  const ifEncrypted = (options) => (encryptionKey ? options : {})
+  const options = { ...ifEncrypted({ encryptionKey }), compression: 'none', memtableBytes: 64 << 10 }
   // The key of a mutant never fits its archive, so it would go on making bases.
   const archive = { url: url('archive'), closeTimeoutMs: form === 'mutant' ? 1 : 600000 }
   const write = async (db, round) => {
@@ -53,13 +54,13 @@ const program = `
     await db.flushArchive()
     await db.close()
     if (form !== 'mutant') {
-      await restore('backups', 'restored', { storageKey: encryptionKey })
-      await restore('archive', 'moment', { storageKey: encryptionKey && [Buffer.alloc(32, 2), encryptionKey] })
+      await restore('backups', 'restored', ifEncrypted({ storageKey: encryptionKey }))
+      await restore('archive', 'moment', ifEncrypted({ storageKey: [Buffer.alloc(32, 2), encryptionKey] }))
       await write(await open('successor', { ...options, shared: true, archive: { ...archive, restoreIfMissing: true } }), 3)
     }
     fs.rmSync('data/CURRENT')
     fs.truncateSync('data/' + fs.readdirSync('data').find((name) => name.endsWith('.sst')), 300)
-    await repair('data', { encryptionKey })
+    await repair('data', ifEncrypted({ encryptionKey }))
     const loading = await open('loading', options)
     await loading.load(entries(100))
     await loading.load(untilKilled())
@@ -123,7 +124,7 @@ const pausedProgram = `
   const fs = require('node:fs')
   const [library, path, encryptionKey] = process.argv.slice(1)
   async function main() {
-    const db = await require(library).open(path, { encryptionKey, shared: true, ownerTimeoutMs: 600000 })
+    const db = await require(library).open(path, { ...(encryptionKey && { encryptionKey }), shared: true, ownerTimeoutMs: 600000 })
     fs.writeSync(2, 'paused')
     fs.readSync(0, Buffer.alloc(1))
     const ending = encryptionKey
