@@ -23,7 +23,8 @@ test('its plan has each file that CI leaves out, and the tagged tests of the oth
 test('publishing depends on it', () => {
   const { jobs } = parse(textOf('.github/workflows/release.yml'))
   expect(JSON.stringify(jobs.publish.needs.map((name: string) => jobs[name]))).toContain('test:long -- --release')
-  expect(npmScripts['prepublishOnly']).toContain('&& node scripts/long.mjs --release --status')
+  expect(npmScripts['prepublishOnly']).toBe('node scripts/prepublish.mjs')
+  expect(textOf('scripts/prepublish.mjs')).toContain("'scripts/long.mjs', '--release', '--status'")
 })
 
 describe('a step', () => {
