@@ -111,7 +111,8 @@ describe.each(plainTypes)('a damaged %s', (type) => {
   it('can be changed without an endless loop or another error, and deleted', () => {
     for (const store of numbers.map((number) => damagedOf(history, number))) {
       const before = opened(store, type).size
-      for (let i = 0; i < 20; i++) isRefused(() => change(store, type, 5, 0.5))
+      // Five changes remove up to 25 elements. The collection has to keep one, or there would be no head to delete.
+      for (let i = 0; i < 20 && opened(store, type).size > 25; i++) isRefused(() => change(store, type, 5, 0.5))
       expect(opened(store, type).size).toBeLessThanOrEqual(before + 100)
       expect(deleteSubEntriesAt(store, key)).toBe(true)
       expect(store.subEntries.size).toBe(0)
