@@ -2,6 +2,7 @@
 // expires, is deleted or is evicted as is written.
 
 import { createHash } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { open } from '../../dist/lib/index.js'
 import { keyOf, makeRandom } from '../support/data.mjs'
 
@@ -56,6 +57,8 @@ export class Site {
 
   /** Throws if background work or the feed has failed. */
   async close() {
+    // A change is yielded after its sync, which can take longer than the work of the first hour.
+    for (let polls = 0; this.#changes === 0 && polls < 6000; polls++) await sleep(10)
     this.#token = this.#feed.token
     this.#feed.close()
     await this.#following
