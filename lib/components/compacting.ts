@@ -20,6 +20,8 @@ export async function runCompaction(components: Components, span: CompactedSpan)
   await runStep(components, advanceTime)
   await log.shrink(tree.version.flushed.index)
   await compactSpan(components, span)
+  // After the deadline the scheduler skips merges, so deleted entries may still be on disk.
+  if (components.closeDeadline.hasPassed) components.checkNotClosed()
   // The elements of collections and the entries of indexes lie outside of the span of their space.
   if (space !== undefined) {
     for (const id of [systemSpace, ...IndexedSpace.idsOfIndexes(components, space)])

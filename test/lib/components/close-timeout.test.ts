@@ -100,3 +100,13 @@ test('the timeout ends the wait for a further base backup, but all writes are up
   await using restored = await open(path)
   expect(await restored.get('a')).toBe('1')
 })
+
+test('compact rejects if the timeout has kept it from merging', async () => {
+  const db = await open(scratchInMemory())
+  await db.put('a', '1')
+  await db.flush()
+  await db.del('a')
+  const compacted = outcomeOf(db.compact())
+  await db.close({ timeoutMs: 0 })
+  expect(await compacted).toBe('VARVE_CLOSED')
+})
