@@ -63,6 +63,10 @@ export function readSelection(
   if (warnings !== undefined) for (const warn of warnings) warn()
 }
 
+/** Leaves out options that are the range again. With further arguments they stay, as a part of those of a callback. */
+export const unlessRepeated = (options: unknown, range: unknown, further: readonly unknown[]): unknown =>
+  options === range && further.length === 0 ? undefined : options
+
 /** `readSelection` for the options of a read of keys. A number is the index that `map` passes to its callback. */
 export function readLookup(wanted: Parameter, given: unknown): void {
   if (typeof given !== 'number') readSelection(wanted, given)
@@ -192,11 +196,12 @@ function membersOf(given: Fields): { readonly names: readonly string[]; readonly
   return { names, hasMethods }
 }
 
-/** As the callback of `map` or `forEach`, a method also gets an index and the array, or a key and its Set or Map. */
+/** As the callback of `map` or `forEach`, a method also gets an index and the array, or a key and its Set, Map or object. */
 function endsLikeCallback(all: readonly unknown[]): boolean {
   const key = all.at(-2)
   const collection = all.at(-1)
   if (Array.isArray(collection)) return typeof key === 'number'
+  if (isOptions(collection)) return typeof key === 'string' && Object.hasOwn(collection, key)
   return (types.isSet(collection) || types.isMap(collection)) && collection.has(key)
 }
 

@@ -5,7 +5,7 @@ import { noBytes } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
 import { fieldsOf, isObject } from '../base/fields.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
-import { readBatchOptions, readOperation, readSelection } from '../base/selection.ts'
+import { readBatchOptions, readOperation, readSelection, unlessRepeated } from '../base/selection.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
@@ -159,7 +159,7 @@ export class SpaceWrites {
   async deleteRange(range: RangeOptions<unknown>, options: AnyWriteOptions | undefined, further: []): Promise<void> {
     this.#components.checkWritable()
     readSelection(ofSpace.range, range, undefined, this.#handle)
-    readSelection(ofSpace.deleteRange, options === range ? undefined : options, further, this.#handle)
+    readSelection(ofSpace.deleteRange, unlessRepeated(options, range, further), further, this.#handle)
     const { start, end } = boundsToDelete(range, encodingsOf(options, this.#encodings).keyEncoding)
     return this.#write((batch) => batch.deleteRange(this.#space.id, start ?? noBytes, end), options?.sync === true)
   }

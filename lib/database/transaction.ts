@@ -5,7 +5,15 @@ import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
 import { warnOfIgnored } from '../base/known-options.ts'
-import { type Indexed, isEmptyObject, readLookup, readQuery, readSelection, withInherited } from '../base/selection.ts'
+import {
+  type Indexed,
+  isEmptyObject,
+  readLookup,
+  readQuery,
+  readSelection,
+  unlessRepeated,
+  withInherited
+} from '../base/selection.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
@@ -168,7 +176,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   ): void {
     this.#attempt.check()
     if (!isEmptyObject(range)) readSelection(ofSpace.range, range, undefined, this.#space)
-    readSelection(ofTransaction.deleteRange, options === range ? undefined : options, further, this.#space)
+    readSelection(ofTransaction.deleteRange, unlessRepeated(options, range, further), further, this.#space)
     const { start, end } = boundsToDelete(range, this.#encodings(options).keyEncoding)
     this.#pending.deleteRange({
       start: start === null ? '' : textOf(start),

@@ -58,6 +58,7 @@ export {
   readQuery,
   readSelection,
   type Selected,
+  unlessRepeated,
   withInherited
 } from '../base/selection.ts'
 export { sizeText } from '../base/size-text.ts'

@@ -6,6 +6,7 @@ import {
   readLookup,
   readQuery,
   readSelection,
+  unlessRepeated,
   warnOfIgnored,
   withInherited
 } from '../../lib/internal/base.ts'
@@ -332,7 +333,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     ...further: []
   ): Promise<void> {
     readSelection(ofClient.range, range, undefined, this.#knownCatalog)
-    readSelection(ofClient.deleteRange, options === range ? undefined : options, further, this.#knownCatalog)
+    readSelection(ofClient.deleteRange, unlessRepeated(options, range, further), further, this.#knownCatalog)
     await this.#write({ type: 'deleteRange', range }, options)
   }
 
@@ -347,7 +348,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     ...further: []
   ): Promise<void> {
     readSelection(ofClient.clear, range, undefined, this.#knownCatalog)
-    readSelection(ofClient.clearOptions, options === range ? undefined : options, further, this.#knownCatalog)
+    readSelection(ofClient.clearOptions, unlessRepeated(options, range, further), further, this.#knownCatalog)
     // An option that is undefined must not replace the limit of the first argument.
     const all = {
       ...withInherited(range),

@@ -95,6 +95,14 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     }
   })
 
+  test("del serves as a callback that gets a property's name and its object, as from lodash", async () => {
+    const { run, deleted } = await site()
+    const keys = { first: jobs[0], next: jobs[1], last: jobs[2] }
+    for (const [name, key] of Object.entries(keys)) await run('del', key, name, keys)
+    expect(await deleted()).toEqual(jobs)
+    expect((await run('del', jobs[0], 'other', { ifVersion: 1 })).refusal).toContain('has deleted nothing')
+  })
+
   test('the getters of a class are options', async () => {
     const { run, deleted } = await site()
     const query = withGetters({ where: { state: 'done' } })
@@ -179,4 +187,17 @@ test('the adapter for Level keeps the rules of Level', async () => {
   expect(await level.keys().all()).toHaveLength(3)
   await level.clear({ where: 1 } as object)
   expect(await level.keys().all()).toEqual([])
+})
+
+test.each([
+  ['deleteRange', 'database'],
+  ['deleteRange', 'transaction'],
+  ['deleteRange', 'client'],
+  ['clear', 'database'],
+  ['clear', 'client']
+] as const)('%s of a %s serves as the callback of forEach of a Set', async (name, hostName) => {
+  const { use, deleted } = await siteOf(hostName)
+  const range = { prefix: 'job:' }
+  await use((host) => host[name]?.(range, range, new Set([range])))
+  expect(await deleted()).toEqual(jobs)
 })
