@@ -15,6 +15,7 @@ import {
   type Encoded,
   gatherGets,
   isShort,
+  mayHandBack,
   refusedBurst,
   storeGatheredSets,
   storeSets
@@ -278,9 +279,7 @@ export class Answering implements Output, Asker {
     if (whole.name === 'SET') {
       const { store } = caller.server
       storeSets(this, store, turn.isServing)
-      // A burst loses its place if the store hands it back (`needsRequests`): in a shard, or after a lock that declares an index.
-      if (store.isLocked !== true && store.shard?.ownership === undefined)
-        this.#order.placed(whole.count - whole.from, phases.placed)
+      if (!mayHandBack(store)) this.#order.placed(whole.count - whole.from, phases.placed)
       return undefined
     }
     if (this.expectsLong) return this.#finishGets(pending, undefined)

@@ -30,6 +30,13 @@ const samples = {
   SET: { name: 'SET', spelt: undefined, args: [noBytes, noBytes] }
 }
 
+/**
+ * Whether a burst of SETs may lose its place in the queue (`needsRequests`). While it waits, a hash slot may move, the owner
+ * of the lock may declare an index, or a swap may bring one.
+ */
+export const mayHandBack = (store: Store): boolean =>
+  store.shard?.ownership !== undefined || store.isLocked === true || store.indexes.mayExist
+
 /** Returns the command of the burst, or undefined if its requests have to be accepted one by one. */
 export function admitBurst({ name }: Burst, caller: Caller): ResolvedCommand | undefined {
   // One request stands for all if the keys make no difference, and if each would be executed and answered at once.
@@ -37,6 +44,8 @@ export function admitBurst({ name }: Burst, caller: Caller): ResolvedCommand | u
   if (caller.transaction !== undefined || caller.repliesToDrop === 1) return undefined
   const { command, kind } = admit(name === 'GET' ? samples.GET : samples.SET, caller, 'resp')
   if (kind === 'answered' || (kind === 'write' && caller.forwardsWrites)) return undefined
+  // Later writes would wait for the sync of a closed connection's burst, but only for the decision of its requests.
+  if (kind === 'write' && caller.link.isDraining && mayHandBack(caller.server.store)) return undefined
   return caller.server.observers.allowBurst(caller, command) ? command : undefined
 }
 

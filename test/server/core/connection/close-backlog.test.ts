@@ -4,7 +4,9 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemorySocket } from '../../../../server/base/net/memory-socket.ts'
 import type { ClosedEvent } from '../../../../server/core/services/closed-connections.ts'
 import { DatabaseWrites } from '../../../../server/core/store/database-writes.ts'
+import { needsRequests } from '../../../../server/core/store/signals.ts'
 import type { Server } from '../../../../server/start/server.ts'
+import { recordAt } from '../../cluster/shards/ownership/support.ts'
 import { ServedMembers, TickClock } from '../../cluster/support/served-members.ts'
 import { connectTo } from '../../support/ask.ts'
 import { respOf } from '../../support/raw-client.ts'
@@ -100,10 +102,10 @@ async function start(...[site, shape]: Names) {
     return client
   }
   /** One client arrives in each tick. */
-  const run = async (seconds: number, timeoutTicks: number): Promise<void> => {
+  const run = async (seconds: number, timeoutTicks: number, lines = shapes[shape]): Promise<void> => {
     for (let i = 0; i < seconds * ticksPerSecond; i++) {
       clients.at(-timeoutTicks)?.socket.destroy()
-      clients.push(send())
+      clients.push(send(lines))
       await tick()
     }
   }
@@ -116,7 +118,21 @@ async function start(...[site, shape]: Names) {
     return (await ask('GET jobs')).split(/[ ,]/).slice(1, -1).map(Number)
   }
   atEnd(drain)
-  return { server, disk, events, clients, send, run, jobs }
+  const pass = async (ticks: number): Promise<void> => {
+    for (let i = 0; i < ticks; i++) await tick()
+  }
+  const prepare = async (work: () => Promise<unknown> | undefined): Promise<void> => {
+    disk.isSlow = false
+    await work()
+    disk.isSlow = true
+  }
+  const sendAndClose = async (lines: string[]): Promise<void> => {
+    const { socket } = send(lines)
+    await pass(2)
+    socket.destroy()
+    await pass(2)
+  }
+  return { server, disk, events, clients, ask, send, sendAndClose, prepare, pass, run, drain, jobs }
 }
 
 const all = Object.keys(sites).flatMap((site) => Object.keys(shapes).map((shape) => [site, shape] as unknown as Names))
@@ -180,4 +196,86 @@ test.each([
   expect(reads.map(({ isServed }) => isServed)).toEqual([isVisible, true])
   await jobs()
   expect(reads[0]?.isServed).toBe(true)
+})
+
+type Started = Awaited<ReturnType<typeof start>>
+
+const becomeShard = ({ server, prepare }: Started) =>
+  prepare(() => server.view.store.shard?.change(() => recordAt('owned')))
+
+const indexDatabase1 = ({ ask, prepare }: Started) =>
+  prepare(async () => {
+    for (const line of ['SELECT 1', 'FT.CREATE names SCHEMA name TAG', 'SELECT 0']) expect(await ask(line)).toBe('+OK')
+  })
+
+test.each(['a server', 'a leader'] as const)('on %s, a SET keeps its order if a swap brings an index', async (site) => {
+  const started = await start(site, 'writes')
+  const { disk, ask, send, sendAndClose, pass, drain } = started
+  await indexDatabase1(started)
+  disk.isStalled = true
+  for (const line of ['INCR count', 'SWAPDB 0 1']) {
+    send([line])
+    await pass(2)
+  }
+  await sendAndClose(['SET key old'])
+  send(['MSET key new'])
+  await pass(2)
+  await drain()
+  expect(await ask('GET key')).toBe('$3 new')
+})
+
+test('a SET that a shard hands back runs before a newer write', async () => {
+  const started = await start('a leader', 'writes')
+  const { server, ask, send, sendAndClose, pass, drain } = started
+  await becomeShard(started)
+  let handBack = () => {}
+  const put = vi.spyOn(server.view.store, 'putZeroCopy')
+  put.mockReturnValueOnce(new Promise((_, reject) => (handBack = () => reject(needsRequests))))
+  await sendAndClose(['SET key old'])
+  send(['MSET key new'])
+  await pass(2)
+  handBack()
+  await drain()
+  expect(put).toHaveBeenCalledOnce()
+  expect(await ask('GET key')).toBe('$3 new')
+})
+
+const handingBack = [
+  ['a shard', 'a leader', becomeShard],
+  ['a server with an index', 'a server', indexDatabase1]
+] as const
+
+test.each(handingBack)('on %s, SETs of clients that close at once share syncs', async (_, site, setUp) => {
+  const started = await start(site, 'writes')
+  const { server, clients, ask, run, drain } = started
+  await setUp(started)
+  await run(2, 1, ['SET last #'])
+  expect(server.view.clients.size).toBeLessThan(16)
+  await drain()
+  expect(await ask('GET last')).toBe(`$3 ${clients.length - 1},`)
+})
+
+test.each(handingBack)('%s serves SETs of one key soon after a slow sync', async (_, site, setUp) => {
+  const started = await start(site, 'writes')
+  const { disk, events, clients, run, drain } = started
+  await setUp(started)
+  disk.isStalled = true
+  await run(3, ticksPerSecond, ['SET last #'])
+  disk.isStalled = false
+  await run(3, ticksPerSecond, ['SET last #'])
+  await drain()
+  expect(clients[0]?.isServed).toBe(false)
+  expect(clients.slice(-3 * ticksPerSecond).filter(({ isServed }) => !isServed).length).toBe(0)
+  expect(events).toEqual([])
+})
+
+test('a long write on a leader sees the uncommitted write of a closed connection', async () => {
+  const { disk, ask, send, sendAndClose, pass, drain } = await start('a leader', 'writes')
+  disk.isStalled = true
+  await sendAndClose(['INCR count', 'INCR lock'])
+  // The long argument makes it a sliced execution, which takes no lock unless it finds the key.
+  send([`EVAL return(redis.call('GET',KEYS[1]))and(redis.call('DEL',KEYS[1])) 1 lock ${'.'.repeat(2 ** 20)}`])
+  await pass(ticksPerSecond)
+  await drain()
+  expect(await ask('MGET count lock')).toBe('*2 $1 1 $-1')
 })
