@@ -66,12 +66,15 @@ export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Calle
   }
   const isExec = group[0]?.command.name === 'EXEC'
   const all = isExec ? ((caller.transaction?.requests ?? []) as AdmittedRequest[]) : group
-  if (all.length > claimsMax.each) return { keys: [someKey], phase: phases.answered, writes: true }
+  if (all.length > claimsMax.each) {
+    const writes = all.some(({ command }) => mayWrite(command))
+    return { keys: [someKey], phase: writes ? phases.answered : phases.visible, writes }
+  }
   const requests = all.filter((request) => request.reply === undefined && usesData(request))
   if (requests.length === 0) return undefined
   const writes = requests.some(({ command }) => mayWrite(command))
   if (writes) keys.push(everyWrite)
-  let phase: Phase = isExec || writes ? phases.placed : phases.visible
+  let phase: Phase = writes ? phases.placed : phases.visible
   // These do not pass through the store's queue, except for the messages of a transaction.
   if (
     requests.some(({ kind, command }) => kind === 'serve' && mayWrite(command) && !(isExec && isPublication(command)))

@@ -21,10 +21,12 @@ export interface Ordered {
   close(): void
 }
 
-/** A request of a closed connection may keep others waiting for so many ticks. It then runs only if it has begun to write. */
+/** A request of a closed connection may keep writes waiting for so many ticks. It then runs only if it has begun to write. */
 const delayTicksMax = 5
 /** The same for all its requests together, and with their syncs. */
 const totalTicksMax = 30
+/** A closed connection may keep reads waiting for so many ticks, depending on whether both name the same key. */
+const readTicksMax = { unnamed: 5, named: 30 } as const
 /** So much input is examined if no request depends on the result. */
 const examinedBytesMax = 2 ** 20
 
@@ -49,6 +51,7 @@ export class WriteOrder {
   #wake: (() => void) | undefined
   #delayTicks = 0
   #totalTicks = 0
+  #readTicks = 0
   #isOverdue = false
   #hasDropped = false
 
@@ -106,9 +109,12 @@ export class WriteOrder {
   }
 
   tick(): void {
-    if (this.#closed === undefined) return
+    const closed = this.#closed
+    if (closed === undefined) return
+    if (closed.isAwaited(phases.visible) && ++this.#readTicks >= readTicksMax.unnamed)
+      closed.letReadsPass(this.#readTicks < readTicksMax.named ? 'unnamed' : 'all')
     if (this.#all.isOverloaded) this.#wake?.()
-    if (this.#wake !== undefined || !this.#closed.isAwaited) return
+    if (this.#wake !== undefined || !(closed.isAwaited(phases.placed) || closed.isAwaited(phases.answered))) return
     // Other writes need the same sync or the same leader, so to drop the next requests would not help them.
     const waitsForStore = this.#placed > this.#answered || this.#connection.caller.forwardsWrites
     if (!waitsForStore) this.#delayTicks++

@@ -8,6 +8,7 @@
 // 3. No request waits for a socket. A connection whose client has only ended its input, and takes its replies slowly, is overtaken.
 // 4. Some connections need a sync before the next can follow, as those whose writes a follower forwards. If they close
 //    faster than that, closed connections stop waiting for each other, because their backlog would lock all clients out.
+// 5. A write that waits too long ends the closed connection. A read stops waiting instead (connection/write-order.ts).
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { sliceUnits } from '../../../lib/internal/base.ts'
@@ -84,8 +85,8 @@ export class ClosedConnection {
     this.#table = table
   }
 
-  get isAwaited(): boolean {
-    return this.#claims.some((claim) => this.#table.byKey.get(claim.key)?.isAwaited(claim))
+  isAwaited(phase: Phase): boolean {
+    return this.#claims.some((claim) => this.#table.byKey.get(claim.key)?.isAwaited(claim, phase))
   }
 
   /** Whether a write of the key has no place yet. */
@@ -111,6 +112,14 @@ export class ClosedConnection {
     for (const each of allPhases) if (each <= phase) this.#requests[each] = Math.max(this.#requests[each], position)
     while ((this.#claims[this.#released[phase]]?.position ?? Infinity) <= position)
       this.#release(this.#claims[this.#released[phase]++] as OwnClaim, phase)
+  }
+
+  letReadsPass(keys: 'all' | 'unnamed'): void {
+    for (const claim of this.#claims) {
+      if (keys === 'unnamed' && typeof claim.key === 'string') continue
+      claim.letsReadsPass = true
+      this.#table.byKey.get(claim.key)?.advance()
+    }
   }
 
   releaseAll(except?: ReadonlySet<Claimed>): void {

@@ -5,7 +5,7 @@
 export const phases = {
   /** It has its place in the store's queue, so a write that enters the queue follows it. */
   placed: 0,
-  /** Reads see it. */
+  /** Reads see it. They wait for this phase, and writes for the others. */
   visible: 1,
   /** It is durable, and its messages are published. */
   answered: 2
@@ -19,13 +19,18 @@ export interface Claim {
   readonly number: number
   /** The phase that its last write of the key has reached; -1 before the first. */
   reached: Phase | -1
+  /** Reads have waited too long for it. */
+  letsReadsPass?: true
   /** The requests for which it is the last claim, by the phase that they need. */
   waiting?: ((() => void)[] | undefined)[]
 }
 
+const letsPass = (claim: Claim | undefined, phase: Phase): boolean =>
+  claim !== undefined && (claim.reached >= phase || (phase === phases.visible && claim.letsReadsPass === true))
+
 export class KeyClaims {
   readonly #claims: Claim[] = []
-  /** For each phase, the index of the first claim that has not reached it. */
+  /** For each phase, the index of the first claim that delays requests. */
   readonly #first: [number, number, number] = [0, 0, 0]
   /** For each phase, the highest number for which a request has waited. */
   readonly #awaited: [number, number, number] = [0, 0, 0]
@@ -39,8 +44,8 @@ export class KeyClaims {
     this.#claims.push(claim)
   }
 
-  isAwaited({ number, reached }: Claim): boolean {
-    return allPhases.some((phase) => reached < phase && number <= this.#awaited[phase])
+  isAwaited(claim: Claim, phase: Phase): boolean {
+    return !letsPass(claim, phase) && claim.number <= this.#awaited[phase]
   }
 
   /** Resolves when the claims up to the number `last` have reached the phase. Undefined if they have. */
@@ -62,12 +67,12 @@ export class KeyClaims {
     })
   }
 
-  /** Has to follow each change of a claim's `reached`. */
+  /** Has to follow each change of a claim. */
   advance(): void {
     const claims = this.#claims
     const first = this.#first
     for (const phase of allPhases) {
-      for (; (claims[first[phase]]?.reached ?? -1) >= phase; first[phase]++)
+      for (; letsPass(claims[first[phase]], phase); first[phase]++)
         for (const wake of claims[first[phase]]?.waiting?.[phase] ?? []) wake()
     }
     const released = first[phases.answered]

@@ -311,6 +311,56 @@ test('a request that has kept others waiting for five seconds does not undo thei
   expect(await ask('GET', 'key')).toBe('$3 new')
 })
 
+test.each([
+  [['GET other'], 5],
+  [['DBSIZE'], 5],
+  [['MULTI', 'GET other', 'EXEC'], 5],
+  [['GET ran'], 30]
+])('%j stops waiting after %i seconds, and the writes still run', async (lines, seconds) => {
+  const { server, events, clock, disk, old, ask, send, whenClosed, whenServed } = await start()
+  await send(encoded('SLOW', 'INCR ran'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  old.resume().end()
+  await whenClosed()
+  const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
+  let reads = 0
+  const read = async (): Promise<void> => {
+    for (const line of lines) await ask(line)
+    reads++
+  }
+  const first = read()
+  await expect.poll(() => delay.mock.calls.length).toBe(1)
+  for (let i = 0; i < seconds; i++) {
+    await turns(5)
+    expect(reads).toBe(0)
+    clock.pass(1)
+  }
+  await first
+  await read()
+  clock.pass(40)
+  disk.read()
+  await whenServed()
+  expect(await ask('MGET key ran')).toBe('*2 $3 old $1 1')
+  expect(events).toEqual([])
+})
+
+test('a write still waits after reads have stopped waiting', async () => {
+  const { server, clock, disk, old, ask, send, whenClosed } = await start()
+  await send(encoded('SLOW'))
+  old.resume().end()
+  await whenClosed()
+  const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
+  const read = ask('GET key')
+  await expect.poll(() => delay.mock.calls.length).toBe(1)
+  clock.pass(5)
+  expect(await read).toBe('$-1')
+  const newer = ask('GETSET key new')
+  await expect.poll(() => delay.mock.lastCall?.[0].writes).toBe(true)
+  await turns(20)
+  disk.read()
+  expect(await newer).toBe('$3 old')
+})
+
 test('many requests of a closed connection keep others waiting for a bounded time', async () => {
   const { clock, old, ask, send, whenClosed } = await start()
   await send(encoded(...Array.from({ length: 500 }, () => 'STEP'), 'SET ran 1'))
