@@ -165,7 +165,8 @@ export const releaseCheck = {
     system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
     system/library/power-cut system/library/refused-calls system/processes/accounts`,
   /** These files take minutes, so they start first. */
-  slow: 'system/operations/alerts system/operations/archive system/project/benchmarks',
+  slow: `system/operations/alerts system/operations/archive system/project/benchmarks system/released/rolling-upgrade
+    system/released/shards-upgrade`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/stop system/cluster/languages
     system/server/console-browser`,
