@@ -54,6 +54,8 @@ async function generate(input, sources, format, plugin = {}) {
     tsconfig: inRoot('tsconfig.json'),
     transform: { target: 'node20.19', define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {} },
     plugins: [{ name: 'modules', resolveId, load }, plugin],
+    // Each warning fails the build, and this one only says that the machine is slow.
+    checks: { bundlerTimings: false },
     onLog: (level, log, print) => print(level === 'warn' ? 'error' : level, log)
   })
   try {

@@ -121,8 +121,7 @@ test('a crash amid writes, flushes and compactions leaves whole writes, and all 
   for (let i = 0; i < databases; i++) await crashRepeatedly(below, tally)
   report('busy crashes', { ...tally })
   console.log(`busy crashes: ${JSON.stringify(tally)}`)
-  if (isInstrumented) return
-  if (!meetsRareEvents) return
+  if (isInstrumented || !meetsRareEvents) return
   for (const name of ['flushes', 'compactions', 'collections', 'moves'] as const)
     expect(tally[name], name).toBeGreaterThan(0)
 })
