@@ -20,6 +20,8 @@ interface History {
   readonly writes: (readonly Change[])[]
   written: number
   durable: number
+  /** The writes before the last flush that has resolved. It does not vouch for one that was rejected. */
+  flushed: number
 }
 
 const crashesPerDatabase = 12
@@ -27,12 +29,17 @@ const textOptions = optionSets.map(({ options }) => options).filter(({ keyEncodi
 
 /** Returns while the last calls are still under way. */
 async function work(db: Database, syncsAll: boolean, below: Below): Promise<History> {
-  const history: History = { writes: [], written: 0, durable: 0 }
+  const history: History = { writes: [], written: 0, durable: 0, flushed: 0 }
   const track = async (call: Promise<void>, isDurable: boolean): Promise<void> => {
     const count = history.writes.length
     await call
     history.written = Math.max(history.written, count)
     if (isDurable) history.durable = Math.max(history.durable, count)
+  }
+  const flush = async (): Promise<void> => {
+    const count = history.writes.length
+    await db.flush()
+    history.flushed = Math.max(history.flushed, count)
   }
   // Tables with ascending keys do not overlap, so compactions move them without rewriting.
   let position = below(3) === 0 ? below(ascending.length) : ascending.length
@@ -52,7 +59,7 @@ async function work(db: Database, syncsAll: boolean, below: Below): Promise<Hist
   const call = (die: number): Promise<void> => {
     if (die === 0) return write(1500)
     if (die === 1) return db.compact(below(3) === 0 ? {} : { gte: change().key })
-    return die < 6 ? track(db.flush(), true) : write(die < 140 ? below(40) : 1)
+    return die < 6 ? flush() : write(die < 140 ? below(40) : 1)
   }
   for (let left = below(400); left >= 0; left--) {
     // Long batches, compactions and flushes are rare, except just before the crash.
@@ -104,7 +111,8 @@ async function crashRepeatedly(below: Below, tally: Tally): Promise<void> {
       const entries = await db.iterator().all()
       const found = new Map(entries)
       expect(entries.map(([key]) => key).join()).toBe([...found.keys()].sort().join())
-      const acknowledged = isKill ? history.written : history.durable
+      const { written, durable, flushed } = history
+      const acknowledged = isKill ? written : Math.max(durable, Math.min(flushed, written))
       expect(wholeWritesIn(found, state, history), `crash ${tally.crashes}`).toBeGreaterThanOrEqual(acknowledged)
       state = found
     }
