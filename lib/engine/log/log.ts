@@ -16,6 +16,7 @@ import native from '#native'
 import { type Cancel, WakeSignal } from '../../base/clock.ts'
 import { noBytes } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
+import { type Resolvers, withResolvers } from '../../base/resolvers.ts'
 import { timers } from '../../base/timers.ts'
 import { join, walName } from '../../disk/files.ts'
 import { callNative, type Disk, isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
@@ -73,7 +74,7 @@ export class Log {
   #preparing: Promise<void> | undefined
   #running = false
   #syncBeganMs = 0
-  #waiting: Waiter | undefined
+  #waiting: Resolvers | undefined
   #cancelTimer: Cancel | undefined
   #syncDueMs = 0
   #appended = false
@@ -311,7 +312,7 @@ export class Log {
    */
   sync(writes = 0): Promise<void> {
     this.#syncSleep.join(writes)
-    this.#waiting ??= waiter()
+    this.#waiting ??= withResolvers()
     const { promise } = this.#waiting
     if (!this.#running) void this.#runSyncs()
     return promise
@@ -337,7 +338,7 @@ export class Log {
   async #runSyncs(): Promise<void> {
     this.#running = true
     while (this.#waiting !== undefined) {
-      const waiter: Waiter = this.#waiting
+      const waiter: Resolvers = this.#waiting
       this.#waiting = undefined
       this.lastSync = waiter.promise
       this.#syncBeganMs = timers.monotonicMs()
@@ -569,21 +570,4 @@ export class Log {
       await this.#removePrepared()
     }
   }
-}
-
-/** A promise together with the functions that settle it. Node.js 20 lacks Promise.withResolvers. */
-interface Waiter {
-  readonly promise: Promise<void>
-  readonly resolve: () => void
-  readonly reject: (error: Error) => void
-}
-
-function waiter(): Waiter {
-  let resolve: () => void = () => {}
-  let reject: (error: Error) => void = () => {}
-  const promise = new Promise<void>((accept, refuse) => {
-    resolve = accept
-    reject = refuse
-  })
-  return { promise, resolve, reject }
 }

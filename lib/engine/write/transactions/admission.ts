@@ -6,7 +6,7 @@
 // 2. A transaction at the front of its queue waits for those that conflict with it and have reached their fronts earlier.
 // 3. A turn is limited in time, because the function of the transaction may wait for a commit that waits for it.
 
-import { noop } from '../../../base/empty.ts'
+import { withResolvers } from '../../../base/resolvers.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Attempt } from './attempt.ts'
 import type { LongHolds } from './long-holds.ts'
@@ -48,10 +48,7 @@ export class Admission {
 
   /** Runs `work` in a turn, which it may end early. */
   async inTurn<Result>(front: Contender, msMax: number, work: (end: () => void) => Promise<Result>): Promise<Result> {
-    let resolve: () => void = noop
-    const ended = new Promise<void>((accept) => {
-      resolve = accept
-    })
+    const { promise: ended, resolve } = withResolvers()
     const joined = this.#queues.find((one) => conflict(one.front, front)) ?? this.#queues[queuesMax - 1]
     const queue = joined ?? { front, frontEnded: ended, lastEnded: ended }
     const before = joined?.lastEnded
