@@ -15,7 +15,7 @@
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import type { Cancel } from '../../../base/clock.ts'
-import { noop } from '../../../base/empty.ts'
+import { withResolvers } from '../../../base/resolvers.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import type { Bounds } from '../../read/bounds.ts'
@@ -63,6 +63,11 @@ interface Waiting {
 
 const isStopping = ({ hasEnded, wasForced }: Hold): boolean => !hasEnded && !wasForced
 
+const isRunning = ({ hasEnded }: Hold): boolean => !hasEnded
+
+/** Whether the call meets the reads of a transaction that is still running. */
+const meetsRunning = ({ met }: Waiting): boolean => met.some(isRunning)
+
 /** BlockedWrites, as far as this file uses it. */
 interface Host {
   gate: WriteGate | undefined
@@ -98,10 +103,7 @@ export class WriteGate {
   /** Begins a hold, after the calls that wait already. */
   async hold(options: HoldOptions): Promise<Hold> {
     await this.read(undefined, () => Promise.resolve())
-    let resolve: () => void = noop
-    const ended = new Promise<void>((accept) => {
-      resolve = accept
-    })
+    const { promise: ended, resolve } = withResolvers()
     const end = (): void => {
       hold.hasEnded = true
       this.#holds.delete(hold)
@@ -244,16 +246,15 @@ export class WriteGate {
       if (this.#last === undefined) this.#first = waiting
       else this.#last.next = waiting
       this.#last = waiting
-      this.#limitWait(waiting)
+      if (!meetsRunning(waiting)) this.#limitWait(waiting)
     })
     for (const { ended } of [...met, ...stoppedBy]) this.#longHolds.noteWait(ended)
     this.#advance()
     return met.length === 0 ? answer : answer.finally(() => Promise.all(met.map(({ ended }) => ended)))
   }
 
-  /** Sets the deadline, unless the call meets the reads of a transaction that is still running. */
+  /** Sets the deadline for this call and those before it. */
   #limitWait(call: Waiting): void {
-    if (call.met.some(({ hasEnded }) => !hasEnded)) return
     const force = (): void => {
       this.#deadline = undefined
       for (let one = this.#first; one !== undefined; one = one.next) one.stoppedBy = []
@@ -293,7 +294,9 @@ export class WriteGate {
       if (pause !== undefined) await pause
     }
     // The calls of a hold that has ended may be behind those of another one.
-    for (let one = this.#first; one !== undefined; one = one.next) this.#limitWait(one)
+    let last: Waiting | undefined
+    for (let one = this.#first; one !== undefined; one = one.next) if (!meetsRunning(one)) last = one
+    if (last !== undefined) this.#limitWait(last)
     this.#leaveIfUnused()
   }
 
