@@ -168,7 +168,7 @@ export const releaseCheck = {
   slow: `system/operations/alerts system/operations/archive system/project/benchmarks system/released/rolling-upgrade
     system/released/shards-upgrade`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
-  alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/stop system/cluster/languages
+  alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,
   /** Each runs alone, after the tests. */
   programs: [
