@@ -2,7 +2,7 @@
 // that runs for minutes would then start last, while the other cores are idle.
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-const smallAndSlow = /\/test\/system\/(released\/programs|adapters\/level-suite)\.test\.ts$/
+const smallAndSlow = /\/test\/system\/(released\/programs|adapters\/level-suite|library\/campaigns\/damage)\.test\.ts$/
 
 export class SlowFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
