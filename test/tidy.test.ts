@@ -27,7 +27,7 @@ import {
   entriesOf,
   features,
   hasLongForm,
-  isNamedBy,
+  isIn,
   longOnly,
   longPartOf,
   longParts,
@@ -330,7 +330,7 @@ describe('tiers of tests', () => {
       releaseCheck.campaigns,
       ...Object.values(longParts).flatMap((part) => part.tests ?? [])
     ]
-    const names = (entry: string) => testFiles.some((path) => isNamedBy(entry, path))
+    const names = (entry: string) => testFiles.some(isIn(entry))
     expect(lists.flatMap(entriesOf).filter((entry) => !names(entry))).toEqual([])
     expect(names('lib/gone')).toBe(false)
   })

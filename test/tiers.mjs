@@ -200,10 +200,13 @@ export const releaseCheck = {
 
 export const entriesOf = (list = '') => list.split(/\s+/).filter(Boolean)
 
-export const isNamedBy = (entry, path) =>
-  entry.endsWith('/') ? path.startsWith(`test/${entry}`) : path === `test/${entry}.test.ts`
-
-export const isIn = (list) => (path) => entriesOf(list).some((entry) => isNamedBy(entry, path))
+/** @type {(list?: string) => (path: string) => boolean} */
+export function isIn(list) {
+  const paths = entriesOf(list).map((entry) => `test/${entry}`)
+  const folders = paths.filter((path) => path.endsWith('/'))
+  const files = new Set(paths.map((path) => `${path}.test.ts`))
+  return (path) => files.has(path) || folders.some((folder) => path.startsWith(folder))
+}
 
 /** All files of tests except test/tidy.test.ts, which is a part of `npm run lint`. */
 export const testFiles = filesUnder('test', (name) => name.endsWith('.test.ts') && name !== 'tidy.test.ts')
