@@ -184,9 +184,9 @@ export class Components {
     this.applier = this.#makeApplier()
     this.entries = new EntryReader(this.engine)
     this.spaces = factories.spaces(this.#spacesContext())
-    const { engine, writer, spaces, entries, time } = this
+    const { engine, writer, spaces, entries, time, turn } = this
     this.decisions = new Decisions(writer, spaces.blocked, new Checker(engine, entries, time))
-    this.conditional = factories.conditional({ spaces, decisions: this.decisions, entries, time, turn: this.turn })
+    this.conditional = factories.conditional({ writer, spaces, decisions: this.decisions, entries, time, turn })
     this.transactions = factories.transactions(this.#transactionsContext())
     this.damage = new Damage(directory, this.tree)
     if (recovered.manifest !== undefined) this.#startBackgroundWork()

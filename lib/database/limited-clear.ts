@@ -73,7 +73,7 @@ class Clearing {
 
   /** Writes a batch, or returns what it has to wait for. REQUIRES: no other write of the space precedes the next call. */
   nextBatch(mayBlock: boolean, mayPause: boolean): Promise<void> | CacheMiss {
-    const { spaces, turn } = this.#components
+    const { writer, spaces, turn } = this.#components
     const space = this.#space
     checkNotDropped(space)
     const mode = mayBlock ? 'blocking' : undefined
@@ -88,7 +88,7 @@ class Clearing {
       throw error
     }
     const keys = this.#keys.splice(0)
-    if (keys.length === 0) return turn.answer(undefined)
+    if (keys.length === 0) return writer.confirm(this.#sync) ?? turn.answer(undefined)
     this.#note?.((written) => written.addTexts(space, keys.map(textOf)))
     return spaces.blocked.pass(() =>
       spaces.write((batch, into) => {

@@ -28,7 +28,7 @@ import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { guardOf, isIndexed, writeLong } from './long-write.ts'
-import { begin, formatFor, isBounded } from './operations.ts'
+import { begin, formatFor, isBounded, isPoll } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
 import { SharedBatch } from './shared-batch.ts'
 import { LocalStore, sourceOf } from './store.ts'
@@ -321,6 +321,7 @@ export class CollectionCalls {
     const answer = runAtOnce(store, () => (call.begin ?? begin)(store, request), slicesMax, mayBlock)
     if (answer === tooLong || answer instanceof CacheMiss) return answer
     batch.answerLater(call.resolve, call.reject, answer)
+    if (call.begin === undefined && !isPoll(request)) batch.needsConfirmation = true
     if (batch.workspace.writes.length > length) batch.spaces.add(space)
     waits.serveAfter(batch, space, length)
     // The first write of a space creates it. It is submitted at once, so that the space exists when the call returns.

@@ -15,7 +15,7 @@ import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
 import type { CollectionRequest } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
-import { begin } from './operations.ts'
+import { begin, isPoll } from './operations.ts'
 import { runInSlices } from './running.ts'
 import { checkRoom } from './shared-batch.ts'
 import { LocalStore, sourceOf } from './store.ts'
@@ -44,7 +44,7 @@ export async function writeLong(
   write: LongWrite,
   takeSnapshot: () => Promise<Snapshot>
 ): Promise<{ readonly written: Promise<unknown> }> {
-  const { decisions, spaces, turn } = context
+  const { writer, decisions, spaces, turn } = context
   const { space, request, sync } = write
   const [key] = request.keys
   for (;;) {
@@ -57,7 +57,8 @@ export async function writeLong(
         return { type: 'key', space: space.id, key, expected: sequence === undefined ? 'absent' : { sequence } }
       })) as KeyCheck
       const answer = await runInSlices(store, turn, () => begin(store, request))
-      if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
+      if (store.workspace.writes.length === 0)
+        return { written: Promise.resolve(isPoll(request) ? undefined : writer.confirm(sync)).then(() => answer) }
       const batch = await batchOf(store.workspace, context)
       // A decision waits for the blocked writes of the spaces that it names. This write is blocked work of its space
       // and would wait for itself, so it names no space.

@@ -356,3 +356,6 @@ const operations: Operations = {
     return saved(target, value)
   }
 }
+
+/** Whether a write takes elements. If it finds none it has only read, so it needs no sync. */
+export const isPoll = ({ name }: CollectionRequest): boolean => name === 'pop' || name === 'move' || name === 'deliver'

@@ -16,6 +16,8 @@ export class SharedBatch {
   readonly mayBlock: boolean
   /** The spaces in which the calls have written heads. */
   readonly spaces = new Set<KnownSpace>()
+  /** Whether a call needs its durability even if the batch stays empty. */
+  needsConfirmation = false
   readonly #context: CollectionsContext
   readonly #waiting: { resolve(answer: unknown): void; reject(error: unknown): void; readonly answer: unknown }[] = []
 
@@ -60,8 +62,11 @@ export class SharedBatch {
   }
 
   #submit(): Promise<unknown> {
-    const { spaces, turn } = this.#context
-    if (this.workspace.writes.length === 0) return turn.answer(undefined, 2 * this.#waiting.length)
+    const { writer, spaces, turn } = this.#context
+    if (this.workspace.writes.length === 0) {
+      const confirmed = this.needsConfirmation ? writer.confirm(this.sync) : undefined
+      return confirmed ?? turn.answer(undefined, 2 * this.#waiting.length)
+    }
     try {
       // The calls have waited for the blocked writes before them, so the batch must not be blocked again.
       return spaces.blocked.pass(() =>

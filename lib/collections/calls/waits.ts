@@ -113,9 +113,8 @@ export class LibraryWaits implements KeyWatcher {
     }
     const answer = await waiter.result
     if (answer === timedOut) return undefined
-    // The batch that served the waiter may not have been synced, so an empty write syncs the log. A database that is
-    // closing syncs it anyway.
-    if (sync && !this.#context.isClosed) await this.#context.spaces.write(noop, true)
+    // The batch that served the waiter may not have been synced.
+    if (sync) await this.#context.writer.confirm(true)
     return answer
   }
 

@@ -17,8 +17,10 @@ import type { Decisions } from './decisions.ts'
 import { never } from './expiry.ts'
 import { encodeApart } from './spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace, type Spaces } from './spaces/spaces.ts'
+import type { Writer } from './writer.ts'
 
 export interface ConditionalContext {
+  readonly writer: Writer
   readonly spaces: Spaces
   readonly decisions: Decisions
   readonly entries: EntryReader
@@ -81,6 +83,7 @@ export class Conditional {
       checkNotDropped(space)
       const failed = decisions.firstFailed([check], tier)
       if (failed instanceof CacheMiss) return failed
+      // If a failed condition waited for the disk, loops of compare-and-swap would get one success for each sync.
       return failed === undefined ? this.#answer(true, write()) : this.#answer(false)
     })
   }
@@ -97,8 +100,9 @@ export class Conditional {
   /** Sets the expiry of an entry (`never`: none). Resolves to whether the entry exists. */
   async expireAt(place: SpaceKey, expiresAtMs: number, sync: boolean): Promise<boolean> {
     return this.#onEntry(place, (entry) => {
-      const put = entry && touched(entry, expiresAtMs)
-      if (put === undefined) return this.#answer(entry !== undefined)
+      if (entry === undefined) return this.#answer(false)
+      const put = touched(entry, expiresAtMs)
+      if (put === undefined) return this.#answer(true, this.#context.writer.confirm(sync))
       return this.#answer(true, this.#put(place, put.value, put.expiresAtMs, sync, put.flags))
     })
   }
@@ -112,14 +116,15 @@ export class Conditional {
     decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>,
     sync: boolean
   ): Promise<Result> {
-    const { spaces, decisions, time } = this.#context
+    const { writer, spaces, decisions, time } = this.#context
     return decisions.write({ space, keys: keys.map(({ key }) => key), isOpen: true }, (tier) => {
       checkNotDropped(space)
       const nowMs = time.now()
       const entries = this.#entriesOf(keys, nowMs, tier)
       if (entries instanceof CacheMiss) return entries
       const { result, writeTo } = decide(entries, nowMs)
-      const done = writeTo && encodeApart(writeTo, (each, prepared) => spaces.write(each, sync, prepared))
+      if (writeTo === undefined) return this.#answer(result, sync ? writer.confirm(true) : undefined)
+      const done = encodeApart(writeTo, (each, prepared) => spaces.write(each, sync, prepared))
       return this.#answer(result, done)
     })
   }

@@ -162,6 +162,20 @@ export class Writer {
     return this.#join(sync)
   }
 
+  /**
+   * Gives its durability to a write that logs nothing because its result is in place: the write that caused this result
+   * may not be on disk yet. Returns undefined if there is nothing to wait for.
+   */
+  confirm(sync: boolean): Promise<void> | undefined {
+    const { durability, refusal, log } = this.#context
+    if (!sync && durability !== 'sync') return undefined
+    // A member shows only committed writes, and `close` syncs the log itself.
+    if (refusal !== undefined || (this.#closed && !this.#isAtFront)) return undefined
+    if (!this.#isAtFront && this.drain() !== undefined)
+      return new Promise((resolve) => this.deferDecision(() => void resolve(this.confirm(sync))))
+    return log.state().needsSync ? this.batch(noop, true) : undefined
+  }
+
   // The given batch replaces the current one, which is submitted first.
   #batchBegun(begun: Batch, each: (batch: Batch) => void, sync: boolean): Promise<void> {
     each(begun)

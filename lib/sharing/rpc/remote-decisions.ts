@@ -22,7 +22,6 @@ import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spac
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { turnMs, type WithCommitLease } from '../../engine/write/transactions/contest.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
-import type { Writer } from '../../engine/write/writer.ts'
 import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
@@ -37,7 +36,6 @@ export interface OptimisticWrites {
 
 interface RemoteContext extends ConditionalContext, ExistenceContext, OptimisticWrites {
   readonly spaces: RemoteSpaces
-  readonly writer: Writer
 }
 
 type Into = (space: KnownSpace) => void
@@ -205,7 +203,10 @@ export class RemoteConditional implements ConditionalWrites {
       const nowMs = time.now()
       const entries = await this.#read(keys, nowMs)
       const { result, writeTo } = decide(entries, nowMs)
-      if (writeTo === undefined) return turn.answer({ result })
+      if (writeTo === undefined) {
+        if (sync) await writer.confirm(true)
+        return turn.answer({ result })
+      }
       const checks = keys.map((one, i): SentCheck => [one.space.id, textOfKey(one.key), entries[i]?.sequence ?? null])
       const each = (batch: Batch, into: Into): void => {
         for (const one of keys) into(one.space)

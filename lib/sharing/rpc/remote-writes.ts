@@ -39,6 +39,11 @@ export class RemoteWriter extends Writer {
     return this.#link.single(sync, (batch) => batch.del(space, key))
   }
 
+  // The owner's durability may demand a sync that this thread does not.
+  override confirm(sync: boolean): Promise<void> {
+    return this.#link.request(write, sync)
+  }
+
   // `drainSync` does not wait for the owner, which may itself be waiting for this thread.
   override drain(): Promise<unknown> | undefined {
     const drained = this.#link.drain()?.then(this.#checkView)

@@ -428,10 +428,10 @@ export class Spaces {
     this.#checkLoaded()
     this.settle()
     const space = this.#known.get(name)
-    if (space === undefined) return Promise.resolve()
+    if (space === undefined) return Promise.resolve(this.#context.writer.confirm(sync))
     const { state } = space
     const isWritten = state !== 'new' || space.replaces !== undefined
-    const written = isWritten ? this.#writeDrop(space, sync) : Promise.resolve()
+    const written = isWritten ? this.#writeDrop(space, sync) : Promise.resolve(this.#context.writer.confirm(sync))
     this.#setState(space, 'dropped')
     this.#known.delete(space)
     this.onDrop?.(name)

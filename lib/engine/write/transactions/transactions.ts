@@ -197,6 +197,7 @@ export class Transactions {
         if (!hasTurn && this.#contested.size > 0) startMs += await this.#waitToCommit(attempt)
         if (attempt.hasWrites && !(await this.#commit(attempt, sync, prepared)))
           return void (await onConflict?.({ attempt, ms: timers.monotonicMs() - startMs }))
+        if (sync && !attempt.hasWrites) await writer.confirm(true)
         this.counts.committed++
         return { result: result as Result, attempt }
       }
