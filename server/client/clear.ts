@@ -44,7 +44,11 @@ export async function clear(
       const count = Math.min(limit - deleted, pageEntriesMax)
       const page = await pageOf(send, rest, { ...call, reverse, values: false, collections: true, count })
       const keys = page.entries.map(([key]) => key)
-      if (keys.length === 0) return
+      if (keys.length === 0) {
+        // The write that has emptied the range may not be on disk yet. Shards show only committed writes.
+        if (sync && deleted === 0 && !isSharded()) await send(apply, true, call)
+        return
+      }
       // With shards, the keys of one write must be in one slot.
       const batches = isSharded() ? keys.map((key) => [key]) : [keys]
       const error = worstOf(await Promise.allSettled(batches.map(deleteKeys)))

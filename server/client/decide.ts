@@ -49,7 +49,8 @@ export async function decide<Result>(
     const { words, result } = make(seen)
     // A single entry was read atomically. Several entries may have been read at different moments, so they need the
     // check.
-    if (words.length === 0 && keys.length < 2) return result
+    const isDecided = words.length === 0 && keys.length < 2
+    if (isDecided && !sync) return result
     const checks = keys.flatMap((key, i) => [ifWithEpoch, key, seen.entries[i]?.sequence ?? 0])
     const epoch = seen.entries.find((entry) => entry !== undefined)?.epoch
     const request = [
@@ -59,7 +60,7 @@ export async function decide<Result>(
       ...checks,
       ...words
     ]
-    if (appliedOf(await send(request, words.length === 0, options).catch(unlessSharded))) return result
+    if (appliedOf(await send(request, words.length === 0, options).catch(unlessSharded)) || isDecided) return result
   }
 }
 
