@@ -164,9 +164,9 @@ export const releaseCheck = {
   privileged: `system/cluster/disk-full system/cluster/partition system/cluster/power-cut system/deploy/volume
     system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
     system/library/power-cut system/library/refused-calls system/processes/accounts`,
-  /** These files take minutes, so they start first. */
+  /** These files take minutes, so they start before the others of their kind. */
   slow: `system/operations/alerts system/operations/archive system/project/benchmarks system/released/rolling-upgrade
-    system/released/shards-upgrade`,
+    system/released/shards-upgrade system/library/metamorphic long/library-mutants long/production-mutants`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,

@@ -40,9 +40,8 @@ const fileStep = (path) => ({ name: path, args: ['scripts/test.mjs', path], isAl
 
 /** @param {string} path */
 function rankOf(path) {
-  if (isAlone(path)) return 3
-  if (hasMutants(path)) return 2
-  return isSlow(path) ? 0 : 1
+  if (isAlone(path)) return 4
+  return (hasMutants(path) ? 2 : 0) + (isSlow(path) ? 0 : 1)
 }
 
 /** @type {(paths: string[]) => Step[]} */
