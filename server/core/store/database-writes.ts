@@ -77,7 +77,7 @@ export class DatabaseWrites implements QueuedDatabase {
       const batch = run(source)
       if (batch.order !== undefined) return { written: this.#swap(batch, batch.order, options.sync) }
       // A synced request without writes still waits until the earlier ones are on disk.
-      if (batch.writes.length === 0) return { written: this.#engine.confirm(options.sync) }
+      if (batch.writes.length === 0) return options.sync ? { written: this.#write(batch, true) } : {}
       const stored = this.#write(batch, options.sync)
       return {
         written: this.#reports ? this.#report(stored, changesOf(batch.writes, source.nowMs)) : stored

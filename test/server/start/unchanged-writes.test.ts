@@ -1,8 +1,9 @@
 // A request may find its result in place, left by an earlier write that is not on disk yet.
 import { expect, test } from 'vitest'
+import native from '#native'
 import type { Client } from '../../../server/client/index.ts'
 import { Machine } from '../../lib/support/machine.ts'
-import { opened, served } from './support.ts'
+import { opened, redisOf, served } from './support.ts'
 
 const sync = true
 const calls: Record<string, (client: Client) => Promise<unknown>> = {
@@ -21,19 +22,17 @@ test.each(Object.entries(calls))('%s of a client with sync: true syncs the earli
   expect(db.stats().log.syncedIndex).toBe(db.stats().log.lastIndex)
 })
 
-test("with the durability 'sync', a duplicate SADD waits for the sync of the first one", async () => {
-  // The disk of a machine does nothing unless it is advanced.
+test("with the durability 'sync', a transaction that only reads is answered after a failed sync", async () => {
   const machine = new Machine(1)
   const db = await machine.run(machine.open({ durability: 'sync' }))
   await machine.run(db.put('key', 'v'))
-  const server = await served({ db })
-  const [client, other] = [await server.client({ exactlyOnce: false }), await server.client()]
-  const first = db.set('set').add('member')
-  let unsynced: number | undefined
-  const second = client.set('set').add('member')
-  void second.then(() => (unsynced = db.stats().log.lastIndex - db.stats().log.syncedIndex))
-  for (let i = 0; i < 5; i++) await other.ping()
-  while (unsynced === undefined) await machine.advance()
-  await machine.run(db.close())
-  expect([await first, await second, unsynced]).toEqual([true, false, 0])
+  const redis = redisOf(await served({ db }))
+  const failed = db.put('other', 'v').catch(() => undefined)
+  // The disk of a machine does nothing outside `run`, so the record is in the log and its sync has not begun.
+  await new Promise(setImmediate)
+  native.memoryFaults(machine.fs, { atCall: 1, forever: true })
+  await machine.run(failed)
+  const seen = [db.health, await redis.multi().get('key').exec().catch(String)]
+  await machine.run(db.close().catch(() => undefined))
+  expect(seen).toEqual(['poisoned', [[null, 'v']]])
 })
