@@ -2,9 +2,10 @@
 //
 //   const cycles = campaign('kill -9 loop', { short: 20, long: 1_000 })
 //   const seed = seedOf('model')                      // fixed in the short form, always printed
+//   progress(`model: run ${run} of ${runs}`)          // the long form prints it once a minute
 //   report('model', { operations, flushes })          // test:long stores it in .setup/long/model.json
 import { createHash } from 'node:crypto'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync, writeSync } from 'node:fs'
 import { commit } from '../../scripts/support/commit.mjs'
 
 /** Whether the long form runs. */
@@ -67,6 +68,19 @@ export function seedOf(name: string): number {
   seeds.set(name, seed)
   console.log(`seed of ${name}: ${seed} (rerun with VARVE_SEED=${seed})`)
   return seed
+}
+
+const progressSeconds = 60
+let progressShownAt = 0
+
+/**
+ * Says how far the long form is. A campaign may fake the clock and never return to the event loop, which vitest's
+ * console needs, so this uses neither.
+ */
+export function progress(text: string): void {
+  if (!isLong || process.uptime() < progressShownAt + progressSeconds) return
+  progressShownAt = process.uptime()
+  writeSync(process.stderr.fd, `${text}\n`)
 }
 
 /** Stores the figures of a campaign with its seed and commit. The short form stores nothing. */

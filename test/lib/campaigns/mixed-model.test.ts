@@ -1,7 +1,7 @@
 // The features of the library work together: seeded runs mix them with restarts, crashes, copies and tools, and compare
 // the database, its indexes and the mirrors of its feeds with a model. support/mixed/run.ts has the steps.
 import { expect, test } from 'vitest'
-import { campaign, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
+import { campaign, meetsRareEvents, progress, report, seedOf } from '../../support/campaign.ts'
 import { roundSteps, runMixed, stepNames } from '../support/mixed/run.ts'
 
 const extraRunsMax = 10
@@ -36,6 +36,7 @@ test('a database, its indexes and the mirrors of its feeds equal the model throu
   const missing = (): string[] => [...stepNames, ...outcomes].filter((name) => !counts.has(name))
   // Steps on real files can change the course of a seed, so further runs follow while an outcome is missing.
   for (let seed = first; seed < first + runs + (missing().length > 0 ? extraRunsMax : 0); seed++) {
+    progress(`mixed model: run ${seed - first + 1} of ${runs}`)
     const { violation } = await runMixed({ seed, steps, counts })
     if (violation !== undefined) expect.fail(`Violated: ${violation.promised}. ${violation.sentence}`)
   }

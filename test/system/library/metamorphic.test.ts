@@ -8,7 +8,7 @@ import { type Mistake, Model } from '../../lib/support/metamorphic/model.ts'
 import { optionSets } from '../../lib/support/metamorphic/options.ts'
 import type { Operation } from '../../lib/support/metamorphic/program.ts'
 import { Tally } from '../../lib/support/tally.ts'
-import { campaign, isInstrumented, isLong, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
+import { campaign, isInstrumented, isLong, meetsRareEvents, progress, report, seedOf } from '../../support/campaign.ts'
 
 const size = campaign('metamorphic', {
   short: { programs: 2, operations: 5_600 },
@@ -28,6 +28,7 @@ test('every set of options gives the history of the model', async () => {
   // Some programs hardly move a table, so further ones run until the rare events have happened.
   const lacksEvents = (): boolean => !isInstrumented && (tally.moves < 10 || tally.levelsMost < 3)
   for (; programs < size.programs || (lacksEvents() && programs < size.programs + 8); programs++) {
+    progress(`metamorphic: program ${programs + 1} of ${size.programs}`)
     const programSeed = (seed + programs) % 2 ** 32
     const program = generate(programSeed, { operations: size.operations, spaces, optionSets: optionSets.length })
     const model = new Model()

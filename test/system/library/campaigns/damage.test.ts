@@ -17,7 +17,7 @@ import {
   machineWith,
   useMachineTime
 } from '../../../lib/support/machine.ts'
-import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { campaign, progress, report, seedOf } from '../../../support/campaign.ts'
 import {
   after,
   emptyState,
@@ -223,6 +223,7 @@ test.each(allKinds)('%s', async (kind) => {
   for (const [name, bytes] of files) {
     if (parseName(name).kind !== kind) continue
     for (const at of offsetsOf(bytes)) {
+      progress(`damage: ${name}, byte ${at} of ${bytes.length}`)
       for (const mask of [0xff, 1 << below(8)]) {
         try {
           await damage(machine, name, at, mask)

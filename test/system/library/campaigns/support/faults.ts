@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Fault, FaultRun } from '../../../../lib/support/fault-run.ts'
 import { useMachineTime } from '../../../../lib/support/machine.ts'
-import { report, seedOf } from '../../../../support/campaign.ts'
+import { progress, report, seedOf } from '../../../../support/campaign.ts'
 import { layoutAt } from '../../../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
 
@@ -63,6 +63,7 @@ export function testFaults(name: string, { step, shortWrite }: FaultCampaign): v
   test.each(faults)('$name, for ever: $forever', async (fault) => {
     let isOver = false
     for (let n = 1 + below(step); !isOver; n += 1 + below(step * 2 - 1)) {
+      progress(`${name}: fault ${faults.indexOf(fault) + 1} of ${faults.length}, call ${n}`)
       isOver = await run(fault, n, 0, undefined)
       // With another order of jobs, the n-th call is a different one.
       await run(fault, n, 1 + below(2 ** 31), below(4) === 0 ? 0 : 1 + below(2 ** 31))
