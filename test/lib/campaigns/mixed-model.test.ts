@@ -33,13 +33,18 @@ test('a database, its indexes and the mirrors of its feeds equal the model throu
   const steps = rounds * roundSteps
   const first = seedOf('mixed model')
   const counts = new Map<string, number>()
+  const violations: string[] = []
   const missing = (): string[] => [...stepNames, ...outcomes].filter((name) => !counts.has(name))
   // Steps on real files can change the course of a seed, so further runs follow while an outcome is missing.
   for (let seed = first; seed < first + runs + (missing().length > 0 ? extraRunsMax : 0); seed++) {
     progress(`mixed model: run ${seed - first + 1} of ${runs}`)
     const { violation } = await runMixed({ seed, steps, counts })
-    if (violation !== undefined) expect.fail(`Violated: ${violation.promised}. ${violation.sentence}`)
+    if (violation === undefined) continue
+    // The runs go on, so that one campaign shows all that its seeds can find.
+    violations.push(`Violated: ${violation.promised}. ${violation.sentence}`)
+    console.log(violations.at(-1))
   }
+  if (violations.length > 0) expect.fail(violations.join('\n\n'))
   report('mixed model', { runs, steps, counts: Object.fromEntries(counts) })
   if (meetsRareEvents) expect(missing()).toEqual([])
 })

@@ -47,6 +47,8 @@ export interface Outcome {
 
 const storyLinesMax = 60
 const KiB = 1024
+/** A database without writes notices within this time that the date has jumped (lib/base/rest.ts). */
+const dateReadingMsMax = 10_000
 
 /** Work that a crash may interrupt. */
 const works: readonly (readonly [weight: number, name: string, work: Work])[] = [
@@ -159,11 +161,16 @@ async function checkMirror(world: World, mirror: Mirror): Promise<void> {
   const { host, logsAllExpiries } = world
   const difference = (): string | undefined => mirror.differenceFrom(world.state, logsAllExpiries)
   world.tell(`${mirror.name} catches up after ${mirror.since}`)
+  const catchUp = async (afterMs: number): Promise<void> => {
+    if (logsAllExpiries || mirror.isFollowing) await host.sleep(afterMs)
+    if (!mirror.isFollowing) await host.run(mirror.visit(world.db, Number.POSITIVE_INFINITY))
+  }
   // The expiries are logged soon, but not at once.
-  if (logsAllExpiries || mirror.isFollowing) await host.sleep(200)
-  if (!mirror.isFollowing) await host.run(mirror.visit(world.db, Number.POSITIVE_INFINITY))
+  await catchUp(200)
+  const lacksOnlyExpiries = difference() !== undefined && mirror.differenceFrom(world.state, false) === undefined
+  if (lacksOnlyExpiries && world.sequenceAtJump === world.db.stats().log.lastSequence) await catchUp(dateReadingMsMax)
   // This reports the error that has ended the feed, if there is one.
-  else if (difference() !== undefined) await host.run(mirror.leave())
+  if (mirror.isFollowing && difference() !== undefined) await host.run(mirror.leave())
   check('a mirror equals the database', difference() === undefined, `In ${mirror.name}, ${difference()}.`)
 }
 

@@ -63,6 +63,8 @@ export class World {
   moreOptions = async (): Promise<OpenOptions> => ({})
   /** Whether `logExpiries` was on for every put. */
   logsAllExpiries: boolean
+  /** The last sequence at the moment when the date was moved. */
+  sequenceAtJump: number | undefined
   #db: Db | undefined
   #isSync = false
   /** Whether a killed process may have left writes that are not on disk. */
@@ -115,6 +117,7 @@ export class World {
   moveDate(ms: number): void {
     this.tell(`${ms} ms pass`)
     this.host.nowMs += ms
+    this.sequenceAtJump = this.db.stats().log.lastSequence
   }
 
   /** The indexes that writes maintain. */
