@@ -24,9 +24,10 @@ export function openMemory(fs: native.FileSystem, options: OpenOptions = {}): Pr
 export function withTinyCache(options: OpenOptions, cacheBytes: number): OpenOptions {
   const memoryBudget = createMemoryBudget({ blockCacheBytes: 0 })
   const { cache } = memoryBudget as SharedBudget
-  const engine = native.createEngine(native.steppedExecutor(0), native.memoryFileSystem(), 0, cache)
+  const [executor, fs] = [native.steppedExecutor(0), native.memoryFileSystem()]
+  const engine = native.createEngine(executor, fs, 0, cache)
   native.setCacheBytes(engine, cacheBytes)
-  native.release(engine)
+  for (const handle of [engine, executor, fs]) native.release(handle)
   const { blockCacheBytes: _cache, memoryBytes: _memory, ...others } = options
   return { ...others, memoryBudget }
 }
