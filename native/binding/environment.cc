@@ -101,6 +101,20 @@ bool Environment::IsStepped(const Executor* executor) const {
   });
 }
 
+void Environment::RunCancelledJobs(const void* released) {
+  for (const std::shared_ptr<ExecutorHandle>& handle : executors_) {
+    if (handle.get() != released || !handle->stepped) continue;
+    bool has_jobs = false;
+    for (const auto& [id, job] : jobs_) {
+      if (job->executor != handle->executor.get()) continue;
+      if (!job->progress.cancelled) return;
+      has_jobs = true;
+    }
+    while (has_jobs && handle->stepped->Step()) {
+    }
+  }
+}
+
 void Environment::SweepExecutors() {
   const auto unused = [](const std::shared_ptr<ExecutorHandle>& handle) {
     return handle.use_count() == 1 && handle->executor.use_count() == 1;
@@ -143,6 +157,7 @@ napi_value Release(napi_env env, napi_callback_info info) {
   if (!arguments.environment().handles().Remove(handle, &object)) {
     return ThrowInvalid(env, "handle", "must be a live handle");
   }
+  arguments.environment().RunCancelledJobs(object.get());
   object.reset();
   arguments.environment().SweepExecutors();
   return nullptr;

@@ -55,6 +55,9 @@ class Environment {
   // destroyed on this thread, and never by one of its own tasks.
   void KeepExecutor(std::shared_ptr<ExecutorHandle> executor);
   void SweepExecutors();
+  // If `released` is a stepped executor that has only cancelled jobs, runs them as a thread would.
+  // They would otherwise keep it for ever.
+  void RunCancelledJobs(const void* released);
   bool IsStepped(const Executor* executor) const;
 
   // Passes the outcomes of finished jobs to the receivers. Does nothing while no receiver is
