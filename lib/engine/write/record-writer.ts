@@ -200,6 +200,12 @@ export class RecordWriter {
     if (!isHeld) this.backpressure.admit(record)
   }
 
+  /** `answer` for a record without operations. */
+  answerEmpty(record: PendingRecord): void {
+    if (this.failure === undefined) this.answer(record)
+    else rejectRecord(record, this.failure)
+  }
+
   // A method of its own, because V8 allocates the variables of closures at the start of their function.
   #answerAfterSync(record: PendingRecord, isHeld: boolean): void {
     const { log, scheduler } = this.#context

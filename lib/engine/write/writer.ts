@@ -173,6 +173,7 @@ export class Writer {
     if (refusal !== undefined || (this.#closed && !this.#isAtFront)) return undefined
     if (!this.#isAtFront && this.drain() !== undefined)
       return new Promise((resolve) => this.deferDecision(() => void resolve(this.confirm(sync))))
+    if (this.#isAtFront) this.#writeSuccessor()
     return log.state().needsSync ? this.batch(noop, true) : undefined
   }
 
@@ -543,13 +544,19 @@ export class Writer {
     record.isOwn = this.#isOwn
     record.weight = batch.operations
     batch.finish()
-    if (batch.operations === 0) {
-      this.#recordWriter.answer(record)
-      return
-    }
-    if (this.#isAtFront) this.#submitAtFront(record, batch)
+    if (batch.operations === 0) this.#submitEmpty(record)
+    else if (this.#isAtFront) this.#submitAtFront(record, batch)
     else if (isLarge(batch) || this.#queue.last !== undefined) this.#enqueue(record, batch)
     else this.#recordWriter.write(record, batch)
+  }
+
+  // Like any write, an empty one vouches for those before it.
+  #submitEmpty(record: PendingRecord): void {
+    const answer = (): void => this.#recordWriter.answerEmpty(record)
+    if (this.#isAtFront) this.#writeSuccessor()
+    if (this.#isAtFront || this.#queue.last === undefined) answer()
+    // A synchronous read ends the wait for the queue before the outcome of a thread is known.
+    else void this.#queue.inOrder(() => this.#queue.whenFree(answer))
   }
 
   #submitAtFront(record: PendingRecord, batch: Batch): void {

@@ -131,3 +131,31 @@ describe("with the durability 'sync'", () => {
     await machine.run(db.close())
   })
 })
+
+const queued = Array.from({ length: 2000 }, (_, i) => ({ type: 'put', key: `${i}`, value: 'v'.repeat(500) }) as const)
+
+test.each([false, true])('an empty batch resolves after the writes before it (sync: %s)', async (sync) => {
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open({ durability: 'os' }))
+  const earlier = Promise.allSettled([db.batch(queued), db.batch(queued), db.put('last', 'v')])
+  await undefined
+  await machine.run(db.batch([], { sync }))
+  if (sync) native.memoryCrash(machine.fs, 0)
+  else native.memoryKill(machine.fs)
+  await machine.run(Promise.allSettled([earlier, db.close()]))
+  const again = await machine.run(machine.open({}))
+  const last = await machine.run(again.get('last'))
+  await machine.run(again.close())
+  expect(last).toBe('v')
+})
+
+test.each([false, true])('an empty batch rejects if a write before it poisons (getSync: %s)', async (reads) => {
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open({ durability: 'os' }))
+  const calls = [db.batch(queued), db.batch([])]
+  native.memoryKill(machine.fs)
+  if (reads) expect(db.getSync('0')).toBeUndefined()
+  const outcomes = await machine.run(Promise.allSettled(calls))
+  await machine.run(db.close())
+  expect(outcomes).toMatchObject(Array(2).fill({ reason: { code: 'VARVE_POISONED' } }))
+})

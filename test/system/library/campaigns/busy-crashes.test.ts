@@ -8,7 +8,7 @@ import { openMemory } from '../../../lib/support/databases.ts'
 import { ascending, scattered } from '../../../lib/support/metamorphic/keys.ts'
 import { optionSets } from '../../../lib/support/metamorphic/options.ts'
 import { Tally } from '../../../lib/support/tally.ts'
-import { campaign, isInstrumented, meetsRareEvents, report, seedOf } from '../../../support/campaign.ts'
+import { campaign, isInstrumented, meetsRareEvents, progress, report, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 type Change = { type: 'put'; key: string; value: string } | { type: 'del'; key: string }
@@ -126,7 +126,10 @@ test('a crash amid writes, flushes and compactions leaves whole writes, and all 
   const databases = campaign('busy crashes', { short: 5, long: 200, instrumented: 1 })
   const { below } = drawsOf(randomOf(seedOf('busy crashes')))
   const tally = new Tally()
-  for (let i = 0; i < databases; i++) await crashRepeatedly(below, tally)
+  for (let i = 0; i < databases; i++) {
+    progress(`busy crashes: database ${i + 1} of ${databases}`)
+    await crashRepeatedly(below, tally)
+  }
   report('busy crashes', { ...tally })
   console.log(`busy crashes: ${JSON.stringify(tally)}`)
   if (isInstrumented || !meetsRareEvents) return
