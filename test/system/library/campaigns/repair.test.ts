@@ -16,7 +16,7 @@ import {
   machineWith,
   useMachineTime
 } from '../../../lib/support/machine.ts'
-import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { campaign, progress, report, seedOf } from '../../../support/campaign.ts'
 import { format1, layoutAt } from '../../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
@@ -185,6 +185,12 @@ async function damageOnce(kinds: readonly string[], from: Files = files): Promis
     if (how === 'missing') damaged.delete(name)
     else if (bytes !== undefined) damaged.set(name, damages[how]?.(bytes) ?? bytes)
   }
+  // Without exactly its last line, the manifest is that of a killed process, and damage of the log may be a torn end.
+  const isUnclosed = [...live].some(
+    ([name, bytes]) => parseName(name).kind === 'manifest' && damaged.get(name)?.equals(bytes)
+  )
+  if (isUnclosed && kinds.includes('manifest') && kinds.includes('wal')) return
+  progress(`repair: ${counts.runs} runs, ${kinds.join(' and ')}`)
   const machine = machineWith(damaged)
   try {
     const plan = await machine.run(repairIn(directory, { ...machineKey, dryRun: true }, machine.environment))
