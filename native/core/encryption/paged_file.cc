@@ -2,6 +2,7 @@
 #include "core/encryption/paged_file.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstring>
 #include <map>
 
@@ -21,10 +22,7 @@ class PagedFile final : public ConvertedFile {
  public:
   PagedFile(std::unique_ptr<File> stored, uint64_t stored_size, std::shared_ptr<const Cipher> key)
       : ConvertedFile(std::move(stored)), key_(std::move(key)), stored_size_(stored_size) {
-    char id[kPageIdBytes] = {};
-    size_t read = 0;
-    if (stored_size > 0) unknown_id_ = stored_->ReadAt(0, sizeof id, id, &read);
-    id_ = DecodeFixed64(id);
+    (void)LoadId(&File::ReadAt);
   }
 
   Status ReadAt(uint64_t offset, size_t size, char* to, size_t* read) const override {
@@ -57,6 +55,8 @@ class PagedFile final : public ConvertedFile {
         std::min(pages * kStoredPageBytes, stored_size_ - first_page * kStoredPageBytes));
   }
   Status Read(StoredRead read_stored, uint64_t offset, size_t size, char* to, size_t* read) const;
+  // Reads the id unless it is known. After an error, the next call tries again.
+  Status LoadId(StoredRead read_stored) const;
   bool UnsealPage(uint64_t id, uint64_t page, Slice stored, char* to) const;
   Status ReadPart(uint64_t page, char* stored, size_t stored_bytes, size_t skipped, size_t size,
                   char* to) const;
@@ -65,11 +65,21 @@ class PagedFile final : public ConvertedFile {
 
   const std::shared_ptr<const Cipher> key_;
   uint64_t stored_size_;
-  uint64_t id_ = 0;
-  Status unknown_id_;  // the error of reading the id
+  mutable std::atomic<uint64_t> id_{0};
+  mutable std::atomic<bool> has_id_{false};
   bool tolerates_damage_ = false;
   std::string written_;  // the pages of one write
 };
+
+Status PagedFile::LoadId(StoredRead read_stored) const {
+  if (has_id_) return Status::Ok();
+  char id[kPageIdBytes] = {};
+  size_t read = 0;
+  if (stored_size_ > 0) VARVE_TRY((stored_.get()->*read_stored)(0, sizeof id, id, &read));
+  id_ = DecodeFixed64(id);
+  has_id_ = true;
+  return Status::Ok();
+}
 
 bool PagedFile::UnsealPage(uint64_t id, uint64_t page, Slice stored, char* to) const {
   return stored.size() > kPageExtraBytes && DecodeFixed64(stored.data()) == id &&
@@ -94,7 +104,7 @@ Status PagedFile::ReadPart(uint64_t page, char* stored, size_t stored_bytes, siz
 Status PagedFile::Read(StoredRead read_stored, uint64_t offset, size_t size, char* to,
                        size_t* read) const {
   *read = 0;
-  VARVE_TRY(unknown_id_);
+  VARVE_TRY(LoadId(read_stored));
   if (offset >= plain_size()) return Status::Ok();
   const uint64_t end = offset + std::min<uint64_t>(size, plain_size() - offset);
   char on_stack[kPagesOnStack * kStoredPageBytes];
@@ -144,8 +154,12 @@ Status PagedFile::WriteAt(uint64_t offset, Slice bytes) {
   if (offset > plain_size()) {
     return Status::InvalidArgument("an encrypted file cannot have holes").At(path(), offset);
   }
-  VARVE_TRY(unknown_id_);
-  if (stored_size_ == 0) VARVE_TRY(key_->salts().DrawFileId(&id_));
+  VARVE_TRY(LoadId(&File::ReadAt));
+  if (stored_size_ == 0) {
+    uint64_t id = 0;
+    VARVE_TRY(key_->salts().DrawFileId(&id));
+    id_ = id;
+  }
   while (!bytes.empty()) {
     const uint64_t start = StartOfPageAt(offset);
     const auto pages = static_cast<size_t>(
@@ -184,7 +198,7 @@ void PagedFile::TolerateDamage() {
     if (!FindAuthenticId(page, &id) || ++votes[id] <= most) continue;
     most = votes[id];
     id_ = id;
-    unknown_id_ = Status::Ok();
+    has_id_ = true;
   }
 }
 

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "core/file/posix.h"
@@ -64,11 +65,13 @@ bool IsShared(int descriptor) {
 #endif
 }
 
-std::string ReadOwner(int descriptor) {
+// Has no value if the read fails.
+std::optional<std::string> ReadOwner(int descriptor) {
   std::string owner(kOwnerBytesMax, '\0');
   const ssize_t read =
       Uninterrupted([&] { return pread(descriptor, owner.data(), owner.size(), 0); });
-  owner.resize(read > 0 ? static_cast<size_t>(read) : 0);
+  if (read < 0) return std::nullopt;
+  owner.resize(static_cast<size_t>(read));
   return owner;
 }
 
@@ -76,7 +79,7 @@ Status LockedBy(int descriptor, const std::string& path) {
   // The name of an exclusive owner that was killed stays in the file, so the file is not read when
   // the current locks are shared.
   const bool is_shared = IsShared(descriptor);
-  std::string owner = is_shared ? "" : ReadOwner(descriptor);
+  std::string owner = is_shared ? "" : ReadOwner(descriptor).value_or("");
   if (owner.empty()) owner = LockHolders(descriptor, path);
   if (owner.empty()) owner = "another process";
   if (is_shared) owner += ", to read it";
@@ -233,7 +236,9 @@ class ExclusiveLock final : public FileLock {
         (errno == EAGAIN || errno == EACCES)) {
       return Found::kForeign;
     }
-    const bool is_same = !is_owner_written_ || ReadOwner(held_lock_.descriptor()) == owner_;
+    if (!is_owner_written_) return Found::kOwn;
+    // A failed read says nothing about the owner, and the next check repeats it.
+    const bool is_same = ReadOwner(held_lock_.descriptor()).value_or(owner_) == owner_;
     return is_same ? Found::kOwn : Found::kForeign;
   }
 
@@ -255,7 +260,7 @@ class ExclusiveLock final : public FileLock {
     const int flags = O_RDONLY | O_CLOEXEC;
     const int other =
         Uninterrupted([&] { return openat(place_.at(), place_.name.c_str(), flags); });
-    std::string owner = other == -1 ? "" : ReadOwner(other);
+    std::string owner = other == -1 ? "" : ReadOwner(other).value_or("");
     if (other != -1) close(other);
     if (owner.empty()) owner = "another process";
     lost_ = Status(Code::kLocked, "the directory was taken over by " + owner);
