@@ -148,6 +148,8 @@ declare namespace native {
   function readFile(executor: Executor, fs: FileSystem, path: string, bytesMax: number): Job<Buffer>
   /** A part of a file. It is shorter than `bytesMax` only at the end of the file. */
   function readRange(executor: Executor, fs: FileSystem, path: string, offset: number, bytesMax: number): Job<Buffer>
+  /** Lane `read`. `readRange` that first removes the part from the page cache, where the system can. */
+  function probeRange(executor: Executor, fs: FileSystem, path: string, offset: number, bytesMax: number): Job<Buffer>
   /** Creates the file, writes `bytes` and syncs it. */
   function writeFile(executor: Executor, fs: FileSystem, path: string, bytes: Uint8Array): Job<void>
   function rename(executor: Executor, fs: FileSystem, from: string, to: string): Job<void>
@@ -188,7 +190,15 @@ declare namespace native {
   function copyFile(executor: Executor, fs: FileSystem, from: string, target: FileSystem, to: string): Job<FileSum>
 
   // Only for memory file systems; see testing/memory_disk.h.
-  type Faults = { atCall: number; forever?: boolean; errno?: number; shortWrite?: boolean; operations?: number }
+  interface Faults {
+    atCall: number
+    forever?: boolean
+    errno?: number
+    shortWrite?: boolean
+    operations?: number
+    badFile?: string
+    badOffset?: number
+  }
   function memoryCrash(fs: FileSystem, seed: number): void
   function memoryKill(fs: FileSystem): void
   function memoryFaults(fs: FileSystem, faults: Faults | null): void

@@ -5,7 +5,7 @@ import native from '#native'
 import { keyBytes, keyOf, valueBytes } from './data.mjs'
 
 /** The benchmarks use version 4 of native/index.d.cts. */
-export const about = native.about(4)
+export const about = native.about(5)
 const { frameStartBytes, frameEndBytes } = about
 const idOf = (number) => Buffer.alloc(16, number)
 const noBytes = new Uint8Array(0)

@@ -5,7 +5,7 @@ import native from '#native'
 import { VarveError } from './errors.ts'
 
 /** The version of the interface in native/index.d.cts that this code uses. The addon must have the same kContract. */
-const contract = 4
+const contract = 5
 
 function agree(): native.About {
   let said: native.About

@@ -15,7 +15,7 @@
 namespace varve::binding {
 
 // The version of index.d.cts. It rises with each release that changes arguments or results.
-inline constexpr int kContract = 4;
+inline constexpr int kContract = 5;
 
 inline napi_value MakeNumber(napi_env env, double number) {
   napi_value value = nullptr;

@@ -35,7 +35,7 @@ struct DiskWork {
 
 // Starts a job with the arguments (executor, fs, path, …). `more` reads the arguments after `path`.
 template <class Work, size_t kCount, class More>
-napi_value StartDiskJob(napi_env env, napi_callback_info info, More more) {
+napi_value StartDiskJob(napi_env env, napi_callback_info info, More more, Lane lane = Lane::kDisk) {
   Arguments<kCount> arguments(env, info);
   const auto executor = arguments.template Share<ExecutorHandle>(0, "executor");
   const auto disk = arguments.template Share<DiskHandle>(1, "fs");
@@ -44,7 +44,7 @@ napi_value StartDiskJob(napi_env env, napi_callback_info info, More more) {
   more(&arguments, &work);
   if (arguments.failed()) return nullptr;
   work.fs = disk->fs;
-  return StartJob(&arguments.environment(), executor->executor, Lane::kDisk, std::move(work));
+  return StartJob(&arguments.environment(), executor->executor, lane, std::move(work));
 }
 
 struct ReadFileWork : DiskWork {
@@ -61,9 +61,11 @@ napi_value ReadFile(napi_env env, napi_callback_info info) {
 
 struct ReadRangeWork : ReadFileWork {
   uint64_t offset = 0;
+  bool is_probe = false;
   Status Run(JobProgress*) {
     std::unique_ptr<File> file;
     VARVE_TRY(fs->Open(path, OpenMode::kRead, &file));
+    if (is_probe) file->DropCached(offset, bytes_max);
     contents.resize(bytes_max);
     size_t read = 0;
     VARVE_TRY(file->ReadAt(offset, contents.size(), contents.data(), &read));
@@ -71,11 +73,15 @@ struct ReadRangeWork : ReadFileWork {
     return Status::Ok();
   }
 };
+template <bool kIsProbe>
 napi_value ReadRange(napi_env env, napi_callback_info info) {
-  return StartDiskJob<ReadRangeWork, 5>(env, info, [](auto* arguments, ReadRangeWork* work) {
+  const auto more = [](auto* arguments, ReadRangeWork* work) {
     work->offset = arguments->Integer(3, "offset");
     work->bytes_max = arguments->Integer(4, "bytesMax", 1 << 30);
-  });
+    work->is_probe = kIsProbe;
+  };
+  // A disk may try a bad sector for seconds, in which the manifest must not wait.
+  return StartDiskJob<ReadRangeWork, 5>(env, info, more, kIsProbe ? Lane::kRead : Lane::kDisk);
 }
 
 struct WriteFileWork : DiskWork {
@@ -232,7 +238,8 @@ constexpr Export kDiskExports[] = {
     {"posixFileSystem", PosixFiles},
     {"memoryFileSystem", MemoryFiles},
     {"readFile", ReadFile},
-    {"readRange", ReadRange},
+    {"readRange", ReadRange<false>},
+    {"probeRange", ReadRange<true>},
     {"writeFile", WriteFile},
     {"rename", Rename},
     {"link", Link},

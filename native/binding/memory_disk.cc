@@ -44,6 +44,10 @@ bool ReadFaults(Environment* environment, napi_value value, FaultPlan* plan) {
   if (faults.Has("operations")) {
     plan->operations = static_cast<uint32_t>(faults.Integer("operations", UINT32_MAX));
   }
+  if (faults.Has("badFile")) {
+    plan->bad_file = faults.Text("badFile");
+    plan->bad_offset = faults.Integer("badOffset");
+  }
   return !faults.failed();
 }
 

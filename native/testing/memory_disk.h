@@ -22,6 +22,9 @@ struct FaultPlan {
   // A bit mask of the operations that are counted: 1 open/create, 2 read, 4 write, 8 sync, 16
   // allocate/truncate, 32 rename/link/unlink/mkdir, 64 directory sync, 128 stat/list/lock.
   uint32_t operations = ~0u;
+  // A bad sector: each read that includes this byte of this file fails.
+  std::string bad_file = {};
+  uint64_t bad_offset = 0;
 };
 
 // Each file has two images: the current one, which reads see, and the synced one, which survives a

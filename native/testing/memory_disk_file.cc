@@ -86,6 +86,10 @@ Status MemoryFile::BeginChange(Operation operation, const char* what) const {
 Status MemoryFile::Read(uint64_t offset, size_t size, char* to, size_t* read) const {
   *read = 0;
   Status status = Begin(kRead, "cannot read");
+  const FaultPlan& plan = impl_->faults;
+  if (plan.bad_file == path() && offset <= plan.bad_offset && plan.bad_offset - offset < size) {
+    status = Status::FromErrno(plan.os_error, "cannot read", path());
+  }
   if (!status.ok()) return status.At(path(), offset);
   if (!is_random_) impl_->page_cache.CountReadAhead();
   if (offset < node_->image.size()) *read = node_->image.bytes().copy(to, size, offset);

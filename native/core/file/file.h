@@ -66,6 +66,8 @@ class File {
   // covers. Sequential readers then need a ReadAhead (read_ahead.h). REQUIRES: the file does not
   // change any more, and no other thread uses the handle yet.
   virtual void AdviseRandom() {}
+  // Removes a range from the page cache, so that the next read asks the disk. Only Linux does so.
+  virtual void DropCached(uint64_t /*offset*/, uint64_t /*size*/) const {}
   // Writes all of `bytes`, in several system calls if necessary.
   virtual Status WriteAt(uint64_t offset, Slice bytes) = 0;
   // Returns when the data is on disk, with the metadata needed to read it (size, extents). After a

@@ -79,6 +79,7 @@ class PosixFile final : public File {
   Status Size(uint64_t* size) const override;
   void StartRead(uint64_t offset, uint64_t size) const override;
   void AdviseRandom() override;
+  void DropCached(uint64_t offset, uint64_t size) const override;
   Status WriteDirect(const DirectWrite& write) override;
   int DirectDescriptor() override;
   Status CheckName() const override;
@@ -303,6 +304,19 @@ void PosixFile::AdviseRandom() {
   (void)posix_fadvise(descriptor_, 0, 0, POSIX_FADV_RANDOM);
 #elif defined(__APPLE__)
   (void)fcntl(descriptor_, F_RDAHEAD, 0);
+#endif
+}
+
+void PosixFile::DropCached(uint64_t offset, uint64_t size) const {
+#if defined(__linux__)
+  // The kernel keeps a large folio unless the range covers all of it.
+  constexpr uint64_t kFolioBytesMax = 2 << 20;
+  const uint64_t start = offset / kFolioBytesMax * kFolioBytesMax;
+  const uint64_t end = (offset + size + kFolioBytesMax - 1) / kFolioBytesMax * kFolioBytesMax;
+  (void)posix_fadvise(descriptor_, static_cast<off_t>(start), static_cast<off_t>(end - start),
+                      POSIX_FADV_DONTNEED);
+#else
+  (void)offset, (void)size;
 #endif
 }
 

@@ -7,7 +7,7 @@ const fs = native.memoryFileSystem()
 const engine = native.createEngine(executor, fs, 1 << 20)
 const none = new Uint8Array(0)
 const id = Buffer.alloc(16, 1)
-const { frameStartBytes, frameEndBytes } = native.about(4)
+const { frameStartBytes, frameEndBytes } = native.about(5)
 
 // One batch of 1 000 puts.
 const operation = Buffer.from([1, 4, 0, 107, 101, 121, 100, ...Buffer.alloc(100, 'x')])

@@ -13,7 +13,7 @@ export interface Frame {
 }
 
 /** The version of index.d.cts for which these tests are written. */
-export const contract = 4
+export const contract = 5
 const { frameStartBytes, frameEndBytes } = native.about(contract)
 
 export function varint(value: number): Buffer {

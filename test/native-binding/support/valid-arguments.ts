@@ -136,6 +136,7 @@ export const validArguments: Record<FunctionName, Make> = {
   memoryFileSystem: () => [],
   readFile: (objects) => [...path(objects), 1000],
   readRange: (objects) => [...path(objects), 1, 4],
+  probeRange: (objects) => [...path(objects), 1, 4],
   writeFile: (objects) => [...path(objects), bytes(10)],
   rename: (objects) => [...path(objects), '/d/to'],
   link: (objects) => [...path(objects), objects.fs, '/d/to'],
