@@ -147,19 +147,19 @@ export function toVarveError(error: unknown): Error {
   const place = file === undefined ? '' : ` (${file}${offset === undefined ? '' : ` at ${offset}`})`
   const code = nativeCodes[known] ?? 'VARVE_IO_ERROR'
   const made = new VarveError(code, `${String(coded.message)}${place}`, { cause: error, file, offset })
-  if (code === 'VARVE_CORRUPTION') for (const listener of corruptionListeners) listener(made)
+  if (file !== undefined) for (const listener of fileErrorListeners) listener(made)
   return made
 }
 
-const corruptionListeners = new Set<(error: VarveError) => void>()
+const fileErrorListeners = new Set<(error: VarveError) => void>()
 
 /**
- * Calls the listener whenever a native call finds damage in a file, until the returned function is called.
+ * Calls the listener whenever the error of a native call names a file, until the returned function is called.
  * @internal
  */
-export function onCorruption(listener: (error: VarveError) => void): () => void {
-  corruptionListeners.add(listener)
-  return () => corruptionListeners.delete(listener)
+export function onFileError(listener: (error: VarveError) => void): () => void {
+  fileErrorListeners.add(listener)
+  return () => fileErrorListeners.delete(listener)
 }
 
 /** @internal */

@@ -6,7 +6,7 @@ import { nearest } from './nearest.ts'
 /**
  * Whether the database accepts writes: 'ok'; 'slowed' while writes resolve later, because flushes and compactions do
  * not keep up, or while `memoryBytes` is too small to be kept; 'stopped' while puts are refused for lack of disk space
- * or file descriptors; 'poisoned' if the files could not be written.
+ * or file descriptors, or because the disk keeps failing; 'poisoned' if the files could not be written.
  */
 export type HealthState = 'ok' | 'slowed' | 'stopped' | 'poisoned'
 
@@ -21,7 +21,8 @@ export interface Ownership {
 export interface Events {
   /**
    * Writers have to wait for flushes and compactions ('pressure'), puts are refused because the disk is full
-   * ('disk'), or all writes because no file can be opened ('descriptors'). `frozen` is the number of memtables that are
+   * ('disk'), or all writes because no file can be opened ('descriptors') or because flushes or compactions keep
+   * failing ('io'). `frozen` is the number of memtables that are
    * waiting to be flushed, and `level0` the number of tables that are waiting to be compacted. With 'transaction',
    * writes have waited for 200 ms for a transaction with repeated conflicts, and none is refused.
    */
@@ -35,14 +36,14 @@ export interface Events {
         readonly reserveBytes: number
       }
     | {
-        readonly reason: 'descriptors' | 'transaction'
+        readonly reason: 'descriptors' | 'io' | 'transaction'
         readonly error: VarveError
         readonly frozen?: never
         readonly level0?: never
       }
   /** The end of a stall. */
   readonly recovered:
-    | { readonly reason: 'pressure' | 'descriptors' | 'transaction' }
+    | { readonly reason: 'pressure' | 'descriptors' | 'io' | 'transaction' }
     | { readonly reason: 'disk'; readonly freeBytes: number | undefined }
   /** `db.health` has changed. `before` is the previous state. */
   readonly health: { readonly health: HealthState; readonly before: HealthState }
@@ -66,6 +67,8 @@ export interface Events {
   }
   /** Background work failed, for example a flush (`what`). It is tried again. */
   readonly 'background-error': { readonly what: string; readonly error: Error }
+  /** A table is damaged. Without an `error`, it can be read again or was replaced. */
+  readonly damage: { readonly file: string; readonly error: VarveError | undefined }
   /**
    * An upload to the archive has failed and is tried again. With the code VARVE_HISTORY_GONE the archive has a gap. With
    * VARVE_ARCHIVE_CONFLICT it has another writer, and the uploads have ended. With VARVE_CORRUPTION it has lost an
@@ -106,6 +109,7 @@ const names: Readonly<Record<EventName, boolean>> = {
   flush: true,
   compaction: true,
   'background-error': true,
+  damage: true,
   'archive-error': true,
   'archive-recovered': true,
   poisoned: true,
@@ -143,6 +147,8 @@ export function logEvent(
 ): void {
   if (event === 'background-error' || event === 'archive-error' || event === 'poisoned')
     logger?.error(`varve ${event}: ${failureText(detail)}`)
+  if (event === 'damage' && (detail as Events[typeof event]).error !== undefined)
+    logger?.error(`varve: a table is damaged: ${failureText(detail)}`)
   if (event === 'snapshot-old') logger?.warn(`varve: ${oldOf(detail)}`)
   if (event === 'time-ahead') logger?.warn(`varve: ${(detail as Events[typeof event]).message}`)
   if (event === 'stall') logger?.warn(`varve: ${stallOf(detail)}`)

@@ -31,6 +31,7 @@ import { Snapshot } from '../engine/read/snapshot.ts'
 import { Turn } from '../engine/read/turn.ts'
 import { CacheSize, type CacheSizing } from '../engine/tree/cache-size.ts'
 import { CloseDeadline } from '../engine/tree/close-deadline.ts'
+import { Damage } from '../engine/tree/damage.ts'
 import { FileGc } from '../engine/tree/file-gc.ts'
 import { Health } from '../engine/tree/health.ts'
 import { Installer } from '../engine/tree/installer.ts'
@@ -49,7 +50,6 @@ import { Evictors } from '../eviction/evictors.ts'
 import type { CacheBounds, EvictorOptions } from '../eviction/types.ts'
 import { type Environment, limits, type Settings, systemClock } from '../options/options.ts'
 import { settingsWith } from '../options/stored-options.ts'
-import { Damage } from './damage.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { AccessRules, Admin, ConditionalWrites, OpenMode } from './open-mode.ts'
 import type { Recovered } from './recovery.ts'
@@ -178,6 +178,7 @@ export class Components {
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
+    this.damage = this.#makeDamage()
     this.scheduler = this.#makeScheduler()
     this.idleMaintenance = this.#makeIdleMaintenance()
     this.writer = factories.writer(this.#writerContext())
@@ -188,7 +189,6 @@ export class Components {
     this.decisions = new Decisions(writer, spaces.blocked, new Checker(engine, entries, time))
     this.conditional = factories.conditional({ writer, spaces, decisions: this.decisions, entries, time, turn })
     this.transactions = factories.transactions(this.#transactionsContext())
-    this.damage = new Damage(directory, this.tree)
     if (recovered.manifest !== undefined) this.#startBackgroundWork()
   }
 
@@ -227,6 +227,7 @@ export class Components {
       directory,
       tree,
       reserveBytes: settings.limits.diskReserveBytes,
+      freeBytes: recovered.freeBytes,
       reserveBytesMax: limits.diskReserveBytes,
       segmentBytes: recovered.segmentBytes,
       isOverBudget: () => this.cacheSize.isOverBudget(),
@@ -264,12 +265,22 @@ export class Components {
     })
   }
 
+  #makeDamage(): Damage {
+    const { recovered, directory, tree, emit } = this
+    const onReadable = (): void => {
+      this.scheduler.wake()
+      this.idleMaintenance.wake()
+    }
+    return new Damage({ disk: recovered.disk, directory, tree, onReadable, emit })
+  }
+
   #makeScheduler(): Scheduler {
     const { engine, directory, tree, log, installer, health, environment, emit } = this
     return new Scheduler({
       engine,
       directory,
       tree,
+      damage: this.damage,
       layout: this.layout,
       nextNumber: this.nextNumber,
       random: environment.random,

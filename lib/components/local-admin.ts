@@ -35,7 +35,7 @@ export class LocalAdmin implements Admin {
       await writer.drain()
       await evictors.settled()
     }
-    await scheduler.drain()
+    await scheduler.drainAwaited()
     await this.#components.fileGc.collect()
   }
 
@@ -46,8 +46,9 @@ export class LocalAdmin implements Admin {
   }
 
   async resume(): Promise<void> {
-    const { health, scheduler } = this.#components
-    if (health.descriptorShortage !== undefined) {
+    const { health, scheduler, damage } = this.#components
+    await damage.checkAgain()
+    if (health.writeRefusal !== undefined) {
       scheduler.retryNow()
       await scheduler.drainFlushes()
       await scheduler.finishCompactions()

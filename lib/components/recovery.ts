@@ -57,6 +57,8 @@ export interface Recovered {
   readonly manifest: Manifest | undefined
   readonly nextNumber: number
   readonly segmentBytes: number
+  /** The free space of the disk at the open, if it was measured. */
+  readonly freeBytes?: number | undefined
   /** Knows the log segments that earlier processes have written and that are still needed. */
   readonly retention: Retention
   /** The torn end that was cut off the log, if there was one. */
@@ -183,13 +185,13 @@ async function recoverLocked(
   let nextNumber = numberAfter(names, state)
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
-  const segmentBytes = await segmentBytesFor(disk, directory, settings)
+  const room = await roomAt(disk, directory, settings)
 
   let copyTo: native.ReplayRequest['copyTo'] = null
   if (!settings.readOnly) {
     await writeKeyAndIdentity(disk, directory, names, environment)
     const place = { engine, disk, directory, held }
-    copyTo = await newSegment(place, nextNumber++, segmentBytes, state.version, settings, environment)
+    copyTo = await newSegment(place, nextNumber++, room.segmentBytes, state.version, settings, environment)
   }
   const applies = appliesOf(state.version, settings)
   const replayed = await replay(engine, directory, walNumbers, state.version, memtable, copyTo, applies)
@@ -226,7 +228,7 @@ async function recoverLocked(
     memtable,
     manifest,
     nextNumber,
-    segmentBytes,
+    ...room,
     retention,
     cut: replayed.cut,
     guardNames: manifest !== undefined && environment.outlastsProcess ? names.filter(isGuardName) : undefined
@@ -313,11 +315,15 @@ function droppable({ member, flushed }: Version): number {
   return member === undefined ? flushed.index : Math.min(flushed.index, member.sinceIndex)
 }
 
-// Half the size of a memtable, and less on a small disk.
-async function segmentBytesFor(disk: Disk, directory: string, { memtableBytes, readOnly }: Settings): Promise<number> {
+// A segment has half the size of a memtable, and less on a small disk.
+async function roomAt(
+  disk: Disk,
+  directory: string,
+  { memtableBytes, readOnly }: Settings
+): Promise<Pick<Recovered, 'segmentBytes' | 'freeBytes'>> {
   const free = readOnly ? undefined : await disk.freeBytes(directory).catch(() => undefined)
   const most = Math.min(64 << 20, memtableBytes >>> 1, (free ?? Number.POSITIVE_INFINITY) / 32)
-  return Math.max(64 << 10, Math.floor(most))
+  return { segmentBytes: Math.max(64 << 10, Math.floor(most)), freeBytes: free }
 }
 
 export async function loadState(

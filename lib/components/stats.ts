@@ -17,7 +17,7 @@ export interface OpenReads {
 /** The statistics that `db.stats()` returns. Counters start at 0 when the database is opened. */
 export interface Stats {
   readonly health: HealthState
-  /** Only after a read or a compaction has found a damaged table: the message of the error, which names the file. */
+  /** Only while a table is known to be damaged: the message of the error, which names the file. */
   readonly damage?: string
   /** Only with the option `archive`. */
   readonly archive?: ArchiveStats

@@ -285,7 +285,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * - 'ok': all writes are accepted.
    * - 'slowed': writes resolve later, because flushes and compactions do not keep up. Or `memoryBytes` is too small for
    *   the memtables and open tables.
-   * - 'stopped': puts are refused, because the disk is full or nearly full; or all writes, for lack of file descriptors.
+   * - 'stopped': puts are refused, because the disk is full or nearly full; or all writes, for lack of file descriptors
+   *   or because the disk keeps failing.
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {

@@ -12,6 +12,7 @@ import { assert } from '../base/assert.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import type { Components } from '../components/components.ts'
 import { join, tableName } from '../disk/files.ts'
+import { startTask } from '../disk/tasks.ts'
 import type { EntryLog } from '../engine/log/entry-log.ts'
 import { KeptView } from '../engine/read/kept-view.ts'
 import { ancestryOf, type Lineage, withOrigins } from '../engine/tree/lineage.ts'
@@ -88,6 +89,8 @@ async function switchTo(
   keepsLog = false
 ): Promise<void> {
   const { tree, installer, applier } = components
+  // The next compaction is picked by the free space, which was last measured without these tables.
+  await startTask(components.health.measure())
   await components.prepareFormat(dataFormat)
   const moved: { level: number; table: TableFile }[] = []
   for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(components, table, path) })

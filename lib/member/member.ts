@@ -180,6 +180,8 @@ export class Member {
   readonly database: Database<Buffer, Buffer>
   /** The largest log for an absent member, in place of the default (log-limits.ts). */
   logBytesMax: number | undefined = undefined
+  /** Whether an intact member can serve instead of this one. */
+  isReplaceable = false
   readonly #components: Components
   readonly #applier: Applier
   readonly #expiry: ExpiryBound
@@ -230,10 +232,17 @@ export class Member {
 
   /**
    * The error of a damaged table. Until the tables are replaced, reads may fail or lack entries. undefined if no damage
-   * is known.
+   * is known. A table that the disk fails to read counts only with `isReplaceable`.
    */
   get damage(): VarveError | undefined {
-    return this.#components.damage.error
+    const { damage } = this.#components
+    return this.isReplaceable ? damage.error : damage.corruption
+  }
+
+  /** Whether the only damage is that the disk fails to read a table. All reads that succeed are then right. */
+  get isUnreadable(): boolean {
+    const { damage } = this.#components
+    return damage.error !== undefined && damage.corruption === undefined
   }
 
   /** Resolves once `damage` considers the errors of all earlier reads. */

@@ -1,14 +1,12 @@
 // CompactionRunner: carries out a chosen compaction and installs its result: a native merge or value GC, or only an
-// edit if tables move to another level. A table that cannot be read is set aside until the next open: it stays in place
-// and is still read, but is not compacted.
+// edit if tables move to another level. A table that cannot be read is set aside (tree/damage.ts).
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
-import { nameOf, tableName } from '../../disk/files.ts'
-import { isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { resultOf, type Task } from '../../disk/tasks.ts'
+import type { Damage } from '../tree/damage.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
@@ -32,6 +30,7 @@ export interface CompactionRunnerContext {
   readonly engine: native.Engine
   readonly directory: string
   readonly tree: LsmTree
+  readonly damage: Damage
   readonly layout: Layout
   readonly nextNumber: () => number
   readonly random: (bytes: number) => Uint8Array
@@ -62,7 +61,7 @@ export class CompactionRunner {
         this.counts.moves += inputs.length
       } else yield* this.#merge(compaction, limits)
     } catch (error) {
-      this.#setAside(error)
+      this.#context.damage.setAside(error)
       throw error
     } finally {
       this.#pacing.end()
@@ -102,17 +101,6 @@ export class CompactionRunner {
   close(): void {
     this.#isClosed = true
     this.#pacing.close()
-  }
-
-  #setAside(error: unknown): void {
-    if (!(error instanceof VarveError) || error.file === undefined || isOutOfDescriptors(error)) return
-    if (error.code !== 'VARVE_CORRUPTION' && error.code !== 'VARVE_IO_ERROR') return
-    const { file } = error
-    const { tree } = this.#context
-    const damaged = tree.openFiles().find(({ number }) => nameOf(file) === tableName(number))
-    if (damaged === undefined) return
-    tree.aside.set(damaged.number, error)
-    tree.busy.add(damaged.number)
   }
 
   /** The error of a table that the compaction has to read and that was set aside; undefined if there is none. */

@@ -2,7 +2,7 @@
 //
 // A frozen memtable starts a flush. Each installed flush or compaction asks the picker for the next compaction. Failed
 // work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
-// full disk, or without descriptors, they are refused instead.
+// full disk, without descriptors, or once the failures have lasted, they are refused instead.
 //
 // Flushes and compactions are tasks (disk/tasks.ts), so a synchronous write can run their steps itself.
 
@@ -48,8 +48,10 @@ export interface BackgroundCounts {
 const backoff: Backoff = { firstMs: 20, mostMs: 5_000 }
 /** Nothing tells when descriptors are free again, and an attempt without them fails early. */
 const descriptorBackoff: Backoff = { firstMs: 20, mostMs: 500 }
-/** After this many failures (more than a second), the calls that wait for a flush reject with the error. */
+/** After this many failures (more than a second), the calls that wait for the work reject with the error. */
 const toldTries = 7
+/** After this many (20 seconds), writes are refused instead of waiting. */
+const refusingTries = 12
 /** A merge of level 0 may be followed by that of another level, and by a value GC. */
 const followingMax = 3
 const firstWakeMs = 50
@@ -76,8 +78,10 @@ export class Scheduler {
   #paused = 0
   /** A compaction is due, but there is not enough disk space for it. */
   #isShort = false
-  /** Number of consecutive compactions that failed for lack of disk space or descriptors. */
-  #shortages = 0
+  /** The number of compactions in a row that have failed, and the last error. */
+  #failing: { readonly tries: number; readonly error: unknown } | undefined
+  /** The kinds of work that have failed for long. The success of another kind does not end the refusal of writes. */
+  readonly #refusing = new Set<string>()
   /** Number of failed attempts of all flushes and compactions. */
   #failures = 0
   /** What joins of small files may still read, and the bytes of the flushes that this includes. */
@@ -127,7 +131,7 @@ export class Scheduler {
 
   /** Starts the flush and the compaction that are due. */
   wake(): void {
-    if (this.#context.tree.pressure() < 2) this.#context.health.endDescriptorShortage()
+    if (this.#context.tree.pressure() < 2) this.#context.health.endFailingWork()
     this.#context.health.reportChange()
     if (this.#closing || this.#gaveUp || this.#failure !== undefined) return
     if (this.#flushing === undefined && this.#context.tree.frozen.length > 0) {
@@ -154,7 +158,7 @@ export class Scheduler {
     const picked = due ?? this.#pickJoin()
     if (picked === undefined) return
     const compact = (): Promise<void> => startTask(this.#compactPicked(picked))
-    this.#compacting = afterwards(startTask(this.#retrying('compaction', compact, 1)), () => {
+    this.#compacting = afterwards(startTask(this.#retrying('compaction', compact)), () => {
       this.#compacting = undefined
       this.#gate.update()
       this.wake()
@@ -223,8 +227,12 @@ export class Scheduler {
       yield* this.#compact(compaction)
     } catch (error) {
       if (!this.#mayCompact) return
-      const bytes = compaction.inputs.reduce((sum, { tables }) => sum + bytesOf(tables), 0)
-      if (isFull(error)) this.#context.health.noteFullDisk(error, bytes)
+      if (!isFull(error)) throw error
+      const { health } = this.#context
+      yield* health.measure()
+      // Puts need not wait for the room of a compaction that the picker will leave out.
+      const isRepeated = outputBytesOf(compaction) <= health.spaceBytes
+      health.noteFullDisk(error, isRepeated ? bytesOf(compaction.inputs.flatMap(({ tables }) => tables)) : 0)
       throw error
     }
   }
@@ -232,7 +240,7 @@ export class Scheduler {
   *#compact(compaction: Compaction): Task<void> {
     const { tree, picker, health } = this.#context
     yield* this.#compactions.run(compaction, picker.outputLimitsOf(compaction, tree.version, health.spaceBytes))
-    this.#shortages = 0
+    this.#failing = undefined
   }
 
   /** The database is being written to, or a writer waits for a sync: slows down a compaction that is not urgent. */
@@ -242,7 +250,7 @@ export class Scheduler {
 
   /** Resolves when writers may continue. */
   backpressureEnd(): Promise<void> {
-    return this.#gate.pass()
+    return this.#pauses.awaited(this.#gate.pass())
   }
 
   /**
@@ -268,6 +276,18 @@ export class Scheduler {
       if (this.#compacting === undefined || mayGoOn?.() === false) return
       await this.#compacting
     }
+  }
+
+  /** `drain` for a user's call. It keeps the process alive, and rejects if compactions keep failing. */
+  async drainAwaited(): Promise<void> {
+    if (this.#context.tree.aside.size > 0) await this.#context.damage.checkAgain()
+    const before = this.#failing
+    const mayGoOn = (): boolean => {
+      const failing = this.#failing
+      if (failing !== undefined && failing !== before && failing.tries >= toldTries) throw failing.error
+      return true
+    }
+    await this.#pauses.awaited(this.drain(mayGoOn))
   }
 
   /**
@@ -362,37 +382,46 @@ export class Scheduler {
     }
   }
 
-  *#retrying(what: string, work: () => Promise<void>, triesMax = Number.POSITIVE_INFINITY): Task<void> {
+  /** A compaction is not repeated here, but picked again after its pause. */
+  *#retrying(what: 'flush' | 'compaction', work: () => Promise<void>): Task<void> {
     for (let tries = 1; ; tries++) {
       try {
         yield work()
-        this.#context.health.endDescriptorShortage()
+        this.#refusing.delete(what)
+        if (this.#refusing.size === 0) this.#context.health.endFailingWork()
         return
       } catch (error) {
-        let failures = tries
-        this.#failures++
-        if (this.#closing) return
-        this.#context.emit('background-error', { what, error: toVarveError(error) })
-        if (this.#poisonIfPermanent(error) !== error) return
-        if (this.#ending) {
-          this.#gaveUp = true
-          return
+        if (!this.#noteFailure(what, error)) return
+        if (what === 'compaction') {
+          tries += this.#failing?.tries ?? 0
+          this.#failing = { tries, error }
         }
-        if (error instanceof VarveError && error.code === 'VARVE_POISONED') return
-        if (isOutOfDescriptors(error)) this.#context.health.noteDescriptorShortage(error as Error)
-        if (isShortage(error)) {
-          // Releases the delayed writers, because the flush or compaction that they wait for will not end soon. Their
-          // writes are already in the log.
-          this.#gate.release()
-          if (triesMax === 1) failures = ++this.#shortages
-        }
-        // The flush may take long, so the calls that wait for it reject.
-        if (tries >= (isShortage(error) ? 2 : toldTries))
-          for (const reject of this.#flushWaiters.splice(0)) reject(error as Error)
-        const delayMs = backoffMs(failures, isOutOfDescriptors(error) ? descriptorBackoff : backoff)
-        if ((yield this.#pause(delayMs)) === 'interrupted' || tries >= triesMax) return
+        this.#releaseWaiting(what, error as Error, tries)
+        const delayMs = backoffMs(tries, isOutOfDescriptors(error) ? descriptorBackoff : backoff)
+        if ((yield this.#pause(delayMs)) === 'interrupted' || what === 'compaction') return
       }
     }
+  }
+
+  /** Returns whether the work is to be tried again. */
+  #noteFailure(what: string, error: unknown): boolean {
+    this.#failures++
+    if (this.#closing) return false
+    this.#context.emit('background-error', { what, error: toVarveError(error) })
+    if (this.#poisonIfPermanent(error) !== error) return false
+    this.#gaveUp ||= this.#ending
+    return !this.#ending && !(error instanceof VarveError && error.code === 'VARVE_POISONED')
+  }
+
+  /** Ends the waits for work that will not succeed soon. The writes of delayed writers are already in the log. */
+  #releaseWaiting(what: string, error: Error, tries: number): void {
+    if (isShortage(error) || tries >= refusingTries) {
+      if (!isShortage(error)) this.#refusing.add(what)
+      if (!isFull(error)) this.#context.health.noteFailingWork(error)
+      this.#gate.release()
+    }
+    if (what === 'flush' && tries >= (isShortage(error) ? 2 : toldTries))
+      for (const reject of this.#flushWaiters.splice(0)) reject(error)
   }
 
   #pause(ms: number): Promise<unknown> {
@@ -409,7 +438,7 @@ export class Scheduler {
 
   /** There may be free space or descriptors again: repeats failed work at once. */
   retryNow(): void {
-    this.#shortages = 0
+    this.#failing = undefined
     this.#wakeSignal.wake()
     this.wake()
   }

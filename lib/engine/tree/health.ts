@@ -4,8 +4,8 @@
 //   slowed    flush and compaction do not keep up, so the promises of writers are delayed. Or memtables and open
 //             tables take more than `memoryBytes`, so reads have no cache
 //   stopped   the disk is full or nearly full: puts are refused; deletes, flushes and compactions use the reserve, and
-//             reads work as usual. Or writers would wait for a flush or compaction that gets no descriptor: all writes
-//             are refused until it succeeds
+//             reads work as usual. Or writers would wait for a flush or compaction that gets no descriptor or keeps
+//             failing: all writes are refused until it succeeds
 //   poisoned  the log or the manifest could not be written. All writes are refused until the database is opened again
 //
 // The lock, which a network file system may lose, and the free space are checked after each new log segment, flush and
@@ -25,7 +25,7 @@ import type native from '#native'
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Emit, HealthState } from '../../base/events.ts'
-import { type Disk, isPermanent } from '../../disk/fs.ts'
+import { type Disk, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { afterwards, finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
 import { Alarm } from './alarm.ts'
 import type { LsmTree } from './lsm-tree.ts'
@@ -44,6 +44,8 @@ export interface HealthContext {
    */
   readonly reserveBytes: number | undefined
   readonly reserveBytesMax: number
+  /** The free space at the open, which the first compaction has to fit into. */
+  readonly freeBytes: number | undefined
   readonly segmentBytes: number
   /** Whether the bound of memory cannot be kept. */
   readonly isOverBudget: () => boolean
@@ -86,12 +88,14 @@ export class Health {
   #reported: HealthState = 'ok'
   #isClosed = false
   readonly counts = { stops: 0 }
-  /** The error for all writes while descriptors are lacking. A plain field, because each write reads it. */
-  descriptorShortage: VarveError | undefined = undefined
+  /** The error for all writes while background work cannot make room. A plain field, because each write reads it. */
+  writeRefusal: VarveError | undefined = undefined
 
   constructor(context: HealthContext) {
     this.#context = context
     this.#reserveBytes = context.reserveBytes
+    // Without a reserve, the figure would not be renewed.
+    if (context.reserveBytes !== 0) this.#freeBytes = context.freeBytes
   }
 
   get state(): HealthState {
@@ -103,7 +107,7 @@ export class Health {
 
   /** The error for puts while they are refused. */
   get refusal(): VarveError | undefined {
-    return this.descriptorShortage ?? this.#stop?.error
+    return this.writeRefusal ?? this.#stop?.error
   }
 
   /** The last measured free space; undefined if it is not known. */
@@ -153,7 +157,7 @@ export class Health {
    * the space that was left if that is less. The rest stays for deletes and compactions.
    */
   get reserveRoomBytes(): number {
-    if (this.descriptorShortage !== undefined) return 0
+    if (this.writeRefusal !== undefined) return 0
     if (this.#stop === undefined) return Number.POSITIVE_INFINITY
     if (this.#freeBytes === undefined || this.reserveBytes === 0) return 0
     const leftBytes = Math.min(this.#stop.spaceBytesMax, this.#requiredBytes(0) - this.#upcomingBytes())
@@ -172,6 +176,13 @@ export class Health {
     this.#measuring ??= afterwards(startTask(this.#measure(slackShare)), () => {
       this.#measuring = undefined
     })
+  }
+
+  /** `check` that ends when the free space of this moment is known. */
+  *measure(): Task<void> {
+    if (this.#measuring !== undefined) yield this.#measuring
+    this.check()
+    if (this.#measuring !== undefined) yield this.#measuring
   }
 
   /** `check` that blocks until it has the results. */
@@ -231,21 +242,23 @@ export class Health {
     else this.#stop.neededBytes = Math.max(this.#stop.neededBytes, neededBytes)
   }
 
-  /** A flush or compaction could not open a file. Writes are refused if they would have to wait for it. */
-  noteDescriptorShortage({ message, cause }: Error): void {
-    if (this.descriptorShortage !== undefined || this.#context.tree.pressure() < 2) return
-    const text = `Writes are refused until the process has free file descriptors: ${message}.`
-    const error = new VarveError('VARVE_IO_ERROR', text, { cause })
-    this.descriptorShortage = error
-    this.#context.emit('stall', { reason: 'descriptors', error })
+  /** A flush or compaction will not succeed soon. Writes are refused if they would have to wait for it. */
+  noteFailingWork(failure: Error): void {
+    if (this.writeRefusal !== undefined || this.#context.tree.pressure() < 2) return
+    const until = isOutOfDescriptors(failure) ? 'the process has free file descriptors' : 'the disk works again'
+    const text = `Writes are refused until ${until}: ${failure.message}.`
+    const error = new VarveError('VARVE_IO_ERROR', text, { cause: failure.cause })
+    this.writeRefusal = error
+    this.#context.emit('stall', { reason: reasonOf(error), error })
     this.reportChange()
   }
 
   /** A flush or compaction has succeeded, or writers need not wait for one. */
-  endDescriptorShortage(): void {
-    if (this.descriptorShortage === undefined) return
-    this.descriptorShortage = undefined
-    this.#context.emit('recovered', { reason: 'descriptors' })
+  endFailingWork(): void {
+    const error = this.writeRefusal
+    if (error === undefined) return
+    this.writeRefusal = undefined
+    this.#context.emit('recovered', { reason: reasonOf(error) })
     this.reportChange()
   }
 
@@ -314,6 +327,8 @@ export class Health {
     await this.#checkingLock
   }
 }
+
+const reasonOf = (refusal: Error): 'descriptors' | 'io' => (isOutOfDescriptors(refusal) ? 'descriptors' : 'io')
 
 function fullError(cause: VarveError): VarveError {
   const { file, offset, message } = cause

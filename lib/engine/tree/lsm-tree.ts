@@ -82,7 +82,7 @@ export class LsmTree {
   readonly obsolete = new Map<number, ObsoleteTable>()
   /** Inputs of running compactions. No other compaction takes them, so the edit can be applied to any later version. */
   readonly busy = new Set<number>()
-  /** Tables that a compaction could not read, with the error. They also stay in `busy`. */
+  /** Tables that a compaction could not read, with the error (damage.ts). They also stay in `busy`. */
   readonly aside = new Map<number, VarveError>()
   readonly #pins = new Set<{ readonly viewNumber: number }>()
   /** The number of the first view of each table that an edit has added. */
@@ -140,6 +140,10 @@ export class LsmTree {
   /** The number of the current view, which increases with each new one. */
   get viewNumber(): number {
     return this.#viewNumber
+  }
+
+  isOpen(number: number): boolean {
+    return this.#tables.has(number)
   }
 
   table(number: number): OpenedTable {

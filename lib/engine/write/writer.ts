@@ -511,7 +511,7 @@ export class Writer {
   #refusal(): Error | undefined {
     this.interrupt()
     if (this.#closed && !this.#isAtFront) return new VarveError('VARVE_CLOSED', 'The database is closed.')
-    return this.#recordWriter.failure ?? this.#context.refusal ?? this.#context.health.descriptorShortage
+    return this.#recordWriter.failure ?? this.#context.refusal ?? this.#context.health.writeRefusal
   }
 
   /** Returns the promise for the operations that were just added to `#batch`, and opens a record if none is open. */

@@ -6,11 +6,12 @@
 // all, and so is an operation on collections.
 import { expect } from 'vitest'
 import native from '#native'
+import { sleep } from '../../../lib/base/clock.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import { errorCodes, type KeyOperation, type OpenOptions, VarveError } from '../../../lib/index.ts'
 import { after, emptyState, isSameState, operationsOf, perform, stateIn } from '../../support/collection-workload.mjs'
 import type { Layout } from '../../support/layouts.ts'
-import { Machine, Waits } from './machine.ts'
+import { Machine, machineTime, Waits } from './machine.ts'
 
 export interface Fault {
   readonly name: string
@@ -18,6 +19,8 @@ export interface Fault {
   readonly shortWrite: boolean
   readonly forever: boolean
   readonly layout: Layout
+  /** The kinds of calls that count and fail, as the mask of native/testing/memory_disk.h. Default: all. */
+  readonly operations?: number
 }
 
 type Outcome = 'pending' | 'rejected' | 'refused' | 'written' | 'durable'
@@ -38,12 +41,12 @@ export class FaultRun {
   readonly #waiting: Promise<unknown>[] = []
   readonly #fault: Fault
   readonly #operations = operationsOf(1)
-  #isPoisoned = false
+  poison: Error | undefined
   failures = 0
   collections = 0
 
-  constructor(seed: number, order: number, fault: Fault) {
-    this.machine = new Machine(seed, order)
+  constructor(seed: number, order: number, fault: Fault, machine = new Machine(seed, order)) {
+    this.machine = machine
     this.#fault = fault
   }
 
@@ -62,10 +65,6 @@ export class FaultRun {
     }
   }
 
-  #poison(): void {
-    this.#isPoisoned = true
-  }
-
   #check(error: unknown): void {
     this.failures++
     if (!(error instanceof VarveError)) throw error
@@ -82,7 +81,7 @@ export class FaultRun {
   /** Closes the database. If that succeeds, all writes are durable, unless the database has reported a failed log. */
   async #close(db: Database): Promise<void> {
     const upTo = this.#writes.length
-    await this.#attempt(db.close().then(() => this.#isPoisoned || this.#settleUpTo(upTo)))
+    await this.#attempt(db.close().then(() => this.poison !== undefined || this.#settleUpTo(upTo)))
   }
 
   #settleUpTo(upTo: number): void {
@@ -193,11 +192,7 @@ export class FaultRun {
 
   /** Returns true if the workload ended before the n-th call, so that no call is left to fail. */
   async work(n: number): Promise<boolean> {
-    const { errno, shortWrite, forever } = this.#fault
-    native.memoryFaults(this.machine.fs, { atCall: n, errno, shortWrite, forever })
-    const db = await this.#attempt(
-      this.machine.open({ ...options, ...this.#fault.layout, events: { poisoned: () => this.#poison() } })
-    )
+    const db = await this.#openFailingAt(n)
     if (db !== undefined) {
       await this.#use(db)
       this.collections = db.stats().background.collections
@@ -213,6 +208,39 @@ export class FaultRun {
     // Closing has released the writes that were waiting for the disk.
     for (const one of this.#waiting) await this.machine.run(one)
     return isOver
+  }
+
+  #openFailingAt(n: number, more: OpenOptions = {}): Promise<Database | undefined> {
+    const { errno, shortWrite, forever, operations = 255, layout } = this.#fault
+    native.memoryFaults(this.machine.fs, { atCall: n, errno, shortWrite, forever, operations })
+    const poisoned = ({ error }: { error: Error }): void => {
+      this.poison = error
+    }
+    return this.#attempt(this.machine.open({ ...options, ...layout, ...more, events: { poisoned } }))
+  }
+
+  /**
+   * Runs `before` and the workload, ends the fault, and waits a minute. Checks that all calls have settled, and that all
+   * keys can be read. Returns the database, unless it could not be opened.
+   */
+  async workAndRecover(
+    n: number,
+    more: OpenOptions,
+    before: (db: Database) => Promise<unknown>
+  ): Promise<{ db: Database | undefined; calls: number }> {
+    const { machine } = this
+    const db = await this.#openFailingAt(n, more)
+    if (db === undefined) return { db, calls: n }
+    await this.#attempt(before(db))
+    await this.#use(db)
+    const calls = native.memoryCalls(machine.fs)
+    native.memoryFaults(machine.fs, null)
+    await machine.run(sleep(machineTime(), 60_000), 10_000)
+    await machine.run(Promise.all(this.#waiting), 0)
+    const { failures } = this
+    await this.#read(db)
+    expect(this.failures - failures, 'reads that fail after the fault').toBe(0)
+    return { db, calls }
   }
 
   async #use(db: Database): Promise<void> {
