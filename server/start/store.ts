@@ -239,8 +239,9 @@ async function nodeOptions(
         { event: 'disk-handover', to, syncMs: Math.round(syncMs) },
         'the disk of this leader is slow: it hands over to a member with a better one'
       ),
-    onDamage: (damage) => {
-      if (damage === undefined) log.info('all tables were replaced by those of the leader')
+    onDamage: (damage, isReplaced) => {
+      if (isReplaced) log.info('all tables were replaced by those of the leader')
+      else if (damage === undefined) log.info('this member answers from its own tables again')
       else
         log.error({ err: damage }, 'a table is damaged: this member takes the tables of the leader before it answers')
     },

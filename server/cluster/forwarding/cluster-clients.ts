@@ -174,9 +174,11 @@ export class ClusterClients {
 
   #trouble(): Trouble | undefined {
     const { view, store, server } = this.#context
+    const stats = store.engineStats()
     if (view.damage !== undefined) return 'damaged'
-    if (store.engineStats()?.health === 'stopped') return 'stopped'
+    if (stats?.health === 'stopped') return 'stopped'
     if (server().stalls?.reason !== undefined) return 'stalled'
+    if (stats?.damage !== undefined) return 'damaged'
     return this.#freshness.isStale ? 'stale' : undefined
   }
 

@@ -46,6 +46,8 @@ export interface ClusterMemberOptions {
   readonly onRole?: (state: SoftState) => void
   /** Asks the leader for tables that contain every entry up to `index`. `takeTables` gets them. */
   readonly requestTables?: (leader: NodeId, index: LogIndex) => void
-  /** A table is damaged; undefined: all tables were replaced. */
-  readonly onDamage?: (damage: Error | undefined) => void
+  /** @see TableRepairContext. Without it, a member does not withdraw for a table that its disk fails to read. */
+  readonly hasIntactVoter?: () => Promise<boolean>
+  /** @see TableRepairContext.onChange */
+  readonly onDamage?: (damage: Error | undefined, isReplaced: boolean) => void
 }

@@ -299,7 +299,8 @@ export class ClusterMember implements Store {
       nowMs: this.#options.nowMs,
       otherLeader: () => (leadership.isLeader ? none : leadership.leader),
       request: (leader, index) => this.#options.requestTables?.(leader, index),
-      onChange: (damage) => this.#onDamage(damage)
+      hasIntactVoter: async () => (await this.#options.hasIntactVoter?.()) === true,
+      onChange: (damage, isReplaced) => this.#onDamage(damage, isReplaced)
     })
   }
 
@@ -590,7 +591,7 @@ export class ClusterMember implements Store {
     this.#options.onFailure(error)
   }
 
-  #onDamage(damage: Error | undefined): void {
+  #onDamage(damage: Error | undefined, isReplaced: boolean): void {
     this.#driver.mayLead(damage === undefined)
     this.databases.invalidate()
     if (damage === undefined) {
@@ -599,7 +600,7 @@ export class ClusterMember implements Store {
       this.shard.update()
       this.#records.changed()
     }
-    this.#options.onDamage?.(damage)
+    this.#options.onDamage?.(damage, isReplaced)
   }
 
   #end(error: Error): void {

@@ -64,7 +64,7 @@ export interface NodeOptions extends PeerServiceOptions, JoinOptions {
   readonly onOpen?: (member: Member) => void
   readonly onNotice: (notice: Notice) => void
   /** A table of this member is damaged; undefined: all its tables were replaced by those of the leader. */
-  readonly onDamage?: (damage: Error | undefined) => void
+  readonly onDamage?: (damage: Error | undefined, isReplaced: boolean) => void
   /** The clock of a member is wrong by `offsetMs`; undefined: it is right again. */
   readonly onClock?: (name: string, offsetMs: number | undefined) => void
   /** This leader hands over to a member with a better disk. Its own syncs take `syncMs`. */
@@ -249,7 +249,8 @@ class NodeParts {
       onFailure: (error) => this.#failed(asExclusion(error)),
       onRole: () => this.#roleChanged(),
       requestTables: (leader, index) => void transport.sendPeerMessage(leader, encodePeerMessage('tables', { index })),
-      onDamage: (damage) => this.#damageChanged(damage)
+      hasIntactVoter: () => services.hasIntactVoter(),
+      onDamage: (damage, isReplaced) => this.#damageChanged(damage, isReplaced)
     })
     this.#store = store
     const view = this.#viewOf(store, transport, clusterId, clientTls)
@@ -294,12 +295,12 @@ class NodeParts {
     }
   }
 
-  #damageChanged(damage: Error | undefined): void {
+  #damageChanged(damage: Error | undefined, isReplaced: boolean): void {
     if (this.#view !== undefined) {
       this.#view.damage = damage?.message
-      if (damage === undefined) this.#view.repairs++
+      if (isReplaced) this.#view.repairs++
     }
-    this.#options.onDamage?.(damage)
+    this.#options.onDamage?.(damage, isReplaced)
   }
 
   async #receiveSnapshot(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {

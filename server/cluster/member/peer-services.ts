@@ -3,14 +3,14 @@
 import { features, fieldsOf, supports } from '../../../lib/internal/base.ts'
 import type { Member } from '../../../lib/internal/member.ts'
 import { PeerCalls } from '../../base/peers/calls.ts'
-import type { ClusterView } from '../../base/topology/view.ts'
+import { type ClusterView, othersOf } from '../../base/topology/view.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { SnapshotContext } from '../snapshots/context.ts'
 import { defaultSnapshotBytesPerSecond, Snapshots } from '../snapshots/snapshots.ts'
 import type { Transport } from '../transport/transport.ts'
 import { Drains } from './drains.ts'
 import type { ClusterMember } from './member.ts'
-import { SnapshotRoom, type SnapshotRoomContext } from './snapshot-room.ts'
+import { checkUpToDate, SnapshotRoom, type SnapshotRoomContext } from './snapshot-room.ts'
 import { Verifier, type VerifierContext } from './verification/verifier.ts'
 
 export interface PeerServiceOptions extends Pick<SnapshotContext, 'directory' | 'clock'> {
@@ -42,6 +42,7 @@ export class PeerServices {
   readonly drains: Drains
   readonly room: SnapshotRoom | undefined
   readonly #calls: PeerCalls
+  readonly #view: ClusterView
 
   constructor({ member, store, transport, view, members, newId }: PeerServicesContext, options: PeerServiceOptions) {
     const { directory, clock, snapshotBytesPerSecond = defaultSnapshotBytesPerSecond, onSnapshot = () => {} } = options
@@ -55,6 +56,7 @@ export class PeerServices {
       after: (ms, call) => clock.after(ms, call)
     })
     this.#calls = calls
+    this.#view = view
     const { disk, wasNotAdmitted = false } = options
     this.room = disk && new SnapshotRoom({ ...disk, member, store, view, calls, clock, directory, wasNotAdmitted })
     this.snapshots = new Snapshots({
@@ -83,6 +85,15 @@ export class PeerServices {
       commitMarker: (key) => store.records.del(key),
       atMarker: (key, call) => store.atMarker(key, call)
     })
+  }
+
+  /** @see TableRepairContext */
+  hasIntactVoter(): Promise<boolean> {
+    const voters = othersOf(this.#view).filter(({ role }) => role !== 'learner')
+    return Promise.any(voters.map((voter) => checkUpToDate(this.#calls, voter))).then(
+      () => true,
+      () => false
+    )
   }
 
   close(): void {

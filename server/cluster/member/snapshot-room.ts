@@ -48,6 +48,12 @@ const fileOverhead = 1 + 1 / 128
 
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`
 
+/** Rejects unless the other member is up to date and has no damaged table. */
+export function checkUpToDate(calls: PeerCalls, { id, version }: ClusterView['members'][number]): Promise<unknown> {
+  // The earlier call also fails on a full disk, which still has room for a change of the members.
+  return calls.call(Number(id), supports(version, features.progressReports) ? 'up-to-date' : 'healthy-run')
+}
+
 export class SnapshotRoom {
   readonly #context: SnapshotRoomContext
   readonly #reports = new Map<NodeId, { readonly shortage: Shortage; readonly atMs: number }>()
@@ -66,7 +72,7 @@ export class SnapshotRoom {
     this.#attemptAtMs = clock.monotonicMs() + (wasNotAdmitted ? retryMs : 0)
     if (wasNotAdmitted) this.#obstacle = 'The cluster has not admitted its new id.'
     calls.handle('up-to-date', async () => {
-      if (store.isDamaged) throw new Error('A table of the member is damaged.')
+      if (store.isDamaged || context.member.isUnreadable) throw new Error('A table of the member is damaged.')
       await store.refresh()
       return {}
     })
@@ -162,7 +168,9 @@ export class SnapshotRoom {
   }
 
   async #obstacleToReturn(): Promise<string | undefined> {
-    const { view, metadata, calls } = this.#context
+    const { member, view, metadata, calls } = this.#context
+    if (member.isUnreadable)
+      return 'Its disk fails to read a table, so it keeps all of them until it has verified others.'
     if (!supports(metadata.clusterVersion, features.memberChanges)) return notFinalized
     if (ownOf(view).standing === 'leaving') return 'It is being removed.'
     // The roles that this member has applied are old. A learner that is up to date has been promoted, or soon will be.
@@ -171,10 +179,9 @@ export class SnapshotRoom {
     const voters = () => view.members.filter(({ id, role }) => role !== 'learner' || current.has(id))
     const hasMajority = (): boolean => 2 * current.size > voters().length
     await new Promise<void>((resolve) => {
-      const answers = others.map(async ({ id, version }) => {
-        // The earlier call also fails on a full disk, which still has room for a change of the members.
-        await calls.call(Number(id), supports(version, features.progressReports) ? 'up-to-date' : 'healthy-run')
-        current.add(id)
+      const answers = others.map(async (other) => {
+        await checkUpToDate(calls, other)
+        current.add(other.id)
         if (hasMajority()) resolve()
       })
       void Promise.allSettled(answers).then(() => resolve())

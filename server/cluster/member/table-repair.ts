@@ -5,6 +5,9 @@
 //
 // Applying is paused because the tables can only be replaced by ones that are at least as new as the applied state. The
 // log stays, because the member has acknowledged its entries.
+//
+// A member whose disk fails to read a table can still answer for all other keys. So it withdraws only for as long as an
+// intact member serves, and returns with its own tables if the error ends.
 
 import { type Backoff, backoffMs } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
@@ -20,8 +23,10 @@ export interface TableRepairContext {
   readonly otherLeader: () => NodeId
   /** Asks a member for tables that contain every entry up to `index`. The request may be lost. */
   readonly request: (from: NodeId, index: LogIndex) => void
-  /** Called when damage is found, and without an error when all tables are replaced. */
-  readonly onChange: (damage: Error | undefined) => void
+  /** Resolves to whether another voter is up to date and has no damage. */
+  readonly hasIntactVoter: () => Promise<boolean>
+  /** Called when the member withdraws, and without an error when it returns. `isReplaced`: it has other tables. */
+  readonly onChange: (damage: Error | undefined, isReplaced: boolean) => void
 }
 
 interface Waiting {
@@ -38,6 +43,9 @@ const waitMsMax = 10_000
  */
 const backoff: Backoff = { firstMs: 5_000, mostMs: 80_000 }
 
+/** How often the member looks for an intact voter, and after how many failures it returns. They outlast an election. */
+const search = { pauseMs: 1_000, failuresMax: 5 } as const
+
 export class TableRepair {
   readonly #context: TableRepairContext
   #waiting: Waiting[] = []
@@ -50,6 +58,9 @@ export class TableRepair {
   /** Ends the pause of applying; undefined if there is none. */
   #resume: (() => void) | undefined
   #closed: Error | undefined
+  #isReplacing = false
+  #searchAtMs = Number.NEGATIVE_INFINITY
+  #failedSearches = 0
 
   constructor(context: TableRepairContext) {
     this.#context = context
@@ -70,14 +81,16 @@ export class TableRepair {
 
   tick(): void {
     const { member, nowMs, otherLeader, onChange } = this.#context
+    if (!member.isUnreadable) member.isReplaceable = false
+    else if (nowMs() >= this.#searchAtMs) void this.#search()
     const { damage } = member
     if (damage === undefined) {
-      if (this.#isReported) this.#repaired()
+      if (!this.#isReplacing && (this.#isReported || this.#waiting.length > 0)) this.#repaired(false)
       return
     }
     if (!this.#isReported) {
       this.#isReported = true
-      onChange(damage)
+      onChange(damage, false)
     }
     const now = nowMs()
     const late = this.#waiting.filter(({ sinceMs }) => now - sinceMs >= waitMsMax)
@@ -86,6 +99,15 @@ export class TableRepair {
     const isNewLeader = otherLeader() !== this.#asked
     const isDue = now - this.#requestedMs >= backoffMs(this.#requestsInRow, backoff)
     if (!this.#isReceiving && (isNewLeader || isDue)) this.#request(now)
+  }
+
+  async #search(): Promise<void> {
+    const { member, nowMs, hasIntactVoter } = this.#context
+    this.#searchAtMs = Number.POSITIVE_INFINITY
+    const isFound = await hasIntactVoter()
+    this.#searchAtMs = nowMs() + search.pauseMs
+    this.#failedSearches = isFound || this.#isReceiving ? 0 : this.#failedSearches + 1
+    if (isFound || this.#failedSearches >= search.failuresMax) member.isReplaceable = isFound
   }
 
   #request(now: number): void {
@@ -129,18 +151,20 @@ export class TableRepair {
       if (index < member.applied.index || member.log.term(index) !== term) return false
       // A membership entry must not be skipped. It is applied before the next request.
       if (memberListOf(incoming.flushed.membership).index > member.applied.index) return false
+      this.#isReplacing = true
       await member.replaceTables(incoming)
     } finally {
+      this.#isReplacing = false
       resume()
     }
-    this.#repaired()
+    this.#repaired(true)
     return true
   }
 
-  #repaired(): void {
+  #repaired(isReplaced: boolean): void {
     this.#endPause()
     this.#requestedMs = Number.NEGATIVE_INFINITY
-    if (this.#isReported) this.#context.onChange(undefined)
+    if (this.#isReported) this.#context.onChange(undefined, isReplaced)
     this.#isReported = false
     for (const { resolve } of this.#waiting.splice(0)) resolve()
   }

@@ -39,11 +39,15 @@ export class Staging {
     this.#path = stagingPath(directory)
   }
 
+  get #trustsOwnTables(): boolean {
+    return this.#reusesTables && this.#member.damage === undefined && !this.#member.isUnreadable
+  }
+
   /** The largest tables that a snapshot could leave out, each with the bytes that are here. */
   async holdings(): Promise<{ readonly tables: [string, number][]; readonly stagedBytes: number }> {
     const { version, unpin } = this.#member.pin()
     unpin()
-    const held = new Map(this.#reusesTables && this.#member.damage === undefined ? offerOf(version) : [])
+    const held = new Map(this.#trustsOwnTables ? offerOf(version) : [])
     let stagedBytes = 0
     for (const name of await this.#tableNames().catch(() => [])) {
       const bytes = await this.#member.sizeOf(join(this.#path, name)).catch(() => 0)
@@ -56,7 +60,7 @@ export class Staging {
   /** Removes the files that this snapshot does not need, and returns how many bytes of each table are here. */
   async prepare(offer: Offer): Promise<number[]> {
     await this.#files.makeDirectory(this.#path)
-    if (this.#reusesTables && this.#member.damage === undefined) await this.#linkTables(offer)
+    if (this.#trustsOwnTables) await this.#linkTables(offer)
     const held = new Map<string, number>()
     for (const name of await this.#tableNames()) {
       const path = join(this.#path, name)

@@ -23,6 +23,7 @@ export function logEngineEvents(database: Emitter, log: Log): () => void {
     ...sentences.map(
       ([event, level, sentence]) => [event, (detail: unknown) => log[level](plain(detail), sentence)] as const
     ),
+    ['damage', (detail: unknown) => logDamage(plain(detail), log)],
     ['archive-error', (detail: unknown) => logArchiveError(detail, log)],
     ['archive-recovered', () => log.info({ event: 'archive-back' }, 'uploads to the archive succeed again')]
   ] as const
@@ -30,6 +31,11 @@ export function logEngineEvents(database: Emitter, log: Log): () => void {
   return () => {
     for (const [event, listener] of listeners) database.off(event, listener)
   }
+}
+
+function logDamage(fields: object, log: Log): void {
+  if ('err' in fields) log.error(fields, 'the reads of a table keep failing: check the disk')
+  else log.info(fields, 'the table whose reads failed can be read again, or was replaced')
 }
 
 function logArchiveError(detail: unknown, log: Log): void {

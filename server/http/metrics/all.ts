@@ -137,7 +137,9 @@ const leaderFault = ({ view }: ClusterFigures): string | undefined =>
   leaderOf(view) === undefined ? 'no leader is known: calls wait for one' : undefined
 
 function stopReason(refusal: Error | undefined): string {
-  return (refusal as NodeJS.ErrnoException | undefined)?.code === 'VARVE_IO_ERROR'
+  if ((refusal as NodeJS.ErrnoException | undefined)?.code !== 'VARVE_IO_ERROR')
+    return 'the disk is full: puts are refused until there is space'
+  return /open files|file descriptors/.test(`${refusal?.message}`)
     ? 'the process has no file descriptor left: writes are refused until some are free; raise the limit with ulimit -n'
-    : 'the disk is full: puts are refused until there is space'
+    : 'flushes or compactions keep failing: writes are refused until the disk works again; see the log'
 }

@@ -77,7 +77,10 @@ export class Verifier implements Verification {
     this.#computation = computation
     atMarker(id, () => {
       this.#compute(computation).catch(({ code, message }: NodeJS.ErrnoException) => {
-        computation.outcome = { state: code === 'VARVE_CORRUPTION' ? 'damaged' : 'failed', error: message }
+        computation.outcome = {
+          state: code === 'VARVE_CORRUPTION' || this.#context.member.isUnreadable ? 'damaged' : 'failed',
+          error: message
+        }
       })
     })
     return {}

@@ -1,5 +1,6 @@
 // Tests members with a damaged table: they give no wrong answer, do not lead, and take the tables of the leader.
 import { afterEach, expect, test } from 'vitest'
+import native from '#native'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { PinnedDatabase, readEntries } from '../../../../server/core/store/reading.ts'
 import type { StoreOperation } from '../../../../server/core/store/store.ts'
@@ -141,4 +142,45 @@ test('a local read of entries with their expiry waits for the repair of a damage
   members.damageTable(follower)
   const entries = await readEntries((follower.store as ClusterMember).readsAt({ reads: 'local' }), keys)
   expect(entries.map((entry) => `${entry?.value}`)).toEqual(expected)
+})
+
+const ioError = { code: 'VARVE_IO_ERROR' }
+
+test('a leader with a bad sector hands over, and takes the tables of its successor', async () => {
+  const { members, leader, node } = await start()
+  members.damageTable(node, 'bad sector')
+  await expect(valuesOf(leader)).rejects.toMatchObject(ioError)
+  await members.until(() => members.repaired === 1)
+  expect(await valuesOf(leader)).toEqual(expected)
+  expect([members.damages, members.failures]).toEqual([[`damaged ${node.id}`, 'repaired'], []])
+})
+
+test('a member keeps its tables through an outage of its disk', async () => {
+  const { members, follower } = await start()
+  const store = follower.store as ClusterMember
+  native.memoryFaults(follower.fs, { atCall: 1, forever: true, operations: 2 })
+  await expect(valuesOf(store)).rejects.toMatchObject(ioError)
+  await members.pass(400)
+  native.memoryFaults(follower.fs, null)
+  expect(await valuesOf(store)).toEqual(expected)
+  expect([members.damages, members.failures]).toEqual([[], []])
+})
+
+test('members with bad sectors go on serving if no intact one is there', async () => {
+  const { members, leader, node, follower } = await start()
+  await members.down(members.nodes.find((one) => one !== node && one !== follower) as typeof node)
+  for (const one of [node, follower]) members.damageTable(one, 'bad sector')
+  // The second member looks intact at first, so the leader withdraws, and has to return.
+  members.cut(node.id, follower.id)
+  const scan = async ({ member }: typeof node): Promise<void> => {
+    await expect(member?.database.values().all()).rejects.toMatchObject(ioError)
+  }
+  await scan(node)
+  await members.until(() => leader.isDamaged)
+  await scan(follower)
+  await members.until(() => !leader.isDamaged)
+  members.mend()
+  await (await members.elected()).write([put('k', 'after')])
+  for (const { store } of [node, follower]) expect(`${await store?.getMany([Buffer.from('k')])}`).toBe('after')
+  expect([members.repaired, members.failures]).toEqual([0, []])
 })

@@ -279,6 +279,11 @@ export class Members {
       onFailure: (error) => this.failures.push(error),
       onRole: () => this.#options.onRole?.(id),
       requestTables: (leader, index) => void this.#sendTables(this.node(leader), node, index),
+      hasIntactVoter: async () =>
+        this.nodes.some(
+          ({ id: other, store, member }) =>
+            other !== id && store?.isHalted === false && !store.isDamaged && !member?.isUnreadable
+        ),
       onDamage: (damage) => this.damages.push(damage === undefined ? 'repaired' : `damaged ${id}`)
     })
   }
@@ -303,8 +308,8 @@ export class Members {
     }
   }
 
-  /** Changes a byte in the middle of the largest table of a member. */
-  damageTable({ fs, member }: Node): void {
+  /** Changes a byte in the middle of the largest table of a member, or lets its reads fail. */
+  damageTable({ fs, member }: Node, way: 'wrong byte' | 'bad sector' = 'wrong byte'): void {
     if (member === undefined) throw new Error('it is down')
     const { version, unpin } = member.pin()
     unpin()
@@ -314,7 +319,8 @@ export class Members {
     const bytes = Buffer.from(native.memoryDump(fs, path))
     const middle = bytes.length >>> 1
     bytes.writeUInt8(bytes.readUInt8(middle) ^ 0xff, middle)
-    native.memoryOverwrite(fs, path, bytes)
+    if (way === 'wrong byte') native.memoryOverwrite(fs, path, bytes)
+    else native.memoryFaults(fs, { atCall: 0, badFile: path, badOffset: middle })
   }
 
   /** Stops a member and destroys the first of its tables. */
