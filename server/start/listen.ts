@@ -65,6 +65,7 @@ export async function listen(
         else log.info({ event: 'fresh' }, 'this member is up to date again')
       },
       onLimit: (client, setting) => log.warn({ client }, `a client is disconnected because of ${setting}`),
+      onFull: (limit) => log.warn({ limit }, 'too many connections; raise limits.connections (maxclients)'),
       onClosedEvent: (fields) => log.warn(fields, closedTexts[fields.event]),
       onSlow: slowCommandLogger(log, () => performance.now()),
       onScriptLog: scriptLogger(log, () => performance.now())

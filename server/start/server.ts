@@ -111,7 +111,11 @@ export interface ServerOptions extends Listening {
   readonly onClosedEvent?: ((event: ClosedEvent) => void) | undefined
   /** A client is disconnected because of the limit with this name. */
   readonly onLimit?: ((client: string, setting: string) => void) | undefined
+  /** A connection is refused because of this limit. It is called at most once a minute. */
+  readonly onFull?: ((connectionsMax: number) => void) | undefined
 }
+
+const fullReportMs = 60_000
 
 /**
  * Connections above the limit get an error reply. The listener accepts at most this many of them at a time and closes
@@ -130,6 +134,8 @@ export class Server {
   readonly #statistics = new Statistics()
   readonly #limits: Limits
   readonly #onLimit: ServerOptions['onLimit']
+  readonly #onFull: ServerOptions['onFull']
+  #reportedFullMs = Number.NEGATIVE_INFINITY
   readonly #onFault: (error: unknown) => void
   readonly #connections = new Map<number, ClientConnection>()
   readonly #callers = new Map<number, Caller>()
@@ -154,6 +160,7 @@ export class Server {
     this.#limits = { ...defaultLimits, ...options.limits }
     this.#onFault = options.onFault ?? (() => {})
     this.#onLimit = options.onLimit
+    this.#onFull = options.onFull
     this.#users = options.users ?? new Users()
     this.#clock = options.clock ?? systemClock
     this.#memory = new Memory(
@@ -454,9 +461,13 @@ export class Server {
 
   #reject(socket: Connection): void {
     this.#statistics.counts.connectionsRejected++
-    const reply = errorReply(
-      `too many connections, the limit is ${this.#limits.connectionsMax}; raise limits.connections (maxclients)`
-    )
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs - this.#reportedFullMs >= fullReportMs) {
+      this.#reportedFullMs = nowMs
+      this.#onFull?.(this.#limits.connectionsMax)
+    }
+    // redis-py and go-redis try again only after exactly these words.
+    const reply = errorReply('max number of clients reached')
     socket.on('error', () => {})
     // The protocol of the client is not known yet. Clients of both understand an error of RESP.
     socket.write(encodeResp([reply], 2))

@@ -58,7 +58,7 @@ describe.runIf(skipUnless(...needsUnixSockets))('a Unix socket', () => {
     const { first } = makeCertificates(scratch())
     await served({ socket: { path }, tls: first, limits: { connectionsMax: 1 } })
     expect(await (await connectTo({ path }))('PING')).toBe('+PONG')
-    expect(await (await connectTo({ path })).next()).toContain('too many connections')
+    expect(await (await connectTo({ path })).next()).toContain('max number of clients reached')
   })
 
   test('requires the login of the port', async () => {

@@ -108,6 +108,6 @@ test('a refused connection is reported', async () => {
   const { server } = await start(new MemoryStore(), 1)
   const second = await LineClient.connect(server.address)
   await expect(second.ping()).rejects.toMatchObject({
-    message: 'too many connections, the limit is 1; raise limits.connections (maxclients)'
+    message: 'max number of clients reached'
   })
 })

@@ -217,9 +217,7 @@ describe('the server', () => {
     expect(await first.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     expect(await second.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     const third = await client(server)
-    expect(await third.rest()).toBe(
-      '-ERR too many connections, the limit is 2; raise limits.connections (maxclients)\r\n'
-    )
+    expect(await third.rest()).toBe('-ERR max number of clients reached\r\n')
     first.send('QUIT\n')
     first.end()
     await once(first.socket, 'close')

@@ -313,9 +313,7 @@ describe('information about the server', () => {
     const peer = await peerOf(server)
     expect(await ask(peer, 'CONFIG SET maxclients 1')).toBe('+OK\r\n')
     const late = await clientOf(server)
-    expect(await late.rest()).toBe(
-      '-ERR too many connections, the limit is 1; raise limits.connections (maxclients)\r\n'
-    )
+    expect(await late.rest()).toBe('-ERR max number of clients reached\r\n')
     expect(await ask(peer, 'INFO stats')).toContain('rejected_connections:1\r\n')
   })
 
