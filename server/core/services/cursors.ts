@@ -8,6 +8,9 @@
 // 3. Cursors start at a random number, so a cursor from an earlier process is unknown instead of matching another scan.
 // 4. Cursors stay below 2^53, because some clients store them as doubles.
 // 5. A cursor is unknown once the slots of the shard have changed, because its scan would miss keys.
+// 6. Redis refuses no cursor, so programs store them. A cursor of another process *restarts* its scan at the first key. The
+//    high bits of a cursor count the restarts, which are limited: behind a load balancer, a scan would otherwise never end.
+// 7. Any other unknown cursor is refused, but only for `refusalMs`, so that a stored one does not fail for good.
 
 /** A connection and its user. */
 export interface CursorOwner {
@@ -50,11 +53,26 @@ interface Share {
 /** A cursor counts once, and once more for each KiB of its key. */
 const weightOf = ({ next }: Position): number => 1 + (next.length >> 10)
 
+/** A cursor is a serial number below this one, plus this one for each restart. */
+const restartUnit = 2 ** 49
+const restartsMax = 8
+const refusalMs = 60_000
+const refusalsMax = 1_000
+
+/** Returns 0 for a number that no table has made. */
+function restartsOf(cursor: string): number {
+  const restarts = Math.floor(Number(cursor) / restartUnit)
+  return restarts > 0 && restarts <= restartsMax ? restarts : 0
+}
+
 export class CursorTable {
   readonly #positions = new Map<string, Position>()
   readonly #users = new Map<string, Share>()
   readonly #connections = new Map<number, Share>()
   readonly #weightMax: number
+  /** When each cursor was first refused, the oldest first. */
+  readonly #refusals = new Map<string, number>()
+  readonly #first: number
   #weight = 0
   #last: number
   #wasFull = false
@@ -63,6 +81,7 @@ export class CursorTable {
   constructor(random: () => number, { cursorsMax }: { readonly cursorsMax: number }) {
     this.#weightMax = cursorsMax
     this.#last = 1 + Math.floor(random() * 2 ** 48)
+    this.#first = this.#last + 1
   }
 
   /** Whether a cursor was ever removed for lack of room. */
@@ -72,14 +91,25 @@ export class CursorTable {
 
   /** The key at which the scan continues; undefined if the user has no such cursor. */
   find({ user }: CursorOwner, cursor: string, stamp?: string): Buffer | undefined {
-    const position = this.#positions.get(cursor)
-    if (position?.user !== user || position.stamp !== stamp) return undefined
+    const position = this.#known(user, cursor, stamp)
+    if (position === undefined) return undefined
     this.#remove(position)
     this.#insert(position)
     return Buffer.from(position.next, 'latin1')
   }
 
-  /** Creates a cursor for a scan that continues at `next`. `before` is the cursor of the current request. */
+  /** Whether the scan of a cursor that `find` does not know begins again. Otherwise the cursor has to be refused. */
+  admitRestart(cursor: string, nowMs: number): boolean {
+    const serial = Number(cursor) % restartUnit
+    const isOwn = serial >= this.#first && serial <= this.#last
+    if (!isOwn && restartsOf(cursor) < restartsMax) return true
+    const sinceMs = this.#refusals.get(cursor) ?? nowMs
+    this.#refusals.set(cursor, sinceMs)
+    if (this.#refusals.size > refusalsMax) this.#refusals.delete(this.#refusals.keys().next().value as string)
+    return nowMs - sinceMs >= refusalMs
+  }
+
+  /** Creates a cursor for a scan that continues at `next`. `before` is the cursor of the current request, unless that is 0. */
   add(
     { id, user }: CursorOwner,
     next: Buffer,
@@ -87,8 +117,10 @@ export class CursorTable {
     stamp?: string,
     attempt = finalAttempt
   ): string {
-    const cursor = String(++this.#last)
-    const step = this.#stepFrom(before, attempt)
+    const from = this.#known(user, before, stamp)?.cursor
+    const restarts = before === undefined ? 0 : (restartsOf(before) + Number(from === undefined)) % (restartsMax + 1)
+    const cursor = String(restarts * restartUnit + ++this.#last)
+    const step = this.#stepFrom(from, attempt)
     if (step.made.push(cursor) > 2) this.#forget([step.made.shift()])
     this.#insert({ id, user, cursor, next: next.toString('latin1'), step, stamp })
     this.#wasFull ||= this.#weight > this.#weightMax
@@ -111,6 +143,11 @@ export class CursorTable {
 
   #forget(cursors: readonly (string | undefined)[]): void {
     for (const position of cursors.map((cursor) => this.#at(cursor))) if (position !== undefined) this.#remove(position)
+  }
+
+  #known(user: string, cursor: string | undefined, stamp: string | undefined): Position | undefined {
+    const position = this.#at(cursor)
+    return position?.user === user && position.stamp === stamp ? position : undefined
   }
 
   #at(cursor: string | undefined): Position | undefined {

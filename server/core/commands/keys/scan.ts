@@ -1,7 +1,8 @@
 // SCAN, KEYS, DBSIZE and RANDOMKEY: the commands that walk over many keys, as in Redis. Cursor 0 starts a scan, and a
 // returned 0 ends it.
 //
-// As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order.
+// As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order,
+// unless the scan begins again because its cursor is unknown (services/cursors.ts).
 // If the pattern begins with literal bytes, only keys with that prefix are read.
 import { keyAfter, noBytes, type Page, type PageRange, rangeOfPrefix } from '../../../../lib/internal/base.ts'
 import { BulkStrings } from '../../../base/protocol/bulk-strings.ts'
@@ -40,8 +41,9 @@ export const scan: Command = {
 function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }: ScanOptions): Steps<Reply> {
   const { caller, ownership } = db
   const { cursors } = caller.server
-  const next = cursor === '0' ? undefined : cursors.find(caller, cursor, ownership?.stamp)
-  if (next === undefined && cursor !== '0')
+  const before = cursor === '0' ? undefined : cursor
+  const next = before === undefined ? undefined : cursors.find(caller, before, ownership?.stamp)
+  if (before !== undefined && next === undefined && !cursors.admitRestart(before, caller.server.monotonicMs()))
     return errorReply(`unknown cursor, start again from 0${cursors.wasFull ? ', or raise limits.cursors' : ''}`)
   const { gte, lt } = rangeOfPrefix(glob?.prefix ?? noBytes)
   const from = next !== undefined && (gte === undefined || Buffer.compare(next, gte) > 0) ? next : gte
@@ -51,7 +53,7 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
   // The cursor is made last, when no read of the disk can repeat the command.
   const replyOf = (found: Reply[]): Reply => {
     const last = keys.length > count ? keys[count - 1] : undefined
-    const on = last === undefined ? '0' : cursors.add(caller, keyAfter(last), next && cursor, ownership?.stamp, db)
+    const on = last === undefined ? '0' : cursors.add(caller, keyAfter(last), before, ownership?.stamp, db)
     return arrayReply([textValue(on), arrayReply(found)])
   }
   const examined = keys.slice(0, count)

@@ -38,7 +38,10 @@ export const differences: readonly Difference[] = [
     name: 'cursors',
     reason:
       'a cursor stands for a key in a bounded table, and is 0 once all are told; Redis walks a hash table from any number, a bucket at a time',
-    example: [['SCAN', '17']],
+    example: [
+      ['MSET', 'a', '1', 'b', '2'],
+      ['SCAN', '17', 'COUNT', '1']
+    ],
     allows: ([name], redis, varve) => name === 'SCAN' && areStepsOfOneWalk(redis, varve)
   },
   {

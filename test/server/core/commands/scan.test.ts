@@ -119,9 +119,48 @@ test('a cursor can be used again, and returns the same keys', async () => {
   expect(textsOf(itemsOf(again[0])[1])).toEqual(textsOf(itemsOf(again[1])[1]))
 })
 
-test('an unknown cursor and an invalid one get different errors', async () => {
-  expect(await ask('SCAN', '12345678901234567')).toMatchObject({ message: 'unknown cursor, start again from 0' })
-  expect(await ask('SCAN', '18446744073709551615')).toMatchObject({ message: 'unknown cursor, start again from 0' })
+function changeProcess(random: number): void {
+  Object.assign(caller.server, { cursors: new CursorTable(() => random, { cursorsMax: 100 }) })
+}
+
+test.each(['17', '-1', '12345678901234567', '18446744073709551615'])(
+  'the foreign cursor %s begins a scan',
+  async (cursor) => {
+    const [next, found] = itemsOf(await ask('SCAN', cursor, 'MATCH', 'user:*', 'COUNT', '1'))
+    expect(textsOf(found)).toEqual(['user:1'])
+    expect(textsOf(itemsOf(await ask('SCAN', textOf(next), 'MATCH', 'user:*'))[1])).toEqual(['user:2'])
+  }
+)
+
+test('a scan begins again in eight other processes, and is then refused for a minute', async () => {
+  let nowMs = 0
+  caller.server.monotonicMs = () => nowMs
+  let cursor = '0'
+  const step = async (): Promise<string[]> => {
+    const [next, found] = itemsOf(await ask('SCAN', cursor, 'MATCH', 'key:*', 'COUNT', '1'))
+    cursor = textOf(next)
+    return textsOf(found)
+  }
+  for (let round = 0; round < 2; round++) {
+    for (let restarts = 0; restarts <= 8; restarts++) {
+      expect([await step(), await step()]).toEqual([[keyOf(0)], [keyOf(1)]])
+      expect(Number(cursor)).toBeLessThan(Number.MAX_SAFE_INTEGER)
+      changeProcess(0.99 - restarts / 100)
+    }
+    for (const passingMs of [59_999, 1]) {
+      expect(await ask('SCAN', cursor)).toMatchObject({ message: 'unknown cursor, start again from 0' })
+      nowMs += passingMs
+    }
+  }
+})
+
+test('a dropped cursor and an invalid one get different errors', async () => {
+  changeProcess(0.5)
+  const [dropped] = itemsOf(await ask('SCAN', '0'))
+  for (let i = 0; i < 100; i++) await ask('SCAN', '0')
+  expect(await ask('SCAN', textOf(dropped))).toMatchObject({
+    message: 'unknown cursor, start again from 0, or raise limits.cursors'
+  })
   expect(await ask('SCAN', '18446744073709551616')).toMatchObject({ message: 'invalid cursor' })
   expect(await ask('SCAN', 'x')).toMatchObject({ message: 'invalid cursor' })
 })
