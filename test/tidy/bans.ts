@@ -39,7 +39,8 @@ export const bans: readonly Ban[] = [
     pattern: /['"](node:)?fs(\/promises)?['"]/g,
     files: /^lib\//,
     // The addon knows neither the owners nor the modes of files, which a temporary directory needs. Nor can it watch them.
-    except: new RegExp(`${localSocket.source}|^lib/(database/temporary-directory|disk/watch)\\.ts$`),
+    // The limits of cgroups are on no disk, and are needed without the addon.
+    except: new RegExp(`${localSocket.source}|^lib/(base/memory|database/temporary-directory|disk/watch)\\.ts$`),
     instead: 'lib/disk/fs.ts, the one door to the disk',
     look: 'text'
   },

@@ -1,6 +1,6 @@
 // The parameters of CONFIG that are sizes. They take the units of Redis: k, m and g for powers of 1 000, and kb, mb and
 // gb for powers of 1 024.
-import { totalmem } from 'node:os'
+import { availableMemoryBytes } from '../../../../lib/internal/base.ts'
 import { redisBytes, subscriberLimits } from '../../../base/config/redis-parameters.ts'
 import type { ServerView } from '../base/caller.ts'
 
@@ -83,6 +83,6 @@ export const clientMemory: SizeParameter = {
     const share = Number.parseInt(text, 10) / 100
     if (share > 1) return 'percentage argument must be less or equal to 100'
     // The share is that of the real memory, because `maxmemory` limits data on disk.
-    return setClientMemory(String(Math.floor(share * Math.min(totalmem(), process.constrainedMemory() || totalmem()))))
+    return setClientMemory(String(Math.floor(share * availableMemoryBytes())))
   }
 }
