@@ -84,7 +84,8 @@ function keyOfHeader(key: Buffer, url: string, header: Buffer): Buffer {
   if (!hasCrc && !hasMagic(header) && header.length >= magic.length) {
     throw bucketKeyError(
       url,
-      'is not encrypted, but an encryption key was given. Leave the key out, or use a new prefix.'
+      'was written without a key for the bucket, but one was given. Omit that key, or use a new prefix. ' +
+        'To restore or verify a backup of an encrypted database, give the key of the database as storageKey.'
     )
   }
   if (!hasCrc || !hasMagic(header)) throw damaged(url, 0)

@@ -18,10 +18,12 @@ export function databaseExit(error: unknown): Exit {
 }
 
 /** The message of VARVE_ENCRYPTION_KEY, with the flag of the key that it concerns. */
-export const keyErrorText = (error: unknown): string =>
-  (error as { readonly key?: string }).key === 'bucket'
-    ? `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`
-    : keyAdviceIn(messageOf(error), '--storage-key-file or VARVE_STORAGE_ENCRYPTION_KEY_FILE')
+export function keyErrorText(error: unknown): string {
+  const text = keyAdviceIn(messageOf(error), '--storage-key-file or VARVE_STORAGE_ENCRYPTION_KEY_FILE')
+  return (error as { readonly key?: string }).key === 'bucket'
+    ? `${text} The key for the bucket is set by --encryption-key-file or archive.encryption_key.`
+    : text
+}
 
 export const leftoverText = ({ path, isPlain }: Leftover): string =>
   `${path} ${isPlain ? 'has files in plain text' : 'opens with an earlier key'}. Remove it if you do not need it.`

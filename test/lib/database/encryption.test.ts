@@ -11,7 +11,18 @@ import { Database } from '../../../lib/database/database.ts'
 import { CrashGuard } from '../../../lib/disk/crash-guard.ts'
 import { parseName } from '../../../lib/disk/files.ts'
 import { ScratchFile } from '../../../lib/disk/scratch-file.ts'
-import { changeKey, destroy, type OpenOptions, open, repair, rewrite, verify } from '../../../lib/index.ts'
+import {
+  backups,
+  changeKey,
+  destroy,
+  type OpenOptions,
+  open,
+  repair,
+  restore,
+  rewrite,
+  verify,
+  verifyBackup
+} from '../../../lib/index.ts'
 import { throwawayKey } from '../../../lib/options/options.ts'
 import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../../lib/repair/inspect.ts'
 import { leftoversOf } from '../../../lib/repair/leftovers.ts'
@@ -367,4 +378,14 @@ test('a scratch file has no plain bytes, and needs its key', () => {
   expect(target.subarray(0, again.readAt(0, target))).toEqual(bytes)
   expect(() => other.readAt(0, target)).toThrow(expect.objectContaining(damage))
   for (const one of [again, other]) one.close()
+})
+
+test('a call on backups that gets the key of the database as encryptionKey names storageKey', async () => {
+  await using db = await open(scratch(), withA)
+  const dest = scratch()
+  await db.backup(dest)
+  const advice = /without a key for the bucket.* as storageKey/
+  await expect(restore(dest, join(scratch(), 'restored'), withA)).rejects.toThrow(advice)
+  await expect(verifyBackup(dest, withA)).rejects.toThrow(advice)
+  await expect(backups(dest, withA)).rejects.toThrow(advice)
 })

@@ -205,7 +205,12 @@ describe('commands', () => {
     expect.soft((await outcome(line(plain()))).said, 'none').not.toMatch(/no key to|no key for|is undefined/)
     expect
       .soft(await outcome(line(plain(), flag, fileOf(right))), 'needless')
-      .toEqual(saying(row.ofPlain !== undefined, row.ofPlain ?? /not encrypted/))
+      .toEqual(
+        saying(
+          row.ofPlain !== undefined,
+          row.ofPlain ?? (flag === '--storage-key-file' ? /not encrypted/ : /without a key for the bucket/)
+        )
+      )
     expect.soft(warn.mock.calls).toEqual([])
   })
 

@@ -269,7 +269,7 @@ describe('encryption', () => {
     await bucket.put('plain', value)
     await expect(bucket.get('secret')).rejects.toThrow('s3://bucket/secret is encrypted. Give')
     await expect(keyed('00'.repeat(32)).get('secret')).rejects.toThrow('with another key')
-    await expect(keyed(encryptionKey).get('plain')).rejects.toThrow('is not encrypted')
+    await expect(keyed(encryptionKey).get('plain')).rejects.toThrow('without a key for the bucket')
     expect(await keyed(`\ufeff${key.toString('base64')}\r\n`).get('secret')).toEqual(value)
   })
 })
