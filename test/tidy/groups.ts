@@ -243,7 +243,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...cluster('member shards/moves shards/links shards/indexes shards/addresses shards/controller')
   ],
 
-  'server/http': ['lib', ...base('net topology'), ...core('backup auth services')],
+  'server/http': ['lib', ...base('files net topology'), ...core('backup auth services')],
   'server/http/rest': [
     ...internal('base'),
     ...base('protocol net topology'),
@@ -254,7 +254,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/http/console': [
     'lib',
     ...internal('base collections indexes tools'),
-    ...base('protocol net topology'),
+    ...base('files protocol net topology'),
     ...core('store auth services commands execute'),
     ...commands('base keys cluster indexes'),
     ...server('http')

@@ -2,9 +2,10 @@
 // disk of a directory.
 
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
-import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
+import { type FileHandle, open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { about, inspectSyncs, type SyncMethod } from '../../../lib/internal/tools.ts'
+import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { sizeText } from '../terminal/output.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
@@ -87,11 +88,11 @@ const freeMinBytes = 2 ** 30
 const freeMinShare = 0.1
 
 async function spaceFinding(place: string): Promise<Finding> {
-  const { bavail, blocks, bsize } = await statfs(place)
-  if (blocks === 0) return warning('space', 'not checked: the file system has no limit, or does not report it')
-  const free = bavail * bsize
-  const text = `${sizeText(free)} free of ${sizeText(blocks * bsize)}`
-  const isLow = free < freeMinBytes || bavail < blocks * freeMinShare
+  const space = await diskSpaceAt(place)
+  if (space === undefined) return warning('space', 'not checked: the file system has no limit, or does not report it')
+  const { freeBytes, totalBytes } = space
+  const text = `${sizeText(freeBytes)} free of ${sizeText(totalBytes)}`
+  const isLow = freeBytes < freeMinBytes || freeBytes < totalBytes * freeMinShare
   return isLow ? warning('space', `${text}; writes are refused when the disk is full`) : well('space', text)
 }
 

@@ -1,6 +1,6 @@
 // Backups: the backups that a running server makes of its own data, on request and on a schedule. One runs at a time.
 // Requests that arrive meanwhile share the next run, so a backup always contains what was acknowledged before its request.
-import { readFile, stat, statfs } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
@@ -13,6 +13,7 @@ import {
   pruneBackups
 } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
+import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { BaseRequests } from './base-requests.ts'
 
@@ -246,10 +247,10 @@ async function checkSpace({ database }: BackupSource, dir: string): Promise<void
   if (/^s3:/i.test(dir)) return
   let existing = /^file:/i.test(dir) ? fileURLToPath(dir) : dir
   while (!(await stat(existing).catch(() => false)) && existing !== dirname(existing)) existing = dirname(existing)
-  const [data, copies, { bavail, bsize }] = await Promise.all([stat(database.path), stat(existing), statfs(existing)])
+  const [data, copies, space] = await Promise.all([stat(database.path), stat(existing), diskSpaceAt(existing)])
   const { disk, levels, memory } = database.stats()
   const neededBytes = 2 * (disk.reserveBytes + memory.memtableBytes) + (levels[0]?.bytes ?? 0)
-  if (data.dev !== copies.dev || bavail * bsize >= neededBytes) return
+  if (data.dev !== copies.dev || space === undefined || space.freeBytes >= neededBytes) return
   throw new Error(
     `The backup would fill the disk of the data. Free some space, or move backup.dir (${dir}) to another disk.`
   )

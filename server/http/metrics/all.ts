@@ -1,6 +1,7 @@
 // All metrics of a server as one text, and the checks for its readiness.
-import { statfs } from 'node:fs/promises'
+
 import type { Database, Stats } from '../../../lib/index.ts'
+import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { ClusterEvents } from '../../base/topology/events.ts'
 import { type ClusterView, leaderOf } from '../../base/topology/view.ts'
@@ -76,8 +77,8 @@ function exposeEncryption(to: Exposition, { encryption }: Stats, places: PlainPl
 
 /** The engine measures the free space only while it writes, but other programs can fill the disk of an idle server. */
 async function withFreeSpace(stats: Stats, path: string | undefined): Promise<Stats> {
-  const disk = path === undefined ? undefined : await statfs(path).catch(() => undefined)
-  return disk === undefined ? stats : { ...stats, disk: { ...stats.disk, freeBytes: disk.bavail * disk.bsize } }
+  const disk = path === undefined ? undefined : await diskSpaceAt(path)
+  return disk === undefined ? stats : { ...stats, disk: { ...stats.disk, freeBytes: disk.freeBytes } }
 }
 
 /** Name of each check → why it fails, or undefined. */

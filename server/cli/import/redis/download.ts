@@ -5,6 +5,7 @@ import { accessSync, constants, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import { TemporaryDirectory } from '../../../../lib/internal/tools.ts'
+import { freeBytesAt } from '../../../base/files/free-bytes.ts'
 import { type CommandDirectory, commandDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import { say, sizeText } from '../../../cli/terminal/output.ts'
@@ -54,9 +55,9 @@ export class Download {
   /** Refuses an announced size at once if the disk has no room for it. */
   expect(bytes: number): void {
     if (bytes < reserveBytes) return
-    const { bavail, blocks, bsize } = this.#onDisk(() => statfsSync(this.#directory))
-    if (blocks === 0 || bavail * bsize >= bytes + reserveBytes) return
-    throw this.#noRoom(`it needs ${sizeText(bytes)} more, and ${sizeText(bavail * bsize)} are free`)
+    const freeBytes = freeBytesAt(this.#directory)
+    if (freeBytes >= bytes + reserveBytes) return
+    throw this.#noRoom(`it needs ${sizeText(bytes)} more, and ${sizeText(freeBytes)} are free`)
   }
 
   append(chunk: Uint8Array): void {

@@ -1,9 +1,10 @@
 // Follower: keeps the inspector of a directory up to date, and records its history. It polls once a second while a
 // page is open, and otherwise at each step of the history, which also frees the tables that the writer has removed.
-import { stat, statfs } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type KeyOption, ReadOnlyInspector } from '../../../../lib/internal/tools.ts'
+import { diskSpaceAt } from '../../../base/files/free-bytes.ts'
 import type { ServerClock } from '../../../base/net/clock.ts'
 import { History } from '../../../core/services/statistics/history.ts'
 import { tableBytesOf } from '../../../core/services/statistics/trends.ts'
@@ -131,8 +132,7 @@ export class Follower {
   }
 
   async #lookAround(): Promise<void> {
-    const disk = await statfs(this.path).catch(() => undefined)
-    this.freeBytes = disk && disk.bavail * disk.bsize
+    this.freeBytes = (await diskSpaceAt(this.path))?.freeBytes
     // Only a running server has this folder.
     this.#isServed ||= (await stat(join(this.path, 'requests')).catch(() => undefined)) !== undefined
   }

@@ -1,9 +1,10 @@
 // The replication stream of a master, from its reception until it is applied: the spool that buffers it, and its parser.
 
 import { randomUUID } from 'node:crypto'
-import { statfsSync, unlinkSync } from 'node:fs'
+import { unlinkSync } from 'node:fs'
 import { noBytes } from '../../../../../lib/internal/base.ts'
 import { TemporaryDirectory } from '../../../../../lib/internal/tools.ts'
+import { freeBytesAt } from '../../../../base/files/free-bytes.ts'
 import { type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
 import { exit, exitCodes, messageOf } from '../../../terminal/exit.ts'
 import { ArrayParser } from '../../resp-arrays.ts'
@@ -36,8 +37,7 @@ export class Spool {
 
   get hasRoom(): boolean {
     if (this.bytes < segmentBytes || (this.#segments.at(-1) as Segment).written < segmentBytes) return true
-    const { bavail, blocks, bsize } = statfsSync(this.#directory)
-    return this.#segments.length < segmentsMax && (blocks === 0 || bavail * bsize > reserveBytes)
+    return this.#segments.length < segmentsMax && freeBytesAt(this.#directory) > reserveBytes
   }
 
   append(chunk: Buffer): void {
