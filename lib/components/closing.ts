@@ -105,7 +105,7 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
     failure ??= error
   }
   await manifest.close()
-  await fileGc.collect()
+  await fileGc.close()
   await components.crashGuard.close(isOwner)
   return failure
 }

@@ -32,8 +32,8 @@ export class SharedDatabase {
   readonly #running = new Set<Promise<void>>()
   /** Set while the directory is opened again. It never rejects. */
   #reopening: Promise<void> | undefined
-  /** Why the directory could not be opened again. */
-  #failure: unknown
+  /** Whether the directory could not be opened again. The next call makes another attempt. */
+  #hasFailed = false
   #isClosed = false
 
   static async open(path: string, options: OpenOptions): Promise<SharedDatabase> {
@@ -56,7 +56,8 @@ export class SharedDatabase {
    * REQUIRES: `work` uses no snapshot or iterator of an earlier database.
    */
   run<Result>(work: (database: Db) => Promise<Result>): Promise<Result> {
-    if (this.#failure !== undefined) return Promise.reject(this.#failure)
+    if (this.#hasFailed && this.#isClosed) return work(this.database)
+    if (this.#hasFailed) this.#reopen(this.database)
     if (this.#opened.isOwner && this.#reopening === undefined) return work(this.database)
     const call = { work } as Call
     const answer = new Promise<Result>((resolve, reject) => Object.assign(call, { resolve, reject }))
@@ -130,16 +131,18 @@ export class SharedDatabase {
 
   async #replace(closed: Db): Promise<void> {
     try {
-      await closed.close()
+      if (!this.#hasFailed) await closed.close()
       // The last answers of the owner have to reach their callers, so that only unanswered calls are repeated.
       await Promise.all(this.#running)
       this.#opened = await ownOrAttach(closed.path, this.#options)
     } catch (error) {
-      this.#failure = error
+      this.#hasFailed = true
+      this.#reopening = undefined
       for (const call of this.#calls.keys()) call.reject(error)
       this.#calls.clear()
       return
     }
+    this.#hasFailed = false
     this.#reopening = undefined
     for (const call of this.#calls.keys()) this.#begin(call)
     this.#watch()

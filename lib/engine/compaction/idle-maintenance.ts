@@ -8,12 +8,14 @@
 // Each table of level 0 slows down all reads. So it also merges level 0 after a quiet second with many reads.
 
 import native from '#native'
+import { backoffMs } from '../../base/backoff.ts'
 import { WakeSignal } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
 import { type RestClock, rest, type Wake } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { backgroundBackoff, mayPass } from '../../disk/retries.ts'
 import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Health } from '../tree/health.ts'
@@ -98,6 +100,8 @@ export class IdleMaintenance {
   #timePassedMs = Number.NEGATIVE_INFINITY
   /** The state for which the share of garbage was last estimated. */
   #estimated: { readonly version: Version; readonly sequence: number; readonly ranges: number } | undefined
+  /** The runs in a row that have ended with an error that may pass. */
+  #failures = 0
   #isOver = false
   /** Limits the work while the database is closing. */
   #mayGoOn = (): boolean => true
@@ -175,7 +179,9 @@ export class IdleMaintenance {
   async #run(): Promise<void> {
     try {
       while (!this.#isOver && this.#mayGoOn() && !this.#haveWritesResumed() && (await this.#step()));
+      this.#failures = 0
     } catch (error) {
+      this.#failures = mayPass(error) ? this.#failures + 1 : 0
       this.#report(error)
     }
     this.#running = undefined
@@ -197,13 +203,17 @@ export class IdleMaintenance {
   }
 
   // Sleeps until it is woken or more entries will have expired. It continues after a second while the disk is full, and
-  // until the writes have ended so that the log can shrink.
+  // until the writes have ended so that the log can shrink. After an error that may pass, it continues after a backoff.
   #sleep(): void {
     const { tree, picker, health, shrinkLog, now } = this.#context
     this.#isAwake = false
     this.#reads = undefined
     if (health.refusal !== undefined || (shrinkLog !== undefined && !this.#isStill)) {
       this.wake()
+      return
+    }
+    if (this.#failures > 0) {
+      this.#alarm.set(backoffMs(this.#failures, backgroundBackoff))
       return
     }
     const soonestMs = this.#timePassedMs + advanceMsMin

@@ -230,11 +230,11 @@ export class Log {
     this.#next = { segment, number }
   }
 
-  // A file that cannot be removed here is removed at the next open.
+  // After a permanent error, the file is left to the next open.
   *#remove(number: number, segment: native.Segment | undefined): Task<void> {
-    const { disk, directory } = this.#options
+    const { directory } = this.#options
     if (segment !== undefined) native.release(segment)
-    yield* ignoringError(disk.unlink(join(directory, walName(number))))
+    yield* ignoringError(this.#recycled.removals.remove(join(directory, walName(number))))
   }
 
   /** Switches to the next segment. Returns false, and starts to create one, if it does not exist yet. */
@@ -568,6 +568,7 @@ export class Log {
     } finally {
       this.#closed = true
       await this.#removePrepared()
+      await this.#recycled.removals.close()
     }
   }
 }

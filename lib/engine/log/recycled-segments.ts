@@ -5,7 +5,8 @@
 // is no longer needed. After the rename, the old segment number in its header shows that the new use has not begun.
 
 import type { Disk } from '../../disk/fs.ts'
-import { resultOf, type Task } from '../../disk/tasks.ts'
+import { Removals } from '../../disk/removals.ts'
+import { ignoringError, type Task } from '../../disk/tasks.ts'
 
 interface Kept {
   readonly path: string
@@ -19,6 +20,8 @@ interface Kept {
 const segmentsMax = { calm: 4, burst: 12 } as const
 
 export class RecycledSegments {
+  /** Removes the files of the log. Its owner has to close it. */
+  readonly removals: Removals
   readonly #disk: Disk
   readonly #segmentBytes: number
   #kept: Kept[] = []
@@ -27,6 +30,7 @@ export class RecycledSegments {
   #keeps = true
 
   constructor(disk: Disk, segmentBytes: number) {
+    this.removals = new Removals(disk)
     this.#disk = disk
     this.#segmentBytes = segmentBytes
     this.#preparedBytes = [segmentBytes, segmentBytes]
@@ -37,9 +41,9 @@ export class RecycledSegments {
     // In a burst most segments grow beyond their size, because the next one is not ready in time.
     const bytesMax = this.#segmentBytes * (isBurst ? 2 : 1)
     for (const path of paths) {
-      const { size } = yield* resultOf(this.#disk.stat(path))
+      const size = (yield* ignoringError(this.#disk.stat(path)))?.size ?? Number.POSITIVE_INFINITY
       if (this.#keeps && size <= bytesMax) this.#kept.push({ path, bytes: Math.max(size, this.#segmentBytes) })
-      else yield this.#disk.unlink(path)
+      else yield this.removals.remove(path)
     }
     yield* this.#trim(this.#segmentBytes * (isBurst ? segmentsMax.burst : segmentsMax.calm))
   }
@@ -50,7 +54,7 @@ export class RecycledSegments {
       room -= bytes
       return room < 0
     })
-    if (count >= 0) for (const { path } of this.#kept.splice(count)) yield this.#disk.unlink(path)
+    if (count >= 0) for (const { path } of this.#kept.splice(count)) yield this.removals.remove(path)
   }
 
   /** Renames a kept file to this path; returns false if there is none. */

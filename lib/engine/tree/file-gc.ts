@@ -4,17 +4,18 @@
 import native from '#native'
 import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
+import { Removals } from '../../disk/removals.ts'
 import { ignoringError, type Task, TaskQueue } from '../../disk/tasks.ts'
 import type { LsmTree } from './lsm-tree.ts'
 
 export class FileGc {
-  readonly #disk: Disk
+  readonly #removals: Removals
   readonly #directory: string
   readonly #tree: LsmTree
   readonly #queue = new TaskQueue()
 
   constructor(disk: Disk, directory: string, tree: LsmTree) {
-    this.#disk = disk
+    this.#removals = new Removals(disk)
     this.#directory = directory
     this.#tree = tree
   }
@@ -30,8 +31,18 @@ export class FileGc {
       if (this.#tree.isPinned(table) || native.tableUses(opened.handle) > 0) continue
       this.#tree.obsolete.delete(number)
       native.release(opened.handle)
-      // A file that cannot be removed here is removed at the next open.
-      yield* ignoringError(this.#disk.unlink(join(this.#directory, tableName(number))))
+      yield* this.remove(number)
     }
+  }
+
+  /** Removes the file of a table that nothing uses. After a permanent error, that is left to the next open. */
+  *remove(number: number): Task<void> {
+    yield* ignoringError(this.#removals.remove(join(this.#directory, tableName(number))))
+  }
+
+  /** Collects once more, and ends the retries. */
+  async close(): Promise<void> {
+    await this.#removals.close()
+    await this.collect()
   }
 }

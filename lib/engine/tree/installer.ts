@@ -5,9 +5,9 @@
 import type { DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError } from '../../base/errors.ts'
 import { type Format, features } from '../../base/features.ts'
-import { join, tableName } from '../../disk/files.ts'
 import { callNative, type Disk, isShortage } from '../../disk/fs.ts'
-import { finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
+import { mayPass } from '../../disk/retries.ts'
+import { finish, startTask, type Task } from '../../disk/tasks.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
 import { formatOf, type Manifest } from './manifest.ts'
@@ -86,7 +86,7 @@ export class Installer {
     try {
       yield this.#append(edit, flushed, around ?? {}, finishNow)
     } catch (error) {
-      if (!isShortage(error)) throw this.#poison(error)
+      if (!this.#mayRetry(error)) throw this.#poison(error)
       // An incomplete line is ignored when the manifest is read.
       yield* this.#discard(tables)
       throw error
@@ -144,15 +144,19 @@ export class Installer {
     try {
       yield this.#context.manifest.renew(this.#context.nextNumber, format)
     } catch (error) {
-      throw isShortage(error) ? error : this.#poison(error)
+      throw this.#mayRetry(error) ? error : this.#poison(error)
     }
   }
 
+  #mayRetry(error: unknown): boolean {
+    return isShortage(error) || (mayPass(error) && this.#context.manifest.isIntact)
+  }
+
   *#discard(tables: readonly TableFile[]): Task<void> {
-    const { disk, directory, tree } = this.#context
+    const { tree, fileGc } = this.#context
     for (const { number } of tables) {
       tree.forget(number)
-      yield* ignoringError(disk.unlink(join(directory, tableName(number))))
+      yield* fileGc.remove(number)
     }
   }
 

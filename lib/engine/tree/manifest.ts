@@ -19,9 +19,10 @@ import { missingKey, VarveError } from '../../base/errors.ts'
 import { type Format, features, firstFormat, newestFormat } from '../../base/features.ts'
 import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
-import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
+import { type Disk, isFull } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
+import { mayPass } from '../../disk/retries.ts'
 import { atOnce, inTurns, type Steps, stepByStep } from '../../disk/steps.ts'
 import { ignoringError, resultOf, startTask, type Task, TaskQueue } from '../../disk/tasks.ts'
 import {
@@ -323,7 +324,7 @@ export class Manifest {
   readonly #queue = new TaskQueue()
   /** The state that the file describes. */
   #version: Version
-  /** The error of an append. The file may end in a part of a line, so nothing may follow. */
+  /** The error after which nothing may be appended, for example because the file may end in a part of a line. */
   #failure: unknown
   #editBytesMax = editBytesMax.open
   #firstBytes: number
@@ -357,6 +358,11 @@ export class Manifest {
     return new Manifest(place, name, version, format, first.length)
   }
 
+  /** Whether the errors so far have changed nothing, or only what `renew` repairs. */
+  get isIntact(): boolean {
+    return this.#failure === undefined || isFull(this.#failure)
+  }
+
   get format(): Format {
     return this.#format
   }
@@ -387,13 +393,13 @@ export class Manifest {
       const job = native.append(this.#place.disk.executor, file, line)
       try {
         yield outcome(job)
+        this.#editBytes += line.length
+        this.#version = applyEdit(this.#version, edit)
+        install(edit)
       } catch (error) {
         this.#failure = error
         throw error
       }
-      this.#editBytes += line.length
-      this.#version = applyEdit(this.#version, edit)
-      install(edit)
     } finally {
       native.release(file)
     }
@@ -405,7 +411,7 @@ export class Manifest {
     try {
       return yield* resultOf(outcome(native.openAppend(disk.executor, disk.fs, join(directory, this.#name), 0)))
     } catch (error) {
-      if (!isOutOfDescriptors(error)) this.#failure = error
+      if (!mayPass(error)) this.#failure = error
       throw error
     }
   }
@@ -434,9 +440,14 @@ export class Manifest {
       yield* renameCurrent(this.#place)
     } catch (error) {
       // It is unknown which manifest is the current one, so neither may be written. More free space does not help.
-      throw new VarveError('VARVE_IO_ERROR', `CURRENT could not be replaced: ${String((error as Error).message)}`, {
-        cause: error
-      })
+      this.#failure = new VarveError(
+        'VARVE_IO_ERROR',
+        `CURRENT could not be replaced: ${String((error as Error).message)}`,
+        {
+          cause: error
+        }
+      )
+      throw this.#failure
     }
     this.#name = name
     this.#failure = undefined

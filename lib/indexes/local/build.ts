@@ -34,7 +34,7 @@ export class Build {
     this.#runner = runner
   }
 
-  /** `isAwaited` tells whether writes wait for the build. */
+  /** `isAwaited` tells whether writes wait for the build. After an error, a further call continues the build. */
   async run(isAwaited: () => boolean): Promise<void> {
     const { store } = this.#runner
     const forecast = new Forecast(store, this.#index.record.spaceId)
@@ -97,11 +97,13 @@ export class Build {
     const isLarge = mayBypassLog(context) && (await this.#count(entriesMin)) > entriesMin
     if (!isLarge || !mayBypassLog(context)) return undefined
     const load = new TableLoad(context)
+    const { refusal } = this
     try {
       const state = await this.#fill(load)
-      if (state === undefined) this.refusal = undefined
+      if (state === undefined) this.refusal = refusal
       return state
     } catch (error) {
+      this.refusal = refusal
       // The steps decide whether the build continues while the database is closing.
       if (context.isClosed) return undefined
       throw error

@@ -8,7 +8,8 @@ import { features } from '../../base/features.ts'
 import { nearest } from '../../base/nearest.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
-import { isShortage } from '../../disk/fs.ts'
+import { isFull } from '../../disk/fs.ts'
+import { isIoError, mayPass } from '../../disk/retries.ts'
 import type { Derived, Fetches, Slices } from '../../engine/write/derived.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -155,12 +156,14 @@ export class IndexedSpace implements Derived {
   // Maintains a stored index, and continues its build or sweep.
   #continue(record: IndexRecord, definition: Definition): LiveIndex {
     const live = new LiveIndex(this.store, this.space, record, definition)
-    this.#live.set(record.name, live)
     if (hasMark(this.store, record.id, 'complete')) live.resume()
     else {
+      const isSwept = hasMark(this.store, record.id, 'swept')
       live.build(Promise.resolve())
-      if (!hasMark(this.store, record.id, 'swept')) live.orphanGc.addWholeIndex()
+      if (!isSwept) live.orphanGc.addWholeIndex()
     }
+    // This comes last, because each read of a mark may fail.
+    this.#live.set(record.name, live)
     return live
   }
 
@@ -292,12 +295,20 @@ export class IndexedSpace implements Derived {
   }
 
   #guarded(live: LiveIndex): LiveIndex {
-    const { store, space } = this
-    if (!live.definition.isUnique || store.context.skipsUnbuiltIndexes) return live
-    const scan = { space: space.id, span: everything, values: false, collections: live.definition.coversHashes }
+    const { space } = this
+    if (!live.blocksPuts) return live
     // In an empty space, the index sees the write of every entry.
-    if (!live.isStored || store.pageNow(scan, 1).length > 0) space.owner.blocked.guard(space, live.built)
+    if (!live.isStored || this.#mayHaveEntries(live.definition)) space.owner.blocked.guard(space, live.built)
     return live
+  }
+
+  #mayHaveEntries({ coversHashes: collections }: Definition): boolean {
+    try {
+      return this.store.pageNow({ space: this.space.id, span: everything, values: false, collections }, 1).length > 0
+    } catch (error) {
+      if (isIoError(error)) return true
+      throw error
+    }
   }
 
   #isSame(known: LiveIndex, definition: Definition): boolean {
@@ -404,6 +415,8 @@ export class IndexedSpace implements Derived {
       const live = this.#live.get(record.name)
       if (live !== undefined && live.failure === undefined) {
         if (live.isInterrupted && live.definition.isUnique && hasPuts) throw interruptedBuildError(record.name)
+        if (live.diskFault !== undefined && live.blocksPuts && hasPuts && batch.puts > 0)
+          refuseSuspended(live, live.diskFault)
         live.writes++
         if (live.isStored) indexes.push(live)
         continue
@@ -435,9 +448,9 @@ export class IndexedSpace implements Derived {
       .catch(noop)
   }
 
-  // Starts a build that has not begun, or has failed for lack of space or descriptors. REQUIRES: the disk accepts puts.
+  // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.
   #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
-    const maySucceed = live === undefined || isShortage(live.failure)
+    const maySucceed = live === undefined || isFull(live.failure) || mayPass(live.failure)
     if (definition !== undefined && maySucceed) void Promise.resolve().then(() => this.#maintain(name))
   }
 
@@ -469,6 +482,13 @@ const interruptedBuildError = (name: string): VarveError =>
     'VARVE_CLOSED',
     `The database was closed before the unique index '${name}' was built, so this write was not made. Repeat it after the next open.`
   )
+
+// Refuses a put, and continues the build outside of that write, so that the next put waits for it.
+function refuseSuspended(live: LiveIndex, cause: Error): never {
+  void Promise.resolve().then(() => live.continueBuild())
+  const text = `The unique index '${live.record.name}' is not built (${cause.message}), so it cannot check this write. The build is tried again. Repeat the write.`
+  throw new VarveError('VARVE_IO_ERROR', text, { cause })
+}
 
 // Logs a warning. Under a server it emits an event instead, which the server writes to its own log.
 function warn(context: IndexContext, name: string, text: string): void {

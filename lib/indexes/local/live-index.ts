@@ -5,6 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
+import { isDiskFault, isIoError, retryLater, withRetries } from '../../disk/retries.ts'
 import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -20,7 +21,7 @@ import { IndexOrphanGc } from './orphan-gc.ts'
 import { readInSlices, report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
-/** How an index of a shared database recovers from an error. */
+/** How an index recovers from an error of the disk or of another process. */
 interface Retry {
   mayPass(error: unknown): boolean
   again(): Promise<void>
@@ -47,6 +48,8 @@ export class LiveIndex implements StoredIndex {
   failure: Error | undefined
   /** The error for an entry that the index has refused. The index is still maintained, but it is not read. */
   refusal: Error | undefined
+  /** The fault of the disk that has suspended the build, until the build has ended. Writes still maintain the index. */
+  diskFault: Error | undefined
   /** The sequence of the mark 'complete'. Snapshots from this sequence on show the whole index. */
   completeSequence = 0
   /** Whether the record is written. It is false while the record waits for the data format that it needs. */
@@ -57,7 +60,9 @@ export class LiveIndex implements StoredIndex {
   readonly #runner: StepRunner
   #ready: Promise<void> | undefined
   #hasReported = false
-  /** The way to ask the owner again. It is set while the index is suspended. */
+  #suspensions = 0
+  #isRetryDue = false
+  /** The way to continue the build. It is set while the index is suspended. */
   #retry: Retry | undefined
   /** Whether the mark 'swept' is set. It is updated only if another thread or process maintains the index. */
   #isMarkedOrphanFree = true
@@ -87,12 +92,17 @@ export class LiveIndex implements StoredIndex {
     return this.orphanGc.isDone && this.#isMarkedOrphanFree
   }
 
-  /** Whether `built` has rejected because of another process. */
+  /** Whether puts have to wait for the build. */
+  get blocksPuts(): boolean {
+    return this.definition.isUnique && !this.store.context.skipsUnbuiltIndexes
+  }
+
+  /** Whether `built` has rejected because of the disk or another process. */
   get isSuspended(): boolean {
     return this.#retry !== undefined
   }
 
-  /** Returns `built`. A suspended index first asks the owner again. */
+  /** Returns `built`. A suspended index first continues its build, or asks the owner again. */
   whenBuilt(): Promise<void> {
     if (this.#retry !== undefined && this.failure === undefined) this.#await(this.#retry.again(), this.#retry)
     return this.built
@@ -103,8 +113,11 @@ export class LiveIndex implements StoredIndex {
     const built = this.whenBuilt()
     if (this.#ready === undefined) {
       this.#hasReported = false
-      this.#ready = built.then(() => this.#checkDuplicates())
-      this.#ready.catch(noop)
+      const ready = built.then(() => withRetries(() => this.#checkDuplicates(), this.store.context))
+      this.#ready = ready
+      ready.catch((error) => {
+        if (this.#ready === ready && isIoError(error)) this.#ready = undefined
+      })
     }
     return this.#ready
   }
@@ -161,7 +174,8 @@ export class LiveIndex implements StoredIndex {
     const { context } = this.store
     const runner = new StepRunner(context, this.space, () => this.#checkMaintained())
     this.isStored = false
-    const stored = Promise.all([begun, context.prepareFormat(this.definition.format)]).then(() =>
+    const prepared = withRetries(() => context.prepareFormat(this.definition.format), context)
+    const stored = Promise.all([begun, prepared]).then(() =>
       runner.write(({ system }, sink) => {
         putNewIndex(sink, system, this.record)
         this.isStored = true
@@ -174,7 +188,14 @@ export class LiveIndex implements StoredIndex {
 
   /** Starts or continues the build after `begun`, the write of the record. */
   build(begun: Promise<void>): void {
-    this.#await(begun.then(() => this.#build()))
+    const build = new Build(this, this.#runner, () => this.writes)
+    const again = (): Promise<void> => {
+      const built = this.#build(build)
+      if (this.blocksPuts) this.space.owner.blocked.guard(this.space, built)
+      return built
+    }
+    const built = begun.then(() => this.#build(build))
+    this.#await(built, { mayPass: (error) => error === this.diskFault, again })
     this.#reportFailure()
   }
 
@@ -202,6 +223,7 @@ export class LiveIndex implements StoredIndex {
     this.built = built
     built.catch((error) => {
       if (built !== this.built || error === this.refusal) return
+      if (isIoError(error)) this.isComplete = false
       if (retry?.mayPass(error) === true) this.#retry = retry
       else if (this.#isInterruption(error)) this.isInterrupted = true
       else this.failure ??= toVarveError(error)
@@ -213,9 +235,33 @@ export class LiveIndex implements StoredIndex {
     return isClosing && this.isInherited && this.failure === undefined
   }
 
-  async #build(): Promise<void> {
+  async #build(build: Build): Promise<void> {
+    try {
+      await withRetries(() => this.#attempt(build), this.store.context)
+    } catch (error) {
+      if (isDiskFault(error)) this.#suspend(error as Error)
+      throw error
+    }
+  }
+
+  #suspend(fault: Error): void {
+    this.diskFault = fault
+    if (this.#isRetryDue) return
+    this.#isRetryDue = true
+    retryLater(this.store.context, ++this.#suspensions, () => {
+      this.#isRetryDue = false
+      this.continueBuild()
+    })
+  }
+
+  /** Continues a suspended build in the background. */
+  continueBuild(): void {
+    if (this.isSuspended && this.failure === undefined && !this.store.context.isClosed) this.#reportFailure()
+  }
+
+  async #attempt(build: Build): Promise<void> {
     const { store, record } = this
-    const build = new Build(this, this.#runner, () => this.writes)
+    store.context.writer.checkOpen()
     await build.run(() => this.#isAwaited)
     this.refusal = build.refusal
     if (this.refusal === undefined) {
@@ -223,6 +269,7 @@ export class LiveIndex implements StoredIndex {
       this.completeSequence = markedAt(store, record.id, 'complete') ?? 0
     }
     this.isComplete = true
+    this.diskFault = undefined
     if (this.refusal !== undefined) throw this.refusal
   }
 

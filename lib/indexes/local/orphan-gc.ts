@@ -6,6 +6,7 @@ import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
+import { mayPass, retryLater } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { noteSwept } from '../model/records.ts'
@@ -37,6 +38,8 @@ export class IndexOrphanGc {
   readonly #runner: StepRunner
   #tasks: Task[] = []
   #closingEntries = 0
+  #failures = 0
+  #isRetryDue = false
 
   /** `check` throws if the index was dropped. */
   constructor(index: OpenIndex, check: () => void) {
@@ -73,8 +76,21 @@ export class IndexOrphanGc {
   }
 
   #add(task: Task): void {
-    const { orphanGcPasses } = this.#index.store.context
     this.#tasks.push(task)
+    this.#start()
+  }
+
+  #retryLater(): void {
+    if (this.#isRetryDue) return
+    this.#isRetryDue = true
+    retryLater(this.#index.store.context, ++this.#failures, () => {
+      this.#isRetryDue = false
+      this.#start()
+    })
+  }
+
+  #start(): void {
+    const { orphanGcPasses } = this.#index.store.context
     if (this.running !== undefined) return
     // The orphan GC must not begin inside the write that asks for it.
     this.running = Promise.resolve().then(() => this.#run())
@@ -91,9 +107,11 @@ export class IndexOrphanGc {
           if (this.isDone) noteSwept(sink, system, record.id)
         })
       }
+      this.#failures = 0
     } catch (error) {
       for (const { snapshot } of this.#tasks) snapshot?.close()
       if (!this.isDone) this.#tasks = [wholeIndex]
+      if (mayPass(error)) this.#retryLater()
       report(store.context, `sweeping the index '${record.name}'`, error)
     } finally {
       store.context.orphanGcPasses.delete(this.running as Promise<void>)

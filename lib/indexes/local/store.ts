@@ -38,6 +38,7 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
+  readonly closing: AbortController
   readonly closeDeadline: { readonly hasPassed: boolean; readonly hasTimedOut: boolean }
   readonly shortRun: { readonly isFinishing: boolean; readonly remainingMs: number }
   checkWritable(): void

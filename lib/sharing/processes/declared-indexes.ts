@@ -4,6 +4,7 @@
 
 import { noop } from '../../base/empty.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
+import { isIoError } from '../../disk/retries.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { hasMark, recordsNow } from '../../indexes/local/catalog.ts'
 import { type Declarations, droppedIndexError, IndexedSpace } from '../../indexes/local/indexed-space.ts'
@@ -200,7 +201,8 @@ export class DeclaredIndexes implements Declarations {
   #awaitOwner(live: LiveIndex, declared?: Promise<void>): void {
     const build = (): Promise<void> => this.#build(live)
     const mayPass = (error: unknown): boolean =>
-      live.isDeclared && (this.#withOtherKeys.has(live) || passingCodes.includes((error as VarveError).code))
+      isIoError(error) ||
+      (live.isDeclared && (this.#withOtherKeys.has(live) || passingCodes.includes((error as VarveError).code)))
     live.awaitOwner(Promise.resolve(declared).then(build), { mayPass, again: build })
   }
 

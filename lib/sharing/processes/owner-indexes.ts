@@ -165,7 +165,7 @@ export class OwnerIndexes {
     if (from.isGone) return
     if (!isMaintained()) throw isClaimed() ? this.#causeOf(index, from) : droppedIndexError(index.name)
     const definition = this.#definitionOf(index)
-    if (definition !== undefined) await this.#of(index).declare(definition).built
+    if (definition !== undefined) await this.#of(index).declare(definition).whenBuilt()
   }
 
   /** Applies rule 3. It has to follow each change of the processes, their claims or their functions. */

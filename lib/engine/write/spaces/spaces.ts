@@ -22,6 +22,7 @@ import { SortedKeys } from '../../../base/sorted-keys.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import { describeType, isWellFormed } from '../../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
+import { isIoError, withRetries } from '../../../disk/retries.ts'
 import { EntryIterator, type IteratorContext } from '../../read/iterator.ts'
 import { Reader } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
@@ -107,7 +108,9 @@ export class Spaces {
   readonly system = this.#knownAs('(system)', systemSpace, 'stored')
   #nextId = firstNamedId
   #nextProvisionalId = firstProvisionalId
+  /** The damage that has made the names unreadable. */
   #failure: unknown
+  #isOpened = false
   #derivedCount = 0
 
   constructor(context: SpacesContext) {
@@ -117,17 +120,20 @@ export class Spaces {
   }
 
   /**
-   * Reads the names when the database is opened. If they are unreadable, only calls that need a named space fail,
-   * because the default space needs no name.
+   * Reads the names when the database is opened, and when a member has replaced its tables. If they are damaged, only
+   * calls that need a named space fail, because the default space needs no name. An I/O error fails the open. A running
+   * member continues even if the error lasts, because it reads the names again at each use.
    */
   async load(): Promise<void> {
     this.#failure = undefined
     try {
-      await this.#load()
+      await (this.#isOpened ? withRetries(() => this.#load()) : this.#load())
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_UNSUPPORTED') throw error
-      this.#failure = error
+      if (!isIoError(error)) this.#failure = error
+      else if (!this.#isOpened) throw error
     }
+    this.#isOpened = true
   }
 
   async #load(): Promise<void> {
