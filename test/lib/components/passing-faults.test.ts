@@ -5,6 +5,7 @@ import { timers } from '../../../lib/base/timers.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { ServedIndexes } from '../../../lib/database/served-indexes.ts'
 import type { OpenOptions } from '../../../lib/index.ts'
+import { IndexedSpace } from '../../../lib/indexes/local/indexed-space.ts'
 import { filesOf, Machine, machineWith, useMachineTime } from '../support/machine.ts'
 
 const [opens, reads, names] = [1, 2, 32]
@@ -127,7 +128,9 @@ test('a failed sweep is repeated', async () => {
   expect(scene.onError).toHaveBeenCalledWith(expect.objectContaining({ what: "sweeping the index 'n'" }))
   scene.heal()
   await machine.sleep(2000)
-  expect(await run(index.verify())).toMatchObject({ ok: true, entries: 1, orphans: 0 })
+  expect(await run(index.verify())).toMatchObject({ ok: true, entries: 1, extra: 0 })
+  const components = Database.componentsOf(db)
+  expect(IndexedSpace.of(components, components.spaces.default).named('n').isOrphanFree).toBe(true)
 })
 
 test('a change of the catalog that could not be read is adopted later', async () => {
