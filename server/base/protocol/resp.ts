@@ -76,8 +76,8 @@ export class RespCodec implements Codec {
   }
 
   get heldBytes(): number {
-    // The pages of a buffer take no memory before they are written.
-    const held = Math.min(this.#held.length, 2 * this.#heldBytes) + this.#inline.heldBytes
+    const used = 2 * this.#heldBytes + (this.#heldBytes > firstBytesMax ? reusedBytesMax : 0)
+    const held = Math.min(this.#held.length, used) + this.#inline.heldBytes
     return held + this.#argsBytes + argumentBytes * this.#args.length
   }
 
@@ -393,7 +393,8 @@ export class RespCodec implements Codec {
   #append(chunk: Buffer, from: number, to: number): void {
     const length = this.#heldBytes + to - from
     if (this.#held.length < length) {
-      const wanted = this.#bulk >= 0 ? this.#bulk + 2 : headBytesMax
+      const whole = this.#bulk >= 0 ? this.#bulk + 2 : headBytesMax
+      const wanted = length <= firstBytesMax && whole > 2 * firstBytesMax ? firstBytesMax : whole
       const grown = Buffer.allocUnsafeSlow(Math.max(length, 16 * length >= wanted ? wanted : 2 * this.#held.length))
       this.#held.copy(grown, 0, 0, this.#heldBytes)
       this.#held = grown
@@ -453,6 +454,10 @@ const unfinished = -1
 const malformed = -2
 
 const wholeArgumentsMax = 1_000
+/** The first buffer of a long argument. It holds what is read before a connection may have to wait for memory. */
+const firstBytesMax = 80 * 2 ** 10
+/** New pages take no memory before they are written, but so much of a buffer is assumed to lie in reused pages. */
+const reusedBytesMax = 2 ** 20
 const sharedArgumentsMax = 64
 
 // A header is returned as one integer: its number, and in the lowest bits its length.

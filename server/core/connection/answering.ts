@@ -120,6 +120,12 @@ export class Answering implements Output, Asker {
     return this.#group ?? []
   }
 
+  /** The client has chosen how long the present request may take, as with WAIT or CHANGES, which do not call `wait`. */
+  get isOpenEnded(): boolean {
+    const command = this.#group?.[0]?.command
+    return command !== undefined && (command.name === 'WAIT' || command.flags.includes('blocking'))
+  }
+
   get queued(): readonly AdmittedRequest[] | undefined {
     return (this.#transaction ?? this.#caller.transaction)?.requests as AdmittedRequest[] | undefined
   }
@@ -224,6 +230,7 @@ export class Answering implements Output, Asker {
   async wait<Result>(ended: Promise<Result>): Promise<Result> {
     const ranMs = performance.now() - this.#beganMs
     this.#caller.tracking?.answered()
+    this.#memory.endRunning(this.#connection)
     this.#connection.setWaiting(true)
     try {
       await this.#writer.stream([])

@@ -66,6 +66,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   /** Resolves when the socket is closed and all requests of this connection have ended. */
   readonly closed: Promise<void>
   inputBytes = 0
+  runningBytes = 0
   outputBytes = 0
   quietTicks = 0
   isWaiting = false
@@ -243,6 +244,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#progress = progress
     if (this.quietTicks > 0 && this.isBlocked) this.#isLate = true
     if (this.isBlocked) this.regulate()
+    if (this.runningBytes > 0 && this.#answering.isOpenEnded) this.#context.memory.endRunning(this)
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
@@ -303,12 +305,15 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   /** Decides whether the socket is read, and whether requests run although earlier replies are not taken. */
   regulate(): void {
-    if (this.hasEnded) return
     const { memory } = this.#context
+    if (this.runningBytes > 0 && this.#writer.waitsForRoom) memory.endRunning(this)
+    if (this.hasEnded) return
     const hasRequests = this.#reader.undecodedBytes > 0 || this.#requests?.isAtEnd === false
     const wantsInput = !this.isServing || this.isBlocked || this.#reader.undecodedBytes < aheadBytesMax
     if (this.isBlocked) this.#order.stalled()
-    if (!wantsInput || !memory.mayReceive(this, !hasRequests && !this.isWaiting)) this.#socket.pause()
+    // A request cannot be completed while the server works on an earlier one.
+    const isWithinRequest = !hasRequests && !this.isWaiting && (!this.#isServing || this.#writer.waitsForRoom)
+    if (!wantsInput || !memory.mayReceive(this, isWithinRequest)) this.#socket.pause()
     else if (this.#socket.isPaused()) this.#socket.resume()
     if (hasRequests && this.#stage < stages.closing && memory.mayRunAhead(this, this.#isLate))
       this.#writer.stopWaiting()
@@ -425,6 +430,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     }
     if (!requests.isAtEnd) this.#order.drop()
     this.#requests = undefined
+    if (this.runningBytes > 0) this.#context.memory.endRunning(this)
     this.caller.tracking?.answered()
     return writer.write()
   }
@@ -448,6 +454,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   #served(): void {
     this.#isServing = this.#isLate = false
     this.#requests = undefined
+    if (this.runningBytes > 0) this.#context.memory.endRunning(this)
     this.#order.served()
     if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()

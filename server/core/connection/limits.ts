@@ -52,7 +52,7 @@ export interface Limits extends RequestLimits {
   readonly scriptBytesMax: number
   /** From this run on, a script is compiled; 0 means never. */
   readonly scriptHotRuns: number
-  /** The totals of all connections: requests that have not run, and unsent replies (memory.ts). */
+  /** The totals of all connections: unanswered requests, and unsent replies (memory.ts). */
   readonly inputBytesTotalMax: number
   readonly outputBytesTotalMax: number
 }

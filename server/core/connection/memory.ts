@@ -1,6 +1,8 @@
-// Memory: bounds the memory of all connections together, for requests that have not run and for unsent replies.
+// Memory: bounds the memory of all connections together, for unanswered requests and for unsent replies.
 //
 // 1. Above `inputBytesTotalMax`, connections that hold much input are not read. One at a time may complete its request.
+//    A long request that has arrived is *running* until its chunk is answered. Running requests have their own total with the
+//    same limit, because the server frees them without the help of a client. Above it, one further request may arrive and run.
 // 2. The requests of a client that does not read wait as input. When that is used up they run, and their replies wait,
 //    up to `outputBytesTotalMax`.
 // 3. Above that, clients read long values one at a time. Few asynchronous lookups run at once, and each ends with the
@@ -12,8 +14,9 @@ import type { Limits } from './limits.ts'
 
 /** A connection with the memory that is accounted to it. */
 export interface Holder {
-  /** Both numbers are changed by `Memory` only. */
+  /** These three numbers are changed by `Memory` only. */
   inputBytes: number
+  runningBytes: number
   outputBytes: number
   /** The client does not take the replies that are ready for it. */
   readonly isBlocked: boolean
@@ -32,6 +35,8 @@ export interface Holder {
 const lookupsMax = 32
 /** A connection with less input is always read, so that short requests never wait for memory. */
 const inputBytesMin = 16 * 2 ** 10
+/** A shorter request neither counts as running nor waits for those that do. A connection runs one chunk at a time. */
+export const longRequestBytes = 64 * 2 ** 10
 /** The replies that may wait for a late client while there is room for its input. */
 const lateBytesMax = 32 * 2 ** 20
 const stuckTicks = 3
@@ -45,6 +50,7 @@ const isStuck = (holder: Holder | undefined): boolean => holder === undefined ||
 export class Memory {
   /** The totals of all connections, which only this class changes. */
   inputBytes = 0
+  runningBytes = 0
   outputBytes = 0
   readonly #limits: Limits
   readonly #holders: () => Iterable<Holder>
@@ -56,6 +62,8 @@ export class Memory {
   /** The connections that may exceed the totals, by one request and by one lookup. */
   #overInput: Holder | undefined
   #overOutput: Holder | undefined
+  /** The last `#overInput`, while its request is running. */
+  #overRunning: Holder | undefined
   /** The connections that wait to become `#overInput`, in order, and the ticks for which the present one has delayed any. */
   readonly #nextOverInput = new Set<Holder>()
   #delayTicks = 0
@@ -74,11 +82,34 @@ export class Memory {
     this.#holders = holders
   }
 
-  /** Sets the size of a connection's requests that have not run. */
+  /** Sets the size of a connection's undecoded input and unfinished request. */
   input(holder: Holder, bytes: number): void {
+    const wasFull = this.inputBytes >= this.#limits.inputBytesTotalMax
     this.inputBytes += bytes - holder.inputBytes
     holder.inputBytes = bytes
-    if (this.#hasInputRoom) this.#planResume()
+    if (wasFull && this.#hasInputRoom) this.#planResume()
+  }
+
+  /** Counts a long request that has arrived. It counts twice, because a batch or a message to the leader has a copy. */
+  beginRunning(holder: Holder, bytes: number): void {
+    this.runningBytes += 2 * bytes
+    holder.runningBytes += 2 * bytes
+    if (this.#overInput === holder) this.#overRunning = holder
+  }
+
+  /** The connection's requests are answered, or wait for something that may never happen. Idempotent. */
+  endRunning(holder: Holder): void {
+    if (holder.runningBytes === 0) return
+    const wasFull = !this.#hasRunningRoom
+    this.runningBytes -= holder.runningBytes
+    holder.runningBytes = 0
+    if (this.#overRunning === holder) this.#overRunning = undefined
+    this.#chooseOverInput()
+    if (wasFull && this.#hasRunningRoom) this.#planResume()
+  }
+
+  get #hasRunningRoom(): boolean {
+    return this.runningBytes < this.#limits.inputBytesTotalMax
   }
 
   get #hasInputRoom(): boolean {
@@ -87,8 +118,13 @@ export class Memory {
 
   /** After a refusal, `regulate` is called later. `isWithinRequest`: all its input belongs to one unfinished request. */
   mayReceive(holder: Holder, isWithinRequest: boolean): boolean {
-    const hasRoom = this.#hasInputRoom || holder.inputBytes < inputBytesMin
-    if (!hasRoom && isWithinRequest) this.#overInput ??= holder
+    const hasRoom =
+      (this.#hasInputRoom || holder.inputBytes < inputBytesMin) &&
+      (!isWithinRequest || holder.inputBytes < longRequestBytes || this.#hasRunningRoom)
+    if (!hasRoom && isWithinRequest && this.#overInput === undefined) {
+      this.#nextOverInput.add(holder)
+      this.#chooseOverInput()
+    }
     const mayReceive = hasRoom || (isWithinRequest && this.#overInput === holder)
     if (mayReceive) this.#paused.delete(holder)
     else this.#paused.add(holder)
@@ -98,19 +134,28 @@ export class Memory {
   }
 
   requestArrived(holder: Holder): void {
-    if (this.#overInput === undefined) return
+    if (this.#overInput === undefined && this.#overRunning === undefined) return
     this.#nextOverInput.delete(holder)
     if (this.#overInput !== holder) return
+    this.#overInput = undefined
+    this.#chooseOverInput()
+  }
+
+  /** Requests that arrive in one read can keep the running total full, so it is enough that the last chosen one has ended. */
+  #chooseOverInput(): void {
+    if (this.#overInput !== undefined || (this.#overRunning !== undefined && !this.#hasRunningRoom)) return
     const [next] = this.#nextOverInput
+    if (next === undefined) return
     this.#overInput = next
     this.#delayTicks = 0
     // It was quiet because it was not read.
-    if (next !== undefined) next.quietTicks = 0
+    next.quietTicks = 0
     this.#planResume()
   }
 
   /** Whether requests may run while the client takes no replies. A late client may be waiting for their effects. */
   mayRunAhead(holder: Holder, isLate: boolean): boolean {
+    if (holder.inputBytes >= longRequestBytes && !this.#hasRunningRoom) return false
     if (!this.#hasInputRoom && holder.inputBytes >= inputBytesMin) return this.hasRoom
     return isLate && holder.outputBytes < lateBytesMax && 2 * this.outputBytes < this.#limits.outputBytesTotalMax
   }
@@ -143,7 +188,7 @@ export class Memory {
     else if (this.outputBytes > this.#relieveAbove) this.#relieveOutput()
   }
 
-  /** Removes a closed connection from the totals. */
+  /** Removes a closed connection from the totals. Its running request counts until `endRunning`. */
   forget(holder: Holder): void {
     this.#paused.delete(holder)
     this.requestArrived(holder)
@@ -153,7 +198,7 @@ export class Memory {
 
   /** Has to be called once a second, after the ticks of the connections. */
   tick(): void {
-    if (this.#paused.size > 0 && !this.#hasInputRoom) this.#relieveInput()
+    if (this.#paused.size > 0 && !(this.#hasInputRoom && this.#hasRunningRoom)) this.#relieveInput()
     if (this.#waiting.length > 0 && isStuck(this.#overOutput)) {
       for (const holder of largestFirst(this.#holders(), outputOf))
         if (!this.hasRoom && holder.isBlocked && isStuck(holder)) this.#evict(holder, 'limits.output')
@@ -194,6 +239,8 @@ export class Memory {
 
   #relieveInput(): void {
     const over = this.#overInput
+    // The connections wait for running requests, which no disconnection would free.
+    if (over === undefined && this.#nextOverInput.size > 0) return
     if (this.#nextOverInput.size > 0) this.#delayTicks++
     const [largest] = largestFirst(this.#holders(), totalOf)
     const cannotRun = (holder: Holder) => isStuck(holder) && (holder.isWaiting || (holder.isBlocked && !this.hasRoom))

@@ -60,6 +60,11 @@ export class ReplyWriter {
     return this.#wake !== undefined || this.#socket.writableNeedDrain
   }
 
+  /** Serving goes on only when the socket has room. */
+  get waitsForRoom(): boolean {
+    return this.#wake !== undefined
+  }
+
   /** The bytes that the system has not taken yet. A long value counts in full until all of it is encoded. */
   get unsentBytes(): number {
     return this.#bytes + this.#keptBytes + this.#outbox.bytes

@@ -1,6 +1,6 @@
 // RequestReader: the input side of a connection. It keeps received bytes, detects the protocol by the first byte (RESP or
 // plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
-// memory of their bytes. It reports the memory of undecoded input and unfinished requests to `Memory`.
+// memory of their bytes. It reports the memory of undecoded input, unfinished requests and long requests to `Memory`.
 
 import { noop } from '../../../lib/internal/base.ts'
 import type { Codec, Decoded } from '../../base/protocol/request.ts'
@@ -8,7 +8,7 @@ import { RespCodec } from '../../base/protocol/resp.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { ByteQueue } from './byte-queue.ts'
 import { earlyLimits, type Limits } from './limits.ts'
-import type { Holder, Memory } from './memory.ts'
+import { type Holder, longRequestBytes, type Memory } from './memory.ts'
 import { Requests } from './requests.ts'
 import { TextInput } from './text-input.ts'
 
@@ -16,7 +16,8 @@ const star = 0x2a
 /** `peek` ends at a longer request, because it would need its memory a second time. */
 const peekedRequestBytesMax = 4 * 2 ** 20
 
-type InputMemory = Pick<Memory, 'input' | 'requestArrived'>
+type InputMemory = Pick<Memory, 'input' | 'beginRunning' | 'requestArrived'>
+const uncounted: InputMemory = { input: noop, beginRunning: noop, requestArrived: noop }
 
 export class RequestReader {
   /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
@@ -33,6 +34,8 @@ export class RequestReader {
   /** The input with which a connection changes from plain text to RESP. */
   #afterText: Buffer | undefined
   #chunkBytes = 0
+  /** The size of the request that the last chunk left unfinished. */
+  #unfinishedBytes = 0
   #isCopy = false
 
   constructor(caller: Caller, holder: Holder, limits: Limits, memory: InputMemory) {
@@ -95,7 +98,7 @@ export class RequestReader {
   peek(bytesMax: number): Iterable<readonly Decoded[] | undefined> {
     if (!this.hasUndecoded) return []
     if (this.decoder.heldBytes > peekedRequestBytesMax) return [undefined]
-    const copy = new RequestReader(this.#caller, this.#holder, this.#limits, { input: noop, requestArrived: noop })
+    const copy = new RequestReader(this.#caller, this.#holder, this.#limits, uncounted)
     copy.codec = this.codec
     copy.#inbox = this.#inbox.copy(bytesMax)
     copy.#resp = this.#resp.copy()
@@ -127,7 +130,8 @@ export class RequestReader {
       this.#text === undefined
         ? this.#requestsOf(this.#resp.push(chunk), this.#resp)
         : this.#decodeText(chunk, this.#text)
-    const held = decoder.heldBytes + this.#inbox.bytes
+    this.#unfinishedBytes = decoder.heldBytes
+    const held = this.#unfinishedBytes + this.#inbox.bytes
     if (held !== this.#holder.inputBytes) this.#memory.input(this.#holder, held)
     return requests
   }
@@ -149,7 +153,10 @@ export class RequestReader {
 
   #requestsOf(decoded: Decoded[], codec: Codec): Requests {
     this.codec = codec
-    if (decoded.length > 0) this.#memory.requestArrived(this.#holder)
+    if (decoded.length > 0) {
+      if (this.#unfinishedBytes >= longRequestBytes) this.#memory.beginRunning(this.#holder, this.#unfinishedBytes)
+      this.#memory.requestArrived(this.#holder)
+    }
     for (const item of decoded) this.requestCount += item.kind === 'burst' ? item.count - item.from : 1
     return new Requests(decoded, this.#caller, codec.name)
   }

@@ -62,6 +62,7 @@ describe('timeouts', () => {
 describe('memory', () => {
   class Client implements Holder {
     inputBytes = 0
+    runningBytes = 0
     outputBytes = 0
     isBlocked = false
     expectsLong = false
@@ -98,6 +99,19 @@ describe('memory', () => {
     memory.tick()
     expect(clients.map(({ isGone }) => isGone)).toEqual([false, true, false])
     expect(memory.inputBytes).toBe(500_000)
+  })
+
+  test('while running requests stay above the limit, long requests arrive and run one at a time', () => {
+    const { memory, clients } = start(3)
+    const [busy, first, second] = clients
+    memory.beginRunning(busy, 500_000)
+    for (const client of [first, second]) memory.input(client, 500_000)
+    expect([first, second].map((client) => memory.mayReceive(client, true))).toEqual([true, false])
+    memory.beginRunning(first, 500_000)
+    memory.requestArrived(first)
+    expect(memory.mayReceive(second, true)).toBe(false)
+    memory.endRunning(first)
+    expect([first, second].map((client) => memory.mayReceive(client, true))).toEqual([false, true])
   })
 
   test('a slow request keeps others waiting for a minute at most, and they follow in order', () => {
@@ -279,6 +293,16 @@ describe('lengths', () => {
     expect(codec.push(Buffer.from('*1048576\r\n$536870912\r\nabc'))).toEqual([])
     expect(codec.isUnfinished).toBe(true)
     expect(codec.heldBytes).toBeLessThan(1_000)
+  })
+
+  test('the buffer of an argument is short after one read, and counts in full when it has grown', () => {
+    const codec = new RespCodec(defaultLimits)
+    const read = Buffer.alloc(2 ** 16)
+    codec.push(Buffer.from('*1\r\n$800000\r\n'))
+    codec.push(read)
+    expect(codec.heldBytes).toBeLessThan(100_000)
+    codec.push(read)
+    expect(codec.heldBytes).toBeGreaterThan(800_000)
   })
 
   test('the held memory includes the overhead of arguments', () => {
