@@ -18,15 +18,8 @@ const pauseMs = 1_000
 const hashOf = (clusterId: string, json: string): string =>
   createHash('sha256').update(clusterId).update(json).digest('hex')
 
-/** An unreadable file is not taken for a missing one, because the next write would replace what it knows. */
-const readText = (directory: string): Promise<string> =>
-  readFile(join(directory, fileName), 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return ''
-    throw error
-  })
-
 async function readList<Item>(directory: string, clusterId: string, line: number): Promise<readonly Item[]> {
-  const [hash, json = ''] = (await readText(directory)).split('\n').slice(line)
+  const [hash, json = ''] = (await readFile(join(directory, fileName), 'utf8').catch(() => '')).split('\n').slice(line)
   return hash === hashOf(clusterId, json) ? (JSON.parse(json) as Item[]) : []
 }
 
