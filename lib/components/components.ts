@@ -174,7 +174,7 @@ export class Components {
       onClosed: () => this.idleMaintenance.noteClosed(),
       onRefreshed: () => void this.fileGc.collect()
     })
-    this.fileGc = new FileGc(recovered.disk, directory, this.tree)
+    this.fileGc = new FileGc(recovered.disk, directory, this.tree, recovered.lock)
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
@@ -205,6 +205,7 @@ export class Components {
     return new Log({
       engine,
       disk: recovered.disk,
+      lock: recovered.lock,
       directory,
       segmentBytes: recovered.segmentBytes,
       isMember: this.#isMember,

@@ -1,6 +1,7 @@
 // Removals: removes files that are not needed, and tries again in the background after an error that may pass. The next
 // open removes what is left at the close.
 
+import type native from '#native'
 import { backoffMs } from '../base/backoff.ts'
 import type { Cancel } from '../base/clock.ts'
 import { timers } from '../base/timers.ts'
@@ -10,6 +11,7 @@ import { ignoringError, startTask, type Task } from './tasks.ts'
 
 export class Removals {
   readonly #disk: Disk
+  readonly #lock: native.Lock | undefined
   readonly #left: string[] = []
   #failures = 0
   /** Set during a pause and the retry after it. */
@@ -17,7 +19,8 @@ export class Removals {
   #retrying: Promise<void> | undefined
   #isClosed = false
 
-  constructor(disk: Disk) {
+  constructor(disk: Disk, lock?: native.Lock) {
+    this.#lock = lock
     this.#disk = disk
   }
 
@@ -44,7 +47,13 @@ export class Removals {
   }
 
   *#retry(): Task<void> {
-    for (const path of this.#left.splice(0)) if (!this.#isClosed) yield* ignoringError(this.remove(path))
+    try {
+      // A process that has taken the directory may use these names.
+      if (this.#lock !== undefined) yield this.#disk.renewLock(this.#lock)
+      for (const path of this.#left.splice(0)) if (!this.#isClosed) yield* ignoringError(this.remove(path))
+    } catch (error) {
+      if (!mayPass(error)) this.#left.length = 0
+    }
     this.#cancelTimer = undefined
     if (this.#left.length > 0) this.#schedule()
     else this.#failures = 0

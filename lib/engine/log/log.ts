@@ -32,6 +32,7 @@ import { WriteBuffering } from './write-buffering.ts'
 export interface LogOptions {
   readonly engine: native.Engine
   readonly disk: Disk
+  readonly lock?: native.Lock | undefined
   readonly directory: string
   readonly segmentBytes: number
   readonly isMember: boolean
@@ -103,7 +104,7 @@ export class Log {
 
   constructor(options: LogOptions) {
     this.#options = options
-    this.#recycled = new RecycledSegments(options.disk, options.segmentBytes)
+    this.#recycled = new RecycledSegments(options.disk, options.segmentBytes, options.lock)
     this.#buffering = new WriteBuffering(options.engine)
     // Switching early leaves room for the record that fills the segment. Longer files are reused only in a burst.
     this.#fullBytes = options.segmentBytes - (options.segmentBytes >>> 4)

@@ -4,6 +4,7 @@
 // A kept file retains its name and content until it is reused. After a crash, recovery recognises it as a segment that
 // is no longer needed. After the rename, the old segment number in its header shows that the new use has not begun.
 
+import type native from '#native'
 import type { Disk } from '../../disk/fs.ts'
 import { Removals } from '../../disk/removals.ts'
 import { ignoringError, type Task } from '../../disk/tasks.ts'
@@ -29,8 +30,8 @@ export class RecycledSegments {
   #preparedBytes: readonly [number, number]
   #keeps = true
 
-  constructor(disk: Disk, segmentBytes: number) {
-    this.removals = new Removals(disk)
+  constructor(disk: Disk, segmentBytes: number, lock?: native.Lock) {
+    this.removals = new Removals(disk, lock)
     this.#disk = disk
     this.#segmentBytes = segmentBytes
     this.#preparedBytes = [segmentBytes, segmentBytes]

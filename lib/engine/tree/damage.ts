@@ -9,12 +9,13 @@
 import { setMaxListeners } from 'node:events'
 import native from '#native'
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { isCorruption, onFileError, VarveError } from '../../base/errors.ts'
+import { isCorruption, onFileError, type VarveError } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
 import { join, nameOf, parseName, tableName } from '../../disk/files.ts'
 import { type Disk, isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { isIoError } from '../../disk/retries.ts'
 import { Alarm } from './alarm.ts'
 import type { LsmTree } from './lsm-tree.ts'
 import type { TableFile } from './version.ts'
@@ -52,7 +53,7 @@ const undecidedMax = 8
 const passedMax = 32
 
 const isReadFailure = (error: unknown): error is VarveError =>
-  isCorruption(error) || (error instanceof VarveError && error.code === 'VARVE_IO_ERROR' && !isOutOfDescriptors(error))
+  isCorruption(error) || (isIoError(error) && !isOutOfDescriptors(error))
 
 const isPowerOfTwo = (number: number): boolean => (number & (number - 1)) === 0
 

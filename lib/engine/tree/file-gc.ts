@@ -14,8 +14,8 @@ export class FileGc {
   readonly #tree: LsmTree
   readonly #queue = new TaskQueue()
 
-  constructor(disk: Disk, directory: string, tree: LsmTree) {
-    this.#removals = new Removals(disk)
+  constructor(disk: Disk, directory: string, tree: LsmTree, lock?: native.Lock) {
+    this.#removals = new Removals(disk, lock)
     this.#directory = directory
     this.#tree = tree
   }

@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
-import { isDiskFault, isIoError, retryLater, withRetries } from '../../disk/retries.ts'
+import { isDiskFault, isIoError, mayPass, retryLater, withRetries } from '../../disk/retries.ts'
 import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -239,7 +239,7 @@ export class LiveIndex implements StoredIndex {
     try {
       await withRetries(() => this.#attempt(build), this.store.context)
     } catch (error) {
-      if (isDiskFault(error)) this.#suspend(error as Error)
+      if (isDiskFault(error) || (this.diskFault !== undefined && mayPass(error))) this.#suspend(error as Error)
       throw error
     }
   }

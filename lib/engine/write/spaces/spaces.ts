@@ -121,7 +121,7 @@ export class Spaces {
 
   /**
    * Reads the names when the database is opened, and when a member has replaced its tables. If they are damaged, only
-   * calls that need a named space fail, because the default space needs no name. An I/O error fails the open. A running
+   * calls that need a named space fail, because the default space needs no name. An I/O error fails the open. But a
    * member continues even if the error lasts, because it reads the names again at each use.
    */
   async load(): Promise<void> {
@@ -131,7 +131,7 @@ export class Spaces {
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_UNSUPPORTED') throw error
       if (!isIoError(error)) this.#failure = error
-      else if (!this.#isOpened) throw error
+      else if (!this.#isOpened && !this.#context.isReplicated) throw error
     }
     this.#isOpened = true
   }
