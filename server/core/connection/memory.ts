@@ -155,7 +155,7 @@ export class Memory {
 
   /** Whether requests may run while the client takes no replies. A late client may be waiting for their effects. */
   mayRunAhead(holder: Holder, isLate: boolean): boolean {
-    if (holder.inputBytes >= longRequestBytes && !this.#hasRunningRoom) return false
+    if (holder.inputBytes >= longRequestBytes && !this.#hasRunningRoom && this.#overInput !== holder) return false
     if (!this.#hasInputRoom && holder.inputBytes >= inputBytesMin) return this.hasRoom
     return isLate && holder.outputBytes < lateBytesMax && 2 * this.outputBytes < this.#limits.outputBytesTotalMax
   }

@@ -1,6 +1,8 @@
 // Tests the memory of long requests that have arrived and wait for their replies. The connections are in memory.
 import { expect, test, vi } from 'vitest'
 import { MemorySocket } from '../../../../server/base/net/memory-socket.ts'
+import { defaultLimits } from '../../../../server/core/connection/limits.ts'
+import { type Holder, Memory } from '../../../../server/core/connection/memory.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
 import { respOf } from '../../support/raw-client.ts'
 import { atEnd, FakeClock, served } from '../../support/served.ts'
@@ -100,4 +102,14 @@ test.each([
   expect(server.memory).toMatchObject({ runningBytes: 0 })
   expect(await ask(long)).toBe(ok)
   expect(exceeded).toEqual([])
+})
+
+test('the connection that may exceed the total also runs ahead, because it cannot complete its request otherwise', () => {
+  const holder = (): Holder => ({ inputBytes: 0, runningBytes: 0, outputBytes: 0, regulate() {} }) as Holder
+  const [running, chosen, waiting] = [holder(), holder(), holder()]
+  const memory = new Memory({ ...defaultLimits, inputBytesTotalMax: 1 << 20 }, () => [running, chosen, waiting])
+  memory.beginRunning(running, 1 << 20)
+  for (const one of [chosen, waiting]) memory.input(one, 100_000)
+  expect([chosen, waiting].map((one) => memory.mayReceive(one, true))).toEqual([true, false])
+  expect([chosen, waiting].map((one) => memory.mayRunAhead(one, true))).toEqual([true, false])
 })
