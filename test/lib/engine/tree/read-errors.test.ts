@@ -1,6 +1,7 @@
 // Errors of the disk that pass, and bad sectors: what counts as damage, and that nothing of either stays afterwards.
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import native from '#native'
+import { Database } from '../../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { noise } from '../../../support/layouts.ts'
 import { keyA } from '../../support/encryption.ts'
@@ -149,7 +150,7 @@ test('puts go on after a compaction has not fitted on a disk with enough room fo
   db.on('flush', () => native.memoryCapacity(machine.fs, 2 ** 30 - native.memoryFreeBytes(machine.fs) + 2e6))
   for (let i = 0; i < 20 && failed === undefined; i++) {
     native.memoryCapacity(machine.fs, 2 ** 30)
-    db.components.health.checkNow()
+    Database.componentsOf(db).health.checkNow()
     for (let n = 0; n < 30; n++) void db.put(`m${1e4 + n * 100}.${i}`, noise(`${n}`, 1000))
     await machine.run(db.flush())
     await machine.sleep(1)

@@ -1,7 +1,8 @@
 // A disk call fails, once or for a while. Afterwards the database is well again without a new open: every call settles,
 // every key can be read, compactions catch up, and the health is 'ok'. It begins with tables that are not loaded yet.
 import { beforeAll, expect, test } from 'vitest'
-import type { Database, OpenOptions } from '../../../../lib/index.ts'
+import { Database } from '../../../../lib/database/database.ts'
+import type { OpenOptions } from '../../../../lib/index.ts'
 import { keyA } from '../../../lib/support/encryption.ts'
 import { type Fault, FaultRun } from '../../../lib/support/fault-run.ts'
 import { type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
@@ -35,7 +36,7 @@ async function oldFiles(key: OpenOptions): Promise<Files> {
 }
 
 async function checkWell(machine: Machine, db: Database): Promise<void> {
-  const { tree, scheduler } = db.components
+  const { tree, scheduler } = Database.componentsOf(db)
   expect({ health: db.health, damage: db.stats().damage }).toEqual({ health: 'ok', damage: undefined })
   expect({ aside: tree.aside.size, hasWork: scheduler.hasWork }).toEqual({ aside: 0, hasWork: false })
   await machine.run(db.put('after', 'the fault', { sync: true }))
