@@ -81,7 +81,7 @@ export class Damage {
     return this.#found.size === 0 ? undefined : this.#current()[0]?.[1]
   }
 
-  /** `error`, without the tables whose only fault is that the disk fails to read them. */
+  /** Like `error`, but only for a table that has wrong bytes or could not be opened. */
   get corruption(): VarveError | undefined {
     if (this.#found.size === 0) return undefined
     return this.#current().find(([number, error]) => isCorruption(error) || !this.#context.tree.isOpen(number))?.[1]
@@ -97,7 +97,7 @@ export class Damage {
     })
   }
 
-  /** Keeps compactions from the table that this error of one names, until it can be read again. */
+  /** Takes the error of a compaction. The table that it names is not compacted until it can be read again. */
   setAside(error: unknown): void {
     const watch = this.#watch(error)
     if (watch === undefined) return
