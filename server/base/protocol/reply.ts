@@ -102,7 +102,10 @@ export type ErrorCode =
 /** The approximate encoded size of the replies in bytes. */
 export function sizeOf(replies: readonly Reply[]): number {
   let bytes = 0
-  for (let i = 0; i < replies.length; i++) bytes += sizeOfReply(replies[i] as Reply)
+  for (let i = 0; i < replies.length; i++) {
+    const reply = replies[i] as Reply
+    bytes += reply.kind === 'value' ? reply.value.length + 16 : sizeOfReply(reply)
+  }
   return bytes
 }
 

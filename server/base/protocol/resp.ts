@@ -81,6 +81,16 @@ export class RespCodec implements Codec {
     return held + this.#argsBytes + argumentBytes * this.#args.length
   }
 
+  /** The size of the unfinished request, as far as its headers have announced it. */
+  get announcedBytes(): number {
+    return this.#argsBytes + Math.max(this.#bulk, 0) + this.#inline.heldBytes
+  }
+
+  /** The arguments of the unfinished request that have arrived. */
+  get heldArguments(): number {
+    return this.#args.length
+  }
+
   push(chunk: Buffer): Decoded[] {
     if (!this.#isBroken) this.#read(chunk)
     const decoded = this.#decoded
@@ -454,8 +464,8 @@ const unfinished = -1
 const malformed = -2
 
 const wholeArgumentsMax = 1_000
-/** The first buffer of a long argument. It holds what is read before a connection may have to wait for memory. */
-const firstBytesMax = 80 * 2 ** 10
+/** The first buffer of a long argument. It holds what is decoded before a connection may have to wait for memory. */
+const firstBytesMax = 16 * 2 ** 10
 /** New pages take no memory before they are written, but so much of a buffer is assumed to lie in reused pages. */
 const reusedBytesMax = 2 ** 20
 const sharedArgumentsMax = 64

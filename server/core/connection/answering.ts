@@ -25,6 +25,7 @@ import { mayWait } from '../execute/waiting.ts'
 import { phases } from '../services/key-claims.ts'
 import type { Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
+import type { ReplyReservation } from './reply-reservation.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Requests } from './requests.ts'
 import type { Unanswered } from './used-keys.ts'
@@ -42,9 +43,12 @@ const writesAfterCommit = ({ kind, command }: AdmittedRequest): boolean => kind 
 /** The part of a connection that takes the replies. */
 export interface Asking extends Holder {
   readonly caller: Caller
+  readonly reservation: ReplyReservation
   readonly hasInput: boolean
   readonly isGone: boolean
   setWaiting(isWaiting: boolean): void
+  /** Its decoded requests wait for something that may never happen, so they must not keep others from running. */
+  stopCounting(): void
   /** Continues after replies that were not ready at once. It takes them from `finish`, which may throw. */
   readonly resume: (finish: () => Reply[]) => void
   /** Ends the connection after an internal error. */
@@ -103,7 +107,7 @@ export class Answering implements Output, Asker {
   }
 
   get hasRoom(): boolean {
-    return this.#memory.hasRoom
+    return this.#memory.hasRoom || this.#connection.reservation.isHeld
   }
 
   /** Only the last requests of the input wait for other connections, so that the rest is served within the turn's time. */
@@ -221,16 +225,24 @@ export class Answering implements Output, Asker {
     }
   }
 
-  send(chunks: Reply[], heldBytes?: number): Promise<void> {
+  async send(chunks: Reply[], heldBytes?: number): Promise<void> {
     // A client that takes its reply slowly must not keep others from reading.
     this.#endLookup()
-    return this.#writer.stream(chunks, heldBytes)
+    const { reservation } = this.#connection
+    if (!reservation.isHeld) return this.#writer.stream(chunks, heldBytes)
+    // The writer counts these chunks, and the next ones will have about their size.
+    const bytes = sizeOf(chunks) + (heldBytes ?? 0)
+    const sent = this.#writer.stream(chunks, heldBytes)
+    reservation.reserve(0, false, true)
+    await sent
+    reservation.reserve(bytes, false, true)
   }
 
   async wait<Result>(ended: Promise<Result>): Promise<Result> {
     const ranMs = performance.now() - this.#beganMs
     this.#caller.tracking?.answered()
-    this.#memory.endRunning(this.#connection)
+    this.#connection.stopCounting()
+    if (this.#connection.reservation.isHeld) this.#connection.reservation.release()
     this.#connection.setWaiting(true)
     try {
       await this.#writer.stream([])

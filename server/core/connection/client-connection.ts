@@ -25,6 +25,7 @@ import { Answering, type Asking } from './answering.ts'
 import type { Limits } from './limits.ts'
 import type { Memory } from './memory.ts'
 import { isPaused } from './pausing.ts'
+import { ReplyReservation } from './reply-reservation.ts'
 import { ReplyWriter, type Writing } from './reply-writer.ts'
 import { RequestReader } from './request-reader.ts'
 import type { Requests } from './requests.ts'
@@ -65,8 +66,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   readonly isOnClusterPort: boolean
   /** Resolves when the socket is closed and all requests of this connection have ended. */
   readonly closed: Promise<void>
+  readonly reservation: ReplyReservation
   inputBytes = 0
   runningBytes = 0
+  decodedBytes = 0
   outputBytes = 0
   quietTicks = 0
   isWaiting = false
@@ -82,6 +85,12 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
+  /** Its undecoded input waits for memory, as if it were still in the socket. */
+  #isWithheld = false
+  /** Ends the same wait after a close, during which the connection goes on serving to keep the order of its writes. */
+  #decodeAgain: ((_: undefined) => void) | undefined
+  /** The socket is paused until the last read is decoded. */
+  #isPausedEarly = false
   /** The bytes sent and the requests decoded up to the last tick. */
   #progress = 0
   #stage: Stage = stages.open
@@ -108,6 +117,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#socket = socket
     this.#context = context
     this.#activeMs = this.caller.connectedMs
+    this.reservation = new ReplyReservation(this, memory)
     this.#reader = new RequestReader(this.caller, this, limits, memory)
     this.#writer = new ReplyWriter(socket, this, limits, memory)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
@@ -119,6 +129,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('end', () => {
+      this.#inputEnded()
       if (this.#isServing) this.#order.close(this.isBlocked)
       this.#drain()
     })
@@ -176,6 +187,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   get isBlocked(): boolean {
     return this.#writer.isBlocked
+  }
+
+  get isBehind(): boolean {
+    return this.#writer.isBehind
   }
 
   get expectsLong(): boolean {
@@ -243,8 +258,11 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.quietTicks = isMoving ? 0 : this.quietTicks + 1
     this.#progress = progress
     if (this.quietTicks > 0 && this.isBlocked) this.#isLate = true
-    if (this.isBlocked) this.regulate()
-    if (this.runningBytes > 0 && this.#answering.isOpenEnded) this.#context.memory.endRunning(this)
+    this.#writer.tick()
+    const isDelayed = this.#isServing || this.#isWithheld || this.#socket.isPaused()
+    if (this.isBlocked || this.isWaiting || !isDelayed) this.#reader.tick()
+    if (this.isBlocked || this.#isPausedEarly) this.regulate()
+    if (this.#answering.isOpenEnded) this.stopCounting()
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
@@ -255,6 +273,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
         isCrowded: this.#context.server.clients.size > this.#context.limits.connectionsMax / 2,
         isBusy:
           this.#isServing ||
+          this.#isWithheld ||
           this.#socket.isPaused() ||
           subscriptionsOf(this.caller) > 0 ||
           this.#context.server.activity.monitors.clients.has(this.caller),
@@ -303,11 +322,24 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.regulate()
   }
 
+  stopCounting(): void {
+    if (this.decodedBytes > 0) this.#reader.forgetChunk()
+    if (this.runningBytes > 0) this.#context.memory.endRunning(this)
+  }
+
   /** Decides whether the socket is read, and whether requests run although earlier replies are not taken. */
   regulate(): void {
     const { memory } = this.#context
-    if (this.runningBytes > 0 && this.#writer.waitsForRoom) memory.endRunning(this)
+    this.#isPausedEarly = false
+    if (this.#writer.waitsForRoom) this.stopCounting()
+    this.#decodeAgain?.(undefined)
     if (this.hasEnded) return
+    if (this.#isWithheld) {
+      if (this.#reader.mayDecode(false)) this.#beginServing()
+      else if (this.#reader.isShort) this.#socket.resume()
+      else this.#socket.pause()
+      return
+    }
     const hasRequests = this.#reader.undecodedBytes > 0 || this.#requests?.isAtEnd === false
     const wantsInput = !this.isServing || this.isBlocked || this.#reader.undecodedBytes < aheadBytesMax
     if (this.isBlocked) this.#order.stalled()
@@ -349,16 +381,29 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     counts.bytesReceived += chunk.length
     counts.socketReads++
     // A short chunk would keep a whole buffer of the reactor in memory.
-    if (this.isWaiting || (this.#isServing && (this.isBlocked || (this.hasInput && chunk.length < copiedBytesMax)))) {
+    const isShort = chunk.length < copiedBytesMax
+    if (
+      this.isWaiting ||
+      (this.#isServing ? this.isBlocked || (isShort && this.hasInput) : isShort && this.#isWithheld)
+    ) {
       this.#reader.keep(chunk)
       this.regulate()
       return
     }
     this.#reader.push(chunk)
-    if (!this.#isServing) {
-      this.#isServing = true
-      turn.serve(this)
-    } else if (this.#reader.undecodedBytes >= aheadBytesMax) this.#socket.pause()
+    if (!this.#isServing) this.#beginServing()
+    else if (this.#reader.undecodedBytes >= aheadBytesMax) this.#socket.pause()
+    // Several reads may come before the connection is served.
+    if (!isShort && this.#context.memory.lacksInput(this)) {
+      this.#isPausedEarly = true
+      this.#socket.pause()
+    }
+  }
+
+  #beginServing(): void {
+    this.#isWithheld = false
+    this.#isServing = true
+    turn.serve(this)
   }
 
   /** Takes the replies that serving has waited for, and goes on until it has to wait again or all input is answered. */
@@ -368,6 +413,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       const wait = this.#serveNow()
       if (wait === undefined) this.#served()
       else if (wait !== 'replies') wait.then(this.resume, this.abandon)
+      // A close is noticed only while the socket is read.
+      if (wait !== undefined && this.#isPausedEarly) this.regulate()
     } catch (error) {
       this.abandon(error)
     }
@@ -389,11 +436,20 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       if (this.#stage === stages.closing) this.#end()
       if (!this.goesOn) return undefined
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
+      if (this.inputBytes > 0 && this.hasInput && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
       this.#requests = this.#reader.next()
       if (this.#requests === undefined) return undefined
       this.#order.decoded()
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }
+  }
+
+  #withhold(): Wait | undefined {
+    this.#isWithheld = !this.isDraining
+    if (this.#isWithheld) return undefined
+    return new Promise((resolve) => {
+      this.#decodeAgain = resolve
+    })
   }
 
   /** Answers the decoded requests and writes the replies, slice by slice if they are long. */
@@ -424,6 +480,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       if (isHeld && isPaused(requests.next, 'WRITE', this.caller))
         return writer.write() ?? this.#waitReading(hold.wait(this.caller))
       const next = this.#answering.next(requests, isHeld || pause.mode !== undefined)
+      if (this.caller.transaction !== undefined || this.#reader.transaction !== undefined)
+        this.#reader.followTransaction()
       if (next === undefined) return 'replies'
       if (!Array.isArray(next)) return writer.write()?.then(() => next) ?? next
       this.#take(next)
@@ -449,6 +507,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       const kept = dropUnwanted(replies, this.caller)
       this.#writer.add(kept, sizeOf(kept), false)
     }
+    if (this.reservation.isHeld) this.reservation.release()
   }
 
   #served(): void {
@@ -471,11 +530,19 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     if (stage > this.#stage) this.#stage = stage
   }
 
+  #inputEnded(): void {
+    if (this.#isWithheld) this.#beginServing()
+    if (this.#isServing && this.hasInput) this.#context.memory.beginClosing(this)
+    this.#decodeAgain?.(undefined)
+  }
+
   #lost(): void {
+    this.#inputEnded()
     if (this.#isServing) this.#order.close(false)
   }
 
   #drain(): void {
+    this.#inputEnded()
     this.#advance(stages.draining)
     this.#context.server.waits.of(this.caller)?.end('release')
     if (!this.#isServing) this.#end()
@@ -487,6 +554,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#writer.finish()
     this.#stage = stages.ended
     this.#reader.clear()
+    this.#context.memory.endClosing(this)
     this.#context.server.broker.leave(this.caller)
     const codec = this.#reader.decoder
     if (codec.name === 'line' && codec.isUnfinished) {

@@ -3,25 +3,35 @@
 // 1. Above `inputBytesTotalMax`, connections that hold much input are not read. One at a time may complete its request.
 //    A long request that has arrived is *running* until its chunk is answered. Running requests have their own total with the
 //    same limit, because the server frees them without the help of a client. Above it, one further request may arrive and run.
+//    A long transaction is treated as one request. The heap that decoded requests take has a further limit.
 // 2. The requests of a client that does not read wait as input. When that is used up they run, and their replies wait,
 //    up to `outputBytesTotalMax`.
-// 3. Above that, clients read long values one at a time. Few asynchronous lookups run at once, and each ends with the
-//    value that reaches its size limit, so the memory that they take is known before many more begin.
-// 4. If connections wait for memory that no client frees, the one that holds most is closed.
-// 5. Messages and the replies of writes cannot wait. If the output without the largest connection exceeds twice its
-//    limit, the next largest connections that do not read are closed at once.
+// 3. Above that, clients get long replies one at a time. A command *reserves* the memory of its long reply. If there is
+//    none, the command is rolled back, and runs again when there is. Few asynchronous lookups run at once, and each ends
+//    with the value that reaches its size limit, so the memory that they take is known before many more begin.
+// 4. If connections wait for memory that no client frees, those that hold most are closed.
+// 5. Messages cannot wait, and neither can a few kinds of replies. If the output without the largest connection exceeds
+//    twice its limit, the next largest connections that have fallen behind are closed at once.
+import { clientHeapBytesMax } from '../../base/protocol/long-arguments.ts'
 import type { Limits } from './limits.ts'
 
 /** A connection with the memory that is accounted to it. */
 export interface Holder {
-  /** These three numbers are changed by `Memory` only. */
+  /** These four numbers are changed by `Memory` only. */
   inputBytes: number
   runningBytes: number
+  decodedBytes: number
   outputBytes: number
+  /** The client has stopped reading, or its socket is full and holds output that could not wait for memory. */
+  readonly isBehind: boolean
   /** The client does not take the replies that are ready for it. */
   readonly isBlocked: boolean
   /** The last values that the client read were long. */
   readonly expectsLong: boolean
+  /** The socket is closed. */
+  readonly isGone: boolean
+  /** Its requests are being answered. */
+  readonly isServing: boolean
   /** A request such as BLPOP waits for another client. */
   readonly isWaiting: boolean
   /** The ticks since the client sent or took a byte, or the server worked for it. */
@@ -32,11 +42,23 @@ export interface Holder {
   disconnect(setting: string): void
 }
 
+/** The memory for replies that their connection has not got yet. Those of a write wait for its commit. */
+export interface Reserved {
+  readonly bytes: number
+  readonly isWrite: boolean
+}
+
+/** A lookup or a reservation that waits. `admit` returns false if it has to wait further. */
+interface Waiter {
+  readonly admit: () => boolean
+  readonly resolve: () => void
+}
+
 const lookupsMax = 32
-/** A connection with less input is always read, so that short requests never wait for memory. */
-const inputBytesMin = 16 * 2 ** 10
-/** A shorter request neither counts as running nor waits for those that do. A connection runs one chunk at a time. */
-export const longRequestBytes = 64 * 2 ** 10
+/** A connection with less input is always read. A shorter request neither counts as running nor waits for those that do. */
+export const inputBytesMin: number = 16 * 2 ** 10
+/** A shorter request usually arrives in one read, and then does not wait for those that are still arriving. */
+export const longRequestBytes: number = 64 * 2 ** 10
 /** The replies that may wait for a late client while there is room for its input. */
 const lateBytesMax = 32 * 2 ** 20
 const stuckTicks = 3
@@ -51,17 +73,24 @@ export class Memory {
   /** The totals of all connections, which only this class changes. */
   inputBytes = 0
   runningBytes = 0
+  decodedBytes = 0
   outputBytes = 0
+  readonly #reserved = new Map<Holder, Reserved>()
+  /** Those of writes have their own total, so that a slow commit does not delay reads. */
+  readonly #reservedBytes = { reads: 0, writes: 0 }
   readonly #limits: Limits
   readonly #holders: () => Iterable<Holder>
-  /** Lookups that wait to begin, in order. */
-  #waiting: (() => void)[] = []
+  /** In the order of their arrival. */
+  readonly #waiting: Waiter[] = []
   /** The connections that are not read for lack of memory. */
   readonly #paused = new Set<Holder>()
+  /** The connections that had undecoded input when it ended, in the order of their closes. */
+  readonly #closing = new Set<Holder>()
   #isResumePlanned = false
-  /** The connections that may exceed the totals, by one request and by one lookup. */
+  /** The connections that may exceed the totals, by one request and by one reply. */
   #overInput: Holder | undefined
   #overOutput: Holder | undefined
+  #overOutputTicks = 0
   /** The last `#overInput`, while its request is running. */
   #overRunning: Holder | undefined
   /** The connections that wait to become `#overInput`, in order, and the ticks for which the present one has delayed any. */
@@ -108,6 +137,29 @@ export class Memory {
     if (wasFull && this.#hasRunningRoom) this.#planResume()
   }
 
+  /** Sets the heap that a connection's decoded requests take. */
+  decoded(holder: Holder, bytes: number): void {
+    const wasFull = !this.#hasHeapRoom
+    this.decodedBytes += bytes - holder.decodedBytes
+    holder.decodedBytes = bytes
+    if (wasFull && this.#hasHeapRoom) this.#planResume()
+  }
+
+  /** A running request takes several times the heap of its arguments. */
+  get #hasHeapRoom(): boolean {
+    return this.decodedBytes < Math.min(this.#limits.inputBytesTotalMax, clientHeapBytesMax / 4)
+  }
+
+  /** Whether the connection has to decode its input in small steps. */
+  lacksHeap(holder: Holder): boolean {
+    return !this.#hasHeapRoom && this.#overInput !== holder
+  }
+
+  /** Whether the connection should decode what it has read before it reads more. */
+  lacksInput(holder: Holder): boolean {
+    return !this.#hasInputRoom && this.#overInput !== holder
+  }
+
   get #hasRunningRoom(): boolean {
     return this.runningBytes < this.#limits.inputBytesTotalMax
   }
@@ -121,6 +173,41 @@ export class Memory {
     const hasRoom =
       (this.#hasInputRoom || holder.inputBytes < inputBytesMin) &&
       (!isWithinRequest || holder.inputBytes < longRequestBytes || this.#hasRunningRoom)
+    return this.#admitInput(holder, hasRoom, isWithinRequest)
+  }
+
+  /** `mayReceive` for input that has been read, and continues a request of at least this size. */
+  mayDecode(holder: Holder, bytes: number, hasManyArguments: boolean): boolean {
+    const hasRoom =
+      (bytes < inputBytesMin || this.#hasRunningRoom) &&
+      (bytes < longRequestBytes || this.#hasInputRoom) &&
+      (!hasManyArguments || this.#hasHeapRoom)
+    return this.#admitInput(holder, hasRoom, true)
+  }
+
+  /** The connection's input has ended, so it does not wait to be read. Idempotent. */
+  beginClosing(holder: Holder): void {
+    this.#closing.add(holder)
+    this.#nextOverInput.delete(holder)
+  }
+
+  endClosing(holder: Holder): void {
+    if (this.#closing.delete(holder) && this.#closing.size > 0) this.#planResume()
+  }
+
+  /** `mayDecode` for many arguments after `beginClosing`. The oldest always may, because running requests can wait for its writes. */
+  mayDecodeClosing(holder: Holder): boolean {
+    if (!this.lacksHeap(holder)) return true
+    for (const other of this.#closing) {
+      if (other === holder) break
+      if (other.isBlocked) continue
+      this.#paused.add(holder)
+      return false
+    }
+    return true
+  }
+
+  #admitInput(holder: Holder, hasRoom: boolean, isWithinRequest: boolean): boolean {
     if (!hasRoom && isWithinRequest && this.#overInput === undefined) {
       this.#nextOverInput.add(holder)
       this.#chooseOverInput()
@@ -143,14 +230,15 @@ export class Memory {
 
   /** Requests that arrive in one read can keep the running total full, so it is enough that the last chosen one has ended. */
   #chooseOverInput(): void {
-    if (this.#overInput !== undefined || (this.#overRunning !== undefined && !this.#hasRunningRoom)) return
+    if (this.#overInput !== undefined) return
+    if (this.#overRunning !== undefined && !(this.#hasRunningRoom && this.#hasHeapRoom)) return
     const [next] = this.#nextOverInput
     if (next === undefined) return
     this.#overInput = next
     this.#delayTicks = 0
     // It was quiet because it was not read.
     next.quietTicks = 0
-    this.#planResume()
+    setImmediate(() => next.regulate())
   }
 
   /** Whether requests may run while the client takes no replies. A late client may be waiting for their effects. */
@@ -160,21 +248,53 @@ export class Memory {
     return isLate && holder.outputBytes < lateBytesMax && 2 * this.outputBytes < this.#limits.outputBytesTotalMax
   }
 
-  /** Whether long values may be read. */
+  /** Whether long replies may be made. */
   get hasRoom(): boolean {
-    return this.outputBytes < this.#limits.outputBytesTotalMax
+    return this.outputBytes + this.#reservedBytes.reads < this.#limits.outputBytesTotalMax
   }
 
   /** Admits an asynchronous lookup, at once (undefined) or when the promise resolves. `endLookup` has to follow. */
   beginLookup(holder: Holder): Promise<void> | undefined {
-    if (!this.#mayBegin(holder)) return this.#waitToBegin(holder)
-    this.#lookups++
-    return undefined
+    return this.#admitLookup(holder) ? undefined : this.#wait(() => this.#admitLookup(holder))
   }
 
   endLookup(): void {
     this.#lookups--
-    if (this.#waiting.length > 0) this.#wakeAll()
+    if (this.#waiting.length > 0) this.#admitWaiting()
+  }
+
+  /** Whether the connection may make a long reply. It may become the one that exceeds the total. */
+  mayReserve(holder: Holder, isWrite: boolean): boolean {
+    if (isWrite && 2 * this.#reservedBytes.writes >= this.#limits.outputBytesTotalMax) return false
+    if (this.hasRoom || holder.isGone) return true
+    if (this.#overOutput === undefined) {
+      this.#overOutput = holder
+      this.#overOutputTicks = 0
+    }
+    return this.#overOutput === holder
+  }
+
+  /** Replaces the connection's reservation. */
+  reserve(holder: Holder, reserved: Reserved): void {
+    this.#unreserve(holder)
+    this.#reserved.set(holder, reserved)
+    this.#reservedBytes[reserved.isWrite ? 'writes' : 'reads'] += reserved.bytes
+  }
+
+  waitToReserve(holder: Holder, reserved: Reserved): Promise<void> | undefined {
+    const admit = (): boolean => {
+      if (!this.mayReserve(holder, reserved.isWrite)) return false
+      this.reserve(holder, reserved)
+      return true
+    }
+    return admit() ? undefined : this.#wait(admit)
+  }
+
+  /** Ends the connection's reservation. Idempotent. */
+  release(holder: Holder): void {
+    this.#unreserve(holder)
+    if (holder.outputBytes === 0 && this.#overOutput === holder) this.#overOutput = undefined
+    if (this.#waiting.length > 0) this.#admitWaiting()
   }
 
   /** Adds to the size of a connection's unsent replies; a negative number subtracts. */
@@ -183,8 +303,8 @@ export class Memory {
     const held = Math.max(0, holder.outputBytes + bytes)
     this.outputBytes += held - holder.outputBytes
     holder.outputBytes = held
-    if (held === 0 && this.#overOutput === holder) this.#overOutput = undefined
-    if (bytes < 0 && this.#waiting.length > 0) this.#wakeAll()
+    if (held === 0 && this.#overOutput === holder && !this.#reserved.has(holder)) this.#overOutput = undefined
+    if (bytes < 0 && this.#waiting.length > 0) this.#admitWaiting()
     else if (this.outputBytes > this.#relieveAbove) this.#relieveOutput()
   }
 
@@ -192,19 +312,21 @@ export class Memory {
   forget(holder: Holder): void {
     this.#paused.delete(holder)
     this.requestArrived(holder)
+    this.endClosing(holder)
     this.input(holder, 0)
+    this.decoded(holder, 0)
     this.output(holder, -holder.outputBytes)
+    this.release(holder)
   }
 
   /** Has to be called once a second, after the ticks of the connections. */
   tick(): void {
-    if (this.#paused.size > 0 && !(this.#hasInputRoom && this.#hasRunningRoom)) this.#relieveInput()
-    if (this.#waiting.length > 0 && isStuck(this.#overOutput)) {
-      for (const holder of largestFirst(this.#holders(), outputOf))
-        if (!this.hasRoom && holder.isBlocked && isStuck(holder)) this.#evict(holder, 'limits.output')
-    }
+    if (this.#paused.size > 0 && !(this.#hasInputRoom && this.#hasRunningRoom && this.#hasHeapRoom))
+      this.#relieveInput()
+    if (!this.hasRoom) this.#relieveOutput()
+    if (this.#waiting.length > 0 && !this.hasRoom) this.#relieveWaiting()
     this.#relieveAbove = 2 * this.#limits.outputBytesTotalMax
-    this.#wakeAll()
+    this.#admitWaiting()
     this.#planResume()
   }
 
@@ -219,30 +341,42 @@ export class Memory {
     })
   }
 
-  #mayBegin(holder: Holder): boolean {
+  #admitLookup(holder: Holder): boolean {
     if (this.#lookups >= lookupsMax) return false
-    if (!holder.expectsLong || this.hasRoom) return true
-    this.#overOutput ??= holder
-    return this.#overOutput === holder
-  }
-
-  async #waitToBegin(holder: Holder): Promise<void> {
-    while (!this.#mayBegin(holder)) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    if (holder.expectsLong && !this.#reserved.has(holder) && !this.mayReserve(holder, false)) return false
     this.#lookups++
+    return true
   }
 
-  #wakeAll(): void {
+  #wait(admit: () => boolean): Promise<void> {
+    return new Promise((resolve) => this.#waiting.push({ admit, resolve }))
+  }
+
+  #admitWaiting(): void {
     const waiting = this.#waiting
-    this.#waiting = []
-    for (const wake of waiting) wake()
+    let kept = 0
+    for (const waiter of waiting) {
+      if (waiter.admit()) waiter.resolve()
+      else waiting[kept++] = waiter
+    }
+    waiting.length = kept
+  }
+
+  #unreserve(holder: Holder): void {
+    const reserved = this.#reserved.get(holder)
+    if (reserved === undefined) return
+    this.#reserved.delete(holder)
+    this.#reservedBytes[reserved.isWrite ? 'writes' : 'reads'] -= reserved.bytes
   }
 
   #relieveInput(): void {
     const over = this.#overInput
     // The connections wait for running requests, which no disconnection would free.
     if (over === undefined && this.#nextOverInput.size > 0) return
+    if (over?.isServing === true && !over.isBlocked) return
     if (this.#nextOverInput.size > 0) this.#delayTicks++
-    const [largest] = largestFirst(this.#holders(), totalOf)
+    // Those that wait to complete their requests are quiet only because they are not read.
+    const largest = largestFirst(this.#holders(), totalOf).find((holder) => !this.#nextOverInput.has(holder))
     const cannotRun = (holder: Holder) => isStuck(holder) && (holder.isWaiting || (holder.isBlocked && !this.hasRoom))
     if (largest !== undefined && isStuck(largest) && isStuck(over) && [...this.#paused].some(cannotRun))
       this.#evict(largest, this.hasRoom ? 'limits.input' : 'limits.input and limits.output')
@@ -250,12 +384,29 @@ export class Memory {
       this.#evict(over, 'limits.input')
   }
 
+  #relieveWaiting(): void {
+    const holders = largestFirst(this.#holders(), outputOf)
+    if (isStuck(this.#overOutput)) {
+      // Those that wait take the freed memory at once, so this goes on until there is room for all.
+      for (const holder of holders)
+        if (!this.hasRoom && holder.isBlocked && isStuck(holder)) this.#evict(holder, 'limits.output')
+    } else if (this.#overOutputTicks++ > 0 && this.#overOutput?.quietTicks === 0) {
+      // A client that reads slowly lets the next one pass.
+      if (!this.#exceeds(2, holders[0]?.outputBytes)) this.#overOutput = undefined
+    }
+  }
+
+  /** Whether the replies, without so many bytes, exceed a multiple of their limit. */
+  #exceeds(times: number, withoutBytes = 0): boolean {
+    return this.outputBytes + this.#reservedBytes.reads - withoutBytes > times * this.#limits.outputBytesTotalMax
+  }
+
   #relieveOutput(): void {
     const { outputBytesTotalMax } = this.#limits
     const [longest, ...others] = largestFirst(this.#holders(), outputOf)
-    const isOver = (times: number) => this.outputBytes - (longest?.outputBytes ?? 0) > times * outputBytesTotalMax
-    if (isOver(2)) {
-      for (const holder of others) if (isOver(1) && holder.isBlocked) this.#evict(holder, 'limits.output')
+    if (this.#exceeds(2, longest?.outputBytes)) {
+      for (const holder of others)
+        if (this.#exceeds(1, longest?.outputBytes) && holder.isBehind) this.#evict(holder, 'limits.output')
     }
     this.#relieveAbove = Math.max(2 * outputBytesTotalMax, this.outputBytes + outputBytesTotalMax / 8)
   }

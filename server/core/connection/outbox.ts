@@ -29,6 +29,11 @@ export class Outbox implements HeldOutput {
     return this.#backlog.bytes + (this.#held?.length ?? 0) + this.#socket.writableLength
   }
 
+  /** The system takes no more. A corked socket only looks full. */
+  get isFull(): boolean {
+    return !this.#isCorked && this.#socket.writableNeedDrain && this.bytes > 0
+  }
+
   get hasBacklog(): boolean {
     return this.#backlog.bytes > 0
   }

@@ -12,14 +12,14 @@ import { Outbox } from './outbox.ts'
 export interface Writing extends Holder {
   readonly caller: Caller
   readonly codec: Codec | undefined
-  /** Its requests are being answered; it writes the replies itself. */
-  readonly isServing: boolean
 }
 
 /** Replies longer than this are encoded and sent in chunks of about this size. */
 const chunkBytes = 128 * 2 ** 10
 /** The default of `stalledMs` for SYNC, whose snapshot keeps disk space. It equals Redis' repl-timeout. */
 const syncStalledMs = 60_000
+/** One tick is no proof, because the server itself may have stood still since the last one. */
+const stalledTicksMin = 2
 
 export class ReplyWriter {
   readonly #socket: Connection
@@ -38,6 +38,11 @@ export class ReplyWriter {
   #keptBytes = 0
   /** The size of the messages that the client has not taken, at most. */
   #pushedBytes = 0
+  /** Its output has a long reply without a reservation, or a message that has found the socket full. */
+  #hasUnreserved = false
+  /** The ticks for which the full socket has taken nothing, and `sentBytes` at the last tick. */
+  #stalledTicks = 0
+  #sentAtTick = 0
   #isFlushPlanned = false
   /** Bytes of replies sent before the login. */
   #earlyReplyBytes = 0
@@ -58,6 +63,18 @@ export class ReplyWriter {
   /** Whether the client has to take replies before more can be written. */
   get isBlocked(): boolean {
     return this.#wake !== undefined || this.#socket.writableNeedDrain
+  }
+
+  /** @see Holder.isBehind */
+  get isBehind(): boolean {
+    if (!this.#outbox.isFull) return false
+    return this.#hasUnreserved || (this.#stalledTicks >= stalledTicksMin && this.sentBytes === this.#sentAtTick)
+  }
+
+  tick(): void {
+    const { sentBytes } = this
+    this.#stalledTicks = this.#outbox.isFull && sentBytes === this.#sentAtTick ? this.#stalledTicks + 1 : 0
+    this.#sentAtTick = sentBytes
   }
 
   /** Serving goes on only when the socket has room. */
@@ -91,6 +108,7 @@ export class ReplyWriter {
 
   /** Owned values are freed only with `isRead`, because a read among writes may return the value that one of them stores. */
   add(replies: Reply[], bytes: number, isRead: boolean): void {
+    if (bytes > chunkBytes && this.#connection.caller.link.reservation?.isHeld !== true) this.#hasUnreserved = true
     this.#append(replies, bytes, isRead)
     if (this.#delayed === undefined) return
     const { messages } = this.#delayed
@@ -116,6 +134,7 @@ export class ReplyWriter {
   push(message: Reply): void {
     const bytes = sizeOf([message])
     const delayed = this.#delayed
+    if (this.#connection.outputBytes > 0) this.#hasUnreserved ||= this.#outbox.isFull
     if (delayed !== undefined) {
       delayed.messages.push(message)
       delayed.bytes += bytes
@@ -132,6 +151,7 @@ export class ReplyWriter {
    */
   write(): Promise<undefined> | undefined {
     if (!this.flush() && !this.#socket.destroyed) return this.#whenDrained()
+    this.#hasUnreserved = false
     this.#memory.output(this.#connection, -this.#connection.outputBytes)
     return undefined
   }
@@ -253,6 +273,7 @@ export class ReplyWriter {
   }
 
   #account(bytes: number = this.unsentBytes): void {
+    if (bytes === 0) this.#hasUnreserved = false
     this.#memory.output(this.#connection, (this.#socket.destroyed ? 0 : bytes) - this.#connection.outputBytes)
   }
 

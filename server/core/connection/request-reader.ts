@@ -1,29 +1,54 @@
 // RequestReader: the input side of a connection. It keeps received bytes, detects the protocol by the first byte (RESP or
 // plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
 // memory of their bytes. It reports the memory of undecoded input, unfinished requests and long requests to `Memory`.
+// A transaction that is arriving counts as an unfinished request.
 
-import { noop } from '../../../lib/internal/base.ts'
+import { heapCosts, noop } from '../../../lib/internal/base.ts'
 import type { Codec, Decoded } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
-import type { Caller } from '../commands/base/caller.ts'
+import type { Caller, Transaction } from '../commands/base/caller.ts'
 import { ByteQueue } from './byte-queue.ts'
 import { earlyLimits, type Limits } from './limits.ts'
-import { type Holder, longRequestBytes, type Memory } from './memory.ts'
+import { type Holder, inputBytesMin, longRequestBytes, type Memory } from './memory.ts'
 import { Requests } from './requests.ts'
 import { TextInput } from './text-input.ts'
 
 const star = 0x2a
 /** `peek` ends at a longer request, because it would need its memory a second time. */
 const peekedRequestBytesMax = 4 * 2 ** 20
+/** The size of a chunk while the decoded requests of all clients fill their share of the heap. */
+const smallChunkBytes = 2 ** 10
+/** The approximate heap of a request without its arguments. */
+const requestHeapBytes = 200
+/** A request with less heap never waits for more. Decoded requests count from twice that. */
+const heapBytesMin = 32 * 2 ** 10
+/** A transaction that was read for so long stops counting, because its client may keep it open for any time. */
+const transactionTicksMax = 3
 
-type InputMemory = Pick<Memory, 'input' | 'beginRunning' | 'requestArrived'>
-const uncounted: InputMemory = { input: noop, beginRunning: noop, requestArrived: noop }
+type InputMemory = Pick<
+  Memory,
+  'input' | 'decoded' | 'lacksHeap' | 'mayDecode' | 'mayDecodeClosing' | 'beginRunning' | 'requestArrived'
+>
+const uncounted: InputMemory = {
+  input: noop,
+  decoded: noop,
+  lacksHeap: () => false,
+  mayDecode: () => true,
+  mayDecodeClosing: () => true,
+  beginRunning: noop,
+  requestArrived: noop
+}
+
+const heapOf = ({ requests, argumentCount }: Transaction): number =>
+  2 * requestHeapBytes * requests.length + heapCosts.buffer * argumentCount
 
 export class RequestReader {
   /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
   codec: Codec | undefined
   /** Requests decoded so far. */
   requestCount = 0
+  /** The caller's transaction at the last call of `followTransaction`. */
+  transaction: Transaction | undefined
   readonly #caller: Caller
   readonly #holder: Holder
   readonly #limits: Limits
@@ -34,8 +59,16 @@ export class RequestReader {
   /** The input with which a connection changes from plain text to RESP. */
   #afterText: Buffer | undefined
   #chunkBytes = 0
-  /** The size of the request that the last chunk left unfinished. */
+  /** The memory of the request that the last chunk left unfinished, and the size that it is known to reach. */
   #unfinishedBytes = 0
+  #announcedBytes = 0
+  /** The heap of the unfinished request, and that of the complete requests of the last chunk. */
+  #unfinishedHeapBytes = 0
+  #chunkHeapBytes = 0
+  /** The size of the transaction if it is long, and its heap if it counts at all. */
+  #queuedBytes = 0
+  #queuedHeapBytes = 0
+  #transactionTicks = 0
   #isCopy = false
 
   constructor(caller: Caller, holder: Holder, limits: Limits, memory: InputMemory) {
@@ -65,30 +98,91 @@ export class RequestReader {
     return this.#inbox.bytes > 0 || this.#afterText !== undefined || (this.#text?.segments.length ?? 0) > 0
   }
 
+  /** Whether the unfinished request and the input behind it are so short that a close may follow them closely. */
+  get isShort(): boolean {
+    return (
+      this.#announcedBytes + this.#queuedBytes < longRequestBytes &&
+      this.#inbox.bytes < longRequestBytes - inputBytesMin
+    )
+  }
+
+  /** Has to be called when a group of requests has begun, if the caller has a transaction or had one before. */
+  followTransaction(): void {
+    const { transaction } = this.#caller
+    const former = this.transaction
+    const hasCounted = this.#queuedHeapBytes > 0
+    if (former !== undefined && former !== transaction) {
+      const heapBytes = heapOf(former)
+      if (hasCounted || former.bytes >= longRequestBytes) {
+        // Its last command may already count.
+        this.#memory.beginRunning(this.#holder, Math.max(1, former.bytes + heapBytes - this.#holder.runningBytes / 2))
+      }
+      this.#chunkHeapBytes = Math.max(this.#chunkHeapBytes, heapBytes)
+      this.#transactionTicks = 0
+    }
+    this.transaction = transaction
+    this.#queuedBytes = this.#queuedHeapBytes = 0
+    if (transaction !== undefined && this.#transactionTicks < transactionTicksMax) {
+      const heapBytes = heapOf(transaction)
+      if (heapBytes >= heapBytesMin || transaction.bytes >= longRequestBytes) {
+        this.#queuedHeapBytes = heapBytes
+        if (transaction.bytes >= longRequestBytes) this.#queuedBytes = transaction.bytes
+      }
+    }
+    if (hasCounted || this.#queuedHeapBytes > 0) this.#account()
+    if (hasCounted && this.#queuedHeapBytes === 0) this.#memory.requestArrived(this.#holder)
+  }
+
+  /** Has to be called once a second while the server waits for the client. */
+  tick(): void {
+    if (this.#queuedHeapBytes > 0 && ++this.#transactionTicks === transactionTicksMax) this.followTransaction()
+  }
+
   push(chunk: Buffer): void {
     this.#inbox.push(chunk)
+    if (chunk.length >= inputBytesMin) this.#account()
   }
 
   /** `push` for input that may stay for long. */
   keep(chunk: Buffer): void {
     this.#inbox.pushCopy(chunk)
-    this.#memory.input(this.#holder, this.decoder.heldBytes + this.#inbox.bytes)
+    this.#account()
   }
 
   /** Drops the input that is not decoded yet. */
   clear(): void {
     this.#inbox.clear()
-    this.#memory.input(this.#holder, this.decoder.heldBytes)
+    this.#account()
   }
 
   /** Decodes the next chunk of input; undefined if there is none. */
   next(): Requests | undefined {
     const segment = this.#text && this.#nextSegment(this.#text)
     if (segment !== undefined) return segment
-    this.#chunkBytes = 0
+    this.#chunkBytes = this.#chunkHeapBytes = 0
+    const isSmall = this.#inbox.bytes > smallChunkBytes && this.#memory.lacksHeap(this.#holder)
+    const { chunkBytesMax } = this.#limits
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
-    const chunk = this.#inbox.next(this.#limits.chunkBytesMax, this.#isEarly)
-    return chunk && this.#decode(chunk)
+    const chunk = this.#inbox.next(isSmall ? Math.min(smallChunkBytes, chunkBytesMax) : chunkBytesMax, this.#isEarly)
+    if (chunk !== undefined) return this.#decode(chunk)
+    if (this.#holder.decodedBytes > 0) this.#account()
+    return undefined
+  }
+
+  /** Whether there is memory for the rest of its request. All decoded requests have to be answered. */
+  mayDecode(isClosing: boolean): boolean {
+    const bytes = this.#announcedBytes + this.#queuedBytes
+    const hasManyArguments = this.#unfinishedHeapBytes + this.#queuedHeapBytes >= heapBytesMin
+    if (bytes < inputBytesMin && !hasManyArguments) return true
+    this.forgetChunk()
+    if (isClosing) return !hasManyArguments || this.#memory.mayDecodeClosing(this.#holder)
+    return this.#memory.mayDecode(this.#holder, bytes, hasManyArguments)
+  }
+
+  /** Stops counting the heap of the complete requests. */
+  forgetChunk(): void {
+    this.#chunkHeapBytes = 0
+    this.#account()
   }
 
   /**
@@ -131,9 +225,22 @@ export class RequestReader {
         ? this.#requestsOf(this.#resp.push(chunk), this.#resp)
         : this.#decodeText(chunk, this.#text)
     this.#unfinishedBytes = decoder.heldBytes
-    const held = this.#unfinishedBytes + this.#inbox.bytes
-    if (held !== this.#holder.inputBytes) this.#memory.input(this.#holder, held)
+    if (this.#unfinishedBytes === 0) this.#announcedBytes = this.#unfinishedHeapBytes = 0
+    else {
+      this.#announcedBytes = decoder === this.#resp ? this.#resp.announcedBytes : this.#unfinishedBytes
+      this.#unfinishedHeapBytes = heapCosts.buffer * this.#resp.heldArguments
+    }
+    this.#account()
     return requests
+  }
+
+  #account(): void {
+    const holder = this.#holder
+    const held = this.#unfinishedBytes + this.#queuedBytes + this.#inbox.bytes
+    if (held !== holder.inputBytes) this.#memory.input(holder, held)
+    const heapBytes = this.#unfinishedHeapBytes + this.#queuedHeapBytes + this.#chunkHeapBytes
+    const decoded = heapBytes < 2 * heapBytesMin ? 0 : heapBytes
+    if (decoded !== holder.decodedBytes) this.#memory.decoded(holder, decoded)
   }
 
   #decodeText(chunk: Buffer, text: TextInput): Requests {
@@ -153,11 +260,19 @@ export class RequestReader {
 
   #requestsOf(decoded: Decoded[], codec: Codec): Requests {
     this.codec = codec
-    if (decoded.length > 0) {
-      if (this.#unfinishedBytes >= longRequestBytes) this.#memory.beginRunning(this.#holder, this.#unfinishedBytes)
-      this.#memory.requestArrived(this.#holder)
+    let count = 0
+    let args = 0
+    for (const item of decoded) {
+      count += item.kind === 'burst' ? item.count - item.from : 1
+      if (item.kind === 'request') args += item.args.length
     }
-    for (const item of decoded) this.requestCount += item.kind === 'burst' ? item.count - item.from : 1
+    this.requestCount += count
+    this.#chunkHeapBytes += requestHeapBytes * count + heapCosts.buffer * args
+    if (count > 0) {
+      const bytes = Math.max(this.#unfinishedBytes, this.#announcedBytes)
+      if (bytes >= inputBytesMin) this.#memory.beginRunning(this.#holder, bytes)
+      if (this.#queuedHeapBytes === 0) this.#memory.requestArrived(this.#holder)
+    }
     return new Requests(decoded, this.#caller, codec.name)
   }
 }

@@ -55,7 +55,7 @@ import { drawKey } from './random-key.ts'
 import { abortMove } from './slots.ts'
 
 /** A longer array is sent in chunks where that is possible. */
-const streamedBytesMin = 2 ** 20
+export const streamedBytesMin: number = 2 ** 20
 /** The memory of an item of an array that is kept in memory, without its bytes. */
 const itemBytes = 128
 /** The limit for the writes and replies of a transaction. */

@@ -2,11 +2,12 @@
 // sliced execution both begin and end each request here.
 
 import { keysOf } from '../../base/protocol/description.ts'
-import type { Reply } from '../../base/protocol/reply.ts'
+import { longBytes, type Reply, sizeOfReply } from '../../base/protocol/reply.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import type { ReplyOrSteps } from '../commands/base/keyspace.ts'
 import { refusalOfKeys } from '../commands/base/slots.ts'
 import { type Step, stepOf } from '../services/sessions/request-id.ts'
+import { needsRoom } from '../store/signals.ts'
 import { DatabaseView, execute } from './database-view.ts'
 import type { Execution, Runner } from './execution.ts'
 import type { Fetched } from './fetch.ts'
@@ -37,6 +38,8 @@ export class JobRun {
   /** A client session records its replies, so that a request that is sent again is answered without running twice. */
   #session: Step | undefined
   #isRecorded = false
+  /** The size of its replies. It may include some that were rolled back. */
+  #replyBytes = 0
 
   constructor(job: Runner, execution: Execution, requestsMax: number) {
     this.job = job
@@ -59,11 +62,16 @@ export class JobRun {
     return request.reply ?? refusal ?? slotRefusalOf(db, request) ?? execute(db, request)
   }
 
-  /** Has to follow the update of the indexes. */
-  finish({ command, requestId }: AdmittedRequest, reply: Reply): void {
+  /** Has to follow the update of the indexes. It may throw `needsRoom` if the request can be repeated. */
+  finish({ command, requestId }: AdmittedRequest, reply: Reply, isRepeatable = true): void {
     const { db, replies } = this
     const { execution } = db
     let sent = reply
+    if (replies.length === 0) this.#replyBytes = 0
+    if (reply.kind !== 'ok' && reply.kind !== 'integer') {
+      this.#replyBytes += sizeOfReply(reply)
+      if (this.#replyBytes > longBytes) this.#reserve(isRepeatable)
+    }
     if (execution.usedSlots !== undefined && db.readyKey === undefined) execution.usedSlots.end(command, db)
     if (db.isWaiting) execution.hits = execution.misses = 0
     else if (this.savesEachRequest && !this.#isRecorded) {
@@ -72,6 +80,15 @@ export class JobRun {
       if (requestId !== undefined) sent = (this.#session as Step).executed(requestId, reply)
     }
     this.furthest = Math.max(this.furthest, replies.push(sent))
+  }
+
+  #reserve(isRepeatable: boolean): void {
+    const { caller, first, waiting } = this.job
+    const { reservation } = caller.link
+    // A woken request must not hold up the waiters behind it (waiting.ts).
+    if (reservation === undefined || waiting?.readyKey !== undefined) return
+    const isForced = !isRepeatable || (reservation.isHeld && this.replies.length < Math.max(1, this.furthest))
+    if (!reservation.reserve(this.#replyBytes, first.kind === 'write', isForced)) throw needsRoom
   }
 
   saveSession(): void {

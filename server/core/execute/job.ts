@@ -16,6 +16,8 @@
 //   locked      a Conflict with a program that shares the data   snapshot, up to five times
 //   any         `fenced`                                         fenced
 //   fenced      the move of the slot has gone on                 preparing
+//   any         `needsRoom`                                      reserving
+//   reserving   there is memory for its long reply               preparing
 //   any         a reply, or any other error                      answered
 //
 // `queued` means in the store's queue (store/queue.ts) or in a read batch (read-batch.ts). In all other states the jobs of
@@ -26,13 +28,13 @@ import { setImmediate } from 'node:timers/promises'
 import { assert, CacheMiss, DiskMiss, type Source } from '../../../lib/internal/base.ts'
 import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
-import type { Reply } from '../../base/protocol/reply.ts'
+import { type Reply, unanswered } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { type AdmittedRequest, isHeavy } from '../commands/base/command.ts'
 import { FenceWait, SlotError } from '../commands/base/slots.ts'
 import { addsData } from '../services/quota.ts'
 import { Conflict } from '../store/isolation.ts'
-import { fenced, needsDisk, needsLock, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
+import { fenced, needsDisk, needsLock, needsRoom, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
 import { type Decided, type Deciding, type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
 import { errorReplyTo } from './errors.ts'
@@ -60,6 +62,7 @@ type State =
   | 'locked'
   | 'rehearsing'
   | 'fenced'
+  | 'reserving'
   | 'answered'
 type Replies = Reply[] | Promise<Reply[]>
 
@@ -143,7 +146,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   /** Never rejects. Completes within the call if the requests only read what is in memory, and join no read batch. */
   run(): Replies {
     try {
-      const replies = this.first.kind === 'local' ? this.attempt(new Workspace(noSource)) : this.#begin()
+      const replies = this.#begin()
       if (Array.isArray(replies)) return replies
       return replies.then(
         (late) => this.#afterWrite(late),
@@ -237,6 +240,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #begin(): Replies {
     this.#state = 'preparing'
     this.#begun = 0
+    if (this.first.kind === 'local') return this.attempt(new Workspace(noSource))
     const prepared = this.#needsPreparing ? this.#prepare() : undefined
     return prepared === undefined ? this.#enqueue() : prepared.then(() => this.#enqueue())
   }
@@ -322,6 +326,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #stateAfter(obstacle: unknown): State {
     const state = this.#state
     if (obstacle === fenced) return 'fenced'
+    if (obstacle === needsRoom) return 'reserving'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
     if (state === 'snapshot' && obstacle === needsStreaming) return 'streaming'
     if (state === 'locked' && obstacle === needsDisk) return 'rehearsing'
@@ -339,6 +344,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (this.#state === 'loading') return this.#afterLoad()
     if (this.#state === 'writing') return this.#readAsWrite()
     if (this.#state === 'fenced') return this.#afterFence()
+    if (this.#state === 'reserving') return this.#afterReserving()
     if (this.#state === 'rehearsing') return this.#rehearse()
     const { output, first } = this
     const isRead = first.kind === 'read'
@@ -434,6 +440,19 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   async #afterFence(): Promise<Reply[]> {
     this.#fenceWait ??= new FenceWait(this.caller)
     await this.#fenceWait.next()
+    return this.#beginAgain()
+  }
+
+  async #afterReserving(): Promise<Reply[]> {
+    const { link } = this.caller
+    await link.reservation?.wait()
+    // As in any other wait, a blocking pop takes no element for a client that has left.
+    return this.waiting !== undefined && this.first.kind === 'write' && link.isDraining
+      ? [unanswered]
+      : this.#beginAgain()
+  }
+
+  #beginAgain(): Replies {
     this.#begun = 0
     checkConnected(this.caller)
     return this.#begin()

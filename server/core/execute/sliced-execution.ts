@@ -22,10 +22,11 @@ import type { Supervision } from '../lua/scripts.ts'
 import { Conflict, Isolation } from '../store/isolation.ts'
 import { type Commit, underLock } from '../store/long-decisions.ts'
 import { onSnapshot } from '../store/reading.ts'
-import { fenced, needsDisk } from '../store/signals.ts'
+import { fenced, needsDisk, needsRoom } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
 import { type Snapshot, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
+import { streamedBytesMin } from './database-view.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, type Runner, retrying } from './execution.ts'
 import { JobRun } from './job-run.ts'
@@ -145,6 +146,8 @@ export class SlicedExecution {
   /** The mode `streaming`. */
   async stream(): Promise<Reply[]> {
     const { caller } = this.#job
+    const { reservation } = caller.link
+    if (reservation?.reserve(streamedBytesMin, false, reservation.isHeld) === false) throw needsRoom
     const source = await caller.reads.pin()
     try {
       return await this.#read(source, 'streaming')
@@ -257,7 +260,7 @@ export class SlicedExecution {
       execution.hits = execution.misses = 0
       reply = errorReplyTo(first, error, caller)
     }
-    run.finish(first, reply)
+    run.finish(first, reply, execution.workspace === workspace)
     execution.workspace.markIndexed()
     execution.countLookups()
     run.saveSession()

@@ -12,7 +12,7 @@
 import { assert } from '../../../lib/internal/base.ts'
 import type { Wait as QueuedWait, SpaceNumbers, Waiter, WaitOutcome, Work } from '../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
-import { errorReply, isNil, type Reply, unanswered } from '../../base/protocol/reply.ts'
+import { errorReply, isNil, longBytes, type Reply, sizeOfReply, unanswered } from '../../base/protocol/reply.ts'
 import { ownCopies, requestSetting } from '../../base/protocol/request.ts'
 import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
@@ -30,6 +30,9 @@ import { Job } from './job.ts'
 import type { Output } from './sliced-execution.ts'
 
 export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
+
+/** Ends the wait of a read that has found a long reply, for which there is no memory. It is never sent. */
+const lacksRoom: Reply = { kind: 'many', replies: [] }
 
 /** A command may wait for so many keys, whatever memory other connections use. */
 const keysMin = 10_000
@@ -100,6 +103,10 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
       // The waiters behind this one may have relied on its timer. They run again, and so set their own.
       if (this.#expiry !== undefined) this.#wake()
     }
+    if (reply === lacksRoom) {
+      await this.#caller.link.reservation?.wait()
+      return runWaiting(this.#request, this.#caller, output)
+    }
     // A client session has to record each reply. No job has run for a timeout or CLIENT UNBLOCK, so one runs here.
     const isRecorded = this.#request.requestId === undefined || !(isNil(reply) || reply === unblocked)
     return isRecorded ? [reply] : new Job([{ ...this.#request, reply }], this.#caller).run()
@@ -153,6 +160,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
 
   /** The batch in which it was served has failed. It runs again, unless it may have removed an element. */
   failed(error: unknown): WaitOutcome<Reply> | undefined {
+    this.#caller.link.reservation?.release()
     return writtenNothing(error) || !this.takes
       ? undefined
       : { answer: errorReplyTo(this.#request, error, this.#caller) }
@@ -194,7 +202,9 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
       if (waits && isNil(reply as Reply)) return undefined
       // With client-side caching, an invalidation of these keys must not reach the client before this reply.
       this.#caller.tracking?.admitted(this.#request)
-      return reply
+      const bytes = this.takes ? 0 : sizeOfReply(reply as Reply)
+      const { reservation } = this.#caller.link
+      return bytes > longBytes && reservation?.reserve(bytes, true, reservation.isHeld) === false ? lacksRoom : reply
     }
     return { job: new Job([this.#request], this.#caller, undefined, { onWait, readyKey }), replyOf }
   }

@@ -4,7 +4,7 @@ import type { Database } from '../../../lib/index.ts'
 import type { Source, Spans } from '../../../lib/internal/base.ts'
 import { ServedIndexes } from '../../../lib/internal/store.ts'
 import { isHead, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
-import { isLongArgument } from '../../base/protocol/long-arguments.ts'
+import { isLongArgument, valueBytesForMemory } from '../../base/protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
 import { Databases, type IdOf, spaceNames, swappedBy, writesAt } from './databases.ts'
 import { changesCatalog } from './indexes/catalog.ts'
@@ -15,7 +15,7 @@ import { eachLogged } from './sliced-commit.ts'
 import { databaseIndexes, type Key, systemDatabase } from './store.ts'
 import { Watches } from './watches.ts'
 
-const batchBytesMax = 64 * 2 ** 20
+const batchBytesMax = Math.min(64 * 2 ** 20, valueBytesForMemory() / 2)
 
 export class DatabaseWrites implements QueuedDatabase {
   readonly databases: Databases

@@ -10,6 +10,8 @@ export const needsLock = new Error('The request needs the write lock.')
 export const needsDisk = new Error('The request has to read from the disk without the write lock.')
 /** Thrown on a snapshot when the reply grows too long to be held in memory. */
 export const needsStreaming = new Error('The reply has to be sent in chunks.')
+/** Thrown when the unsent replies of all clients leave no room for a long reply. */
+export const needsRoom = new Error('The reply has to wait for memory.')
 /** Thrown by a read that would like to store a value that it has computed, as PFCOUNT does. */
 export const wantsWrite = new Error('The read would like to refresh a value.')
 /** Thrown when a request uses a hash slot whose move is in its last step. */

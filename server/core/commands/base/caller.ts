@@ -27,6 +27,16 @@ import type { Waits } from '../../services/waits.ts'
 import { type Watched, WatchedKeys } from '../../services/watched-keys.ts'
 import type { Reads, Store, StoreStatus } from '../../store/store.ts'
 
+/** The memory for the long replies to a connection's running requests (connection/memory.ts). */
+export interface Reservation {
+  readonly isHeld: boolean
+  /** Sets its size. Returns false if there is no room, unless it is forced. */
+  reserve(bytes: number, isWrite: boolean, isForced: boolean): boolean
+  /** Resolves when the size that was refused last is reserved. */
+  wait(): Promise<void>
+  release(): void
+}
+
 /** The connection over which a caller is reached. */
 export interface Link {
   readonly language: 'line' | 'resp'
@@ -54,6 +64,7 @@ export interface Link {
   readonly isDraining: boolean
   /** The server sends nothing more, although the client may not have closed its side yet. */
   readonly hasEnded: boolean
+  readonly reservation?: Reservation
   /** The next requests that have arrived behind the running ones. They are not taken. */
   upcoming?(countMax: number): readonly CommandRequest[]
   /** The first `count` requests of a job have run in the store's queue. Their batch is not durable yet. */

@@ -64,7 +64,10 @@ describe('memory', () => {
     inputBytes = 0
     runningBytes = 0
     outputBytes = 0
+    decodedBytes = 0
     isBlocked = false
+    isBehind = false
+    isServing = false
     expectsLong = false
     isGone = false
     isWaiting = false
@@ -158,8 +161,8 @@ describe('memory', () => {
   test('far above the limit, the connection that holds most and does not read is closed at once', () => {
     const { memory, clients } = start(3)
     const [reader, small, large] = clients
-    small.isBlocked = true
-    large.isBlocked = true
+    small.isBehind = true
+    large.isBehind = true
     memory.output(reader, 900_000)
     memory.output(small, 60_000)
     memory.output(large, 130_000)
@@ -167,6 +170,22 @@ describe('memory', () => {
     memory.output(small, 20_000)
     expect(clients.map(({ isGone }) => isGone)).toEqual([false, false, true])
     expect(memory.outputBytes).toBe(980_000)
+  })
+
+  test('a slow reader above the limit lets the next client pass, and replies that await a commit delay only writes', () => {
+    const { memory, clients } = start(3)
+    const [first, slow, next] = clients
+    memory.reserve(first, { bytes: 500_000, isWrite: true })
+    expect([true, false].map((isWrite) => memory.mayReserve(slow, isWrite))).toEqual([false, true])
+    memory.output(first, 500_000)
+    memory.release(first)
+    expect(memory.mayReserve(slow, false)).toBe(true)
+    memory.output(slow, 70_000)
+    expect(memory.waitToReserve(next, { bytes: 70_000, isWrite: false })).toBeInstanceOf(Promise)
+    memory.tick()
+    expect(memory.mayReserve(next, false)).toBe(false)
+    memory.tick()
+    expect(memory.mayReserve(next, false)).toBe(true)
   })
 
   test('the number of concurrent lookups is limited', async () => {
@@ -295,12 +314,12 @@ describe('lengths', () => {
     expect(codec.heldBytes).toBeLessThan(1_000)
   })
 
-  test('the buffer of an argument is short after one read, and counts in full when it has grown', () => {
+  test('the buffer of an argument is short after one chunk, and counts in full when it has grown', () => {
     const codec = new RespCodec(defaultLimits)
     const read = Buffer.alloc(2 ** 16)
     codec.push(Buffer.from('*1\r\n$800000\r\n'))
-    codec.push(read)
-    expect(codec.heldBytes).toBeLessThan(100_000)
+    codec.push(read.subarray(0, defaultLimits.chunkBytesMax))
+    expect(codec.heldBytes).toBeLessThan(20_000)
     codec.push(read)
     expect(codec.heldBytes).toBeGreaterThan(800_000)
   })

@@ -11,6 +11,7 @@ import { stopTurnClock, turns } from '../../support/turns.ts'
 const MiB = 2 ** 20
 const page = 'p'.repeat(800_000)
 const set = String(respOf('SET', 'k', page))
+const shortSet = String(respOf('SET', 'k', 's'.repeat(8_000)))
 const ok = '+OK\r\n'
 
 async function start() {
@@ -46,7 +47,12 @@ test.each([
   ['requests', set, ok],
   ['pipelines', set + set, ok + ok],
   ['lines', `PUT k ${page}\n`, '+OK\n'],
-  ['transactions', `${respOf('MULTI')}${set}${respOf('EXEC')}`, `${ok}+QUEUED\r\n*1\r\n${ok}`]
+  ['transactions', `${respOf('MULTI')}${set}${respOf('EXEC')}`, `${ok}+QUEUED\r\n*1\r\n${ok}`],
+  [
+    'transactions of short commands',
+    `${respOf('MULTI')}${shortSet.repeat(100)}${respOf('EXEC')}`,
+    `${ok}${'+QUEUED\r\n'.repeat(100)}*100\r\n${ok.repeat(100)}`
+  ]
 ])('long %s are not read without bound while the store stalls, and all are answered', async (_, request, reply) => {
   const { server, exceeded, ask, pass, hold, counts } = await start()
   const release = hold()
@@ -72,6 +78,56 @@ test('the requests of clients that come one by one and close count until they ha
   release()
   expect(await ask(set)).toBe(ok)
   await expect.poll(() => server.memory).toMatchObject({ inputBytes: 0, runningBytes: 0 })
+})
+
+test.each(['stay', 'close'])('many short arguments wait undecoded during a stall if their clients %s', async (kind) => {
+  const { server, exceeded, send, ask, pass, hold } = await start()
+  const release = hold()
+  const requestOf = (i: number) => respOf('MSET', ...Array<string>(3_000).fill(`key${i}`))
+  const sockets = Array.from({ length: 40 }, (_, i) => send(requestOf(i)))
+  await pass(2)
+  if (kind === 'close') for (const socket of sockets) socket.end()
+  await pass(120)
+  expect((server.memory as Memory).decodedBytes).toBeLessThan(3 * MiB)
+  expect(await ask(respOf('PING'))).toBe('+PONG\r\n')
+  release()
+  await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(40).fill(ok.length))
+  expect(exceeded).toEqual([])
+  expect(server.memory).toMatchObject({ inputBytes: 0, runningBytes: 0, decodedBytes: 0 })
+})
+
+test('the keys of a blocked client do not count as decoded requests', async () => {
+  const { server, send } = await start()
+  send(respOf('BLPOP', ...Array.from({ length: 1_000 }, (_, i) => `list${i}`), '0'))
+  await expect.poll(() => server.view.waits.waiters.count).toBe(1)
+  await expect.poll(() => server.memory).toMatchObject({ runningBytes: 0, decodedBytes: 0 })
+})
+
+test('a write of 40 KB that waits for memory runs before a newer one if its client closes', async () => {
+  const { send, ask, pass, hold } = await start()
+  const release = hold()
+  for (let i = 0; i < 5; i++) send(set)
+  await pass(2)
+  const older = send(respOf('SET', 'ordered', 'o'.repeat(40_000)))
+  await pass(1)
+  older.end()
+  await pass(1)
+  const newer = ask(respOf('SET', 'ordered', 'new'))
+  await pass(1)
+  release()
+  await Promise.all([newer, older.toArray()])
+  expect(await ask(respOf('GET', 'ordered'))).toBe('$3\r\nnew\r\n')
+})
+
+test('a transaction above the limit that stays open is not closed, and does not hold up other clients', async () => {
+  const { server, exceeded, send, ask, pass } = await start()
+  const open = send(`${respOf('MULTI')}${set.repeat(4)}`)
+  await pass(10)
+  expect(server.memory.inputBytes).toBe(0)
+  expect(await ask(set)).toBe(ok)
+  await pass(120)
+  expect((await open.end(respOf('EXEC')).toArray()).join('')).toContain(`*4\r\n${ok.repeat(4)}`)
+  expect(exceeded).toEqual([])
 })
 
 test('CLIENT UNPAUSE is read while paused writes use up the memory', async () => {
