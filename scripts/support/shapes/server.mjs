@@ -5,7 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { ReplyParser } from '../../../dist/server/base/protocol/resp-replies.js'
 import { commandShapes } from './commands.mjs'
+import { crowdSize } from './crowds.mjs'
 import { productShapes } from './products.mjs'
+import { times } from './shape.mjs'
 
 /** @typedef {import('./shape.mjs').Shape} Shape */
 
@@ -124,6 +126,34 @@ export class ShapeClient {
       if (changesData) await this.#untilBuilt()
       return outcome
     }
+  }
+
+  /**
+   * Sends the requests of a crowd while the disk stalls. The stall ends when the server has stopped reading.
+   *
+   * @param {import('./crowds.mjs').Crowd} crowd
+   * @param {(isStalled: boolean) => void} stall
+   * @returns {Promise<string[]>} What went wrong.
+   */
+  async sendCrowd({ requests, data = () => [], waking = () => [] }, stall) {
+    await this.#ask([['FLUSHALL'], ['CONFIG', 'RESETSTAT'], ...data()])
+    const chunks = encode(requests())
+    stall(true)
+    const outcomes = Promise.all(times(crowdSize, () => exchange(this.#port, chunks)))
+    for (let before = -chunkBytes, read = 0; read - before >= chunkBytes; ) {
+      await sleep(300)
+      before = read
+      read = Number(/total_net_input_bytes:(\d+)/.exec(await this.#info('stats'))?.[1])
+    }
+    stall(false)
+    await this.#ask(waking())
+    const cut = (await outcomes).filter(({ isComplete }) => !isComplete).length
+    const errors = (await this.#info('errorstats')).match(/errorstat_\S+/g) ?? []
+    return cut === 0 ? errors : [`${cut} clients were disconnected`, ...errors]
+  }
+
+  async #info(section) {
+    return String(await this.#ask([['INFO', section]]))
   }
 
   async #has({ name, probes }) {

@@ -1,15 +1,18 @@
-// No request ends a server with a small heap, and no call ends a program (scripts/support/shapes/).
+// No request and no crowd of clients ends a server with a small heap, and no call ends a program (scripts/support/shapes/).
 // VARVE_SHAPES is a regular expression that chooses shapes by their names.
-import { writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { memberConfig, serving } from '../../../scripts/support/servers.mjs'
+import { crowdLimits, crowds, shortCrowdNames } from '../../../scripts/support/shapes/crowds.mjs'
 import { libraryShapes, shortLibraryNames } from '../../../scripts/support/shapes/library.mjs'
 import { ShapeClient, serverShapes, shortNames } from '../../../scripts/support/shapes/server.mjs'
-import { heapFlag, limits } from '../../../scripts/support/shapes/shape.mjs'
+import { heapFlag, limits as shapeLimits } from '../../../scripts/support/shapes/shape.mjs'
 import { isLong, report } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
+import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { runNode, spawnServer } from '../../support/varve.ts'
 
 const pattern = process.env['VARVE_SHAPES']
@@ -19,13 +22,15 @@ const all = serverShapes()
 const shapes = all.filter(({ name }) => isChosen(name, shortNames))
 const causeIn = (output: string): string => /FATAL ERROR.*/.exec(output)?.[0] ?? output.slice(-500)
 
-async function start(role: string) {
+async function start(role: string, limits: object = shapeLimits, env: Record<string, string> = {}) {
   const [port, peerPort] = (await steadyPorts(2)) as [number, number]
   const [directory, file] = [scratch(), join(scratch(), 'varve.yaml')]
   const single = JSON.stringify({ server: { port }, storage: { data_dir: directory }, limits })
   const member = { id: 1, port, peerPort, directory, peers: [peerPort] }
   writeFileSync(file, role === 'server' ? single : memberConfig(member, { node: { role }, limits }))
-  const server = await serving(spawnServer(['-f', file], { node: [process.execPath, heapFlag] }))
+  const server = await serving(
+    spawnServer(['-f', file], { node: [process.execPath, heapFlag], env: { ...process.env, ...env } })
+  )
   const client = new ShapeClient(port)
   await expect.poll(() => client.isServed()).toBe(true)
   return { server, client }
@@ -53,7 +58,28 @@ async function failuresOn(role: 'server' | 'leader'): Promise<string[]> {
   return failures
 }
 
+/** Sends each crowd to a new server whose syncs stall. Returns the failures. */
+async function crowdFailuresOn(role: 'server' | 'leader'): Promise<string[]> {
+  const [library, stallFile] = [join(scratch(), 'stalled-sync.so'), join(scratch(), 'stall')]
+  execFileSync('cc', ['-shared', '-fPIC', '-o', library, 'test/system/support/stalled-sync.c'])
+  const preloaded = `${process.env['LD_PRELOAD'] ?? ''} ${library}`
+  const env = { LD_PRELOAD: preloaded, STALL_FILE: stallFile, VARVE_STORAGE_DURABILITY: 'sync' }
+  const stall = (isStalled: boolean) => (isStalled ? writeFileSync(stallFile, '') : rmSync(stallFile))
+  const chosen = Object.entries(crowds).filter(([name]) => isChosen(name, shortCrowdNames))
+  const failures: string[] = []
+  for (const [name, crowd] of chosen) {
+    const { server, client } = await start(role, crowdLimits, env)
+    const faults = await client.sendCrowd(crowd, stall)
+    const isServed = await client.isServed()
+    await server.end()
+    if (faults.length > 0 || !isServed) failures.push(`${name}: ${faults.join(', ')}: ${causeIn(server.output)}`)
+  }
+  report(`crowds on a ${role}`, { crowds: chosen.length, failures })
+  return failures
+}
+
 test('the shapes of CI exist', () => {
+  expect(Object.keys(crowds)).toEqual(expect.arrayContaining(shortCrowdNames))
   expect(all.map(({ name }) => name)).toEqual(expect.arrayContaining(shortNames))
   expect(Object.keys(libraryShapes)).toEqual(expect.arrayContaining(shortLibraryNames))
 })
@@ -73,6 +99,18 @@ test('a union of many keys is served while the heap has room', async () => {
 
 test('a leader answers or refuses each shape, and serves the next client', { tags: 'long' }, async () => {
   expect(await failuresOn('leader')).toEqual([])
+})
+
+const canStall = process.platform === 'linux' && hasCommand('cc')
+
+describe.runIf(skipUnless('crowds', canStall, 'needs Linux and cc'))('crowds', () => {
+  test('a server answers each crowd after a stall of its disk', async () => {
+    expect(await crowdFailuresOn('server')).toEqual([])
+  })
+
+  test('a leader answers each crowd after a stall of its disk', { tags: 'long' }, async () => {
+    expect(await crowdFailuresOn('leader')).toEqual([])
+  })
 })
 
 test('a program survives each shape of the library', async () => {
