@@ -65,7 +65,7 @@ TEST(BlockHeap, EverySizeAtTheEdgesKeepsItsBytes) {
   Filled filled(&heap);
   for (size_t size = 0; size <= 70; ++size) {
     filled.Add(size);
-    filled.Add(BlockHeap::kBytesMax - size);
+    filled.Add(BlockHeap::kSmallBytesMax - size);
   }
 }
 
@@ -92,7 +92,7 @@ TEST(BlockHeap, StaysNearWhatIsAllocatedWhileSizesChange) {
   Churn(&filled, &random, kAllocated, 8192, 6000);
   EXPECT_LE(heap.region_bytes(), kSteady);
   // Small allocations that stay keep large ones out of their regions for a while.
-  for (const size_t size_max : {size_t{2000}, BlockHeap::kBytesMax, size_t{8192}}) {
+  for (const size_t size_max : {size_t{2000}, BlockHeap::kSmallBytesMax, size_t{8192}}) {
     Churn(&filled, &random, kAllocated, size_max, static_cast<int>(48 * kMiB / size_max));
     EXPECT_LE(heap.region_bytes(), 2 * kSteady) << size_max;
   }
@@ -128,6 +128,46 @@ TEST(BlockHeap, PreparesOneSpareRegionForALargeHeap) {
   EXPECT_LE(heap.region_bytes(), kMiB / 4);
 }
 
+#if defined(__linux__)
+
+TEST(BlockHeap, ALargeBlockTakesAGapOnlyIfItFits) {
+  for (size_t edge = BlockHeap::kSmallBytesMax; edge <= BlockHeap::kBytesMax; edge *= 2) {
+    BlockHeap heap;
+    const size_t size = edge - 16;  // a chunk has a header
+    char* const gap = heap.Allocate(size);
+    char* const neighbour = heap.Allocate(1);
+    heap.Free(gap);
+    char* const larger = heap.Allocate(size + 1);
+    char* const equal = heap.Allocate(size);
+    EXPECT_TRUE(larger != gap && equal == gap) << edge;
+    for (char* const bytes : {neighbour, larger, equal}) heap.Free(bytes);
+  }
+}
+
+TEST(BlockHeap, ALargeBlockPassesASmallSpare) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  filled.Add(1);
+  filled.Free(0);
+  filled.Add(kMiB);
+  EXPECT_GT(heap.region_bytes(), kMiB);
+}
+
+TEST(BlockHeap, StaysNearWhatIsAllocatedInLargeBlocks) {
+  for (const size_t size_max : {kMiB / 4, kMiB}) {
+    BlockHeap heap;
+    Filled filled(&heap);
+    SeededRandom random(1);
+    Churn(&filled, &random, 32 * size_max, size_max, 300);
+    // A quarter for gaps, and a region that has just begun.
+    EXPECT_LE(heap.region_bytes(), (32 + 8 + 8) * size_max + 2 * kMiB);
+    while (filled.count() > 0) filled.Free(0);
+    EXPECT_LE(heap.region_bytes(), kMiB / 4);
+  }
+}
+
+#endif
+
 TEST(BlockHeap, ManyThreads) {
   BlockHeap heap;
   std::vector<std::thread> threads;
@@ -145,7 +185,7 @@ TEST(BlockHeap, ManyThreads) {
 TEST(BlockMemory, HasAnySizeWithEitherLife) {
   for (const BlockLife life : {BlockLife::kShort, BlockLife::kCached}) {
     for (const size_t size :
-         {size_t{0}, BlockHeap::kBytesMax, BlockHeap::kBytesMax + 1, 3 * kMiB}) {
+         {size_t{0}, BlockHeap::kSmallBytesMax, 3 * kMiB, BlockHeap::kBytesMax + 1}) {
       const BlockMemory one = AllocateBlock(size, life), other = AllocateBlock(size, life);
       std::memset(one.get(), 'a', size);
       std::memset(other.get(), 'b', size);

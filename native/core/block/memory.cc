@@ -35,6 +35,13 @@ constexpr size_t kSmallRegionBytes = SpareBlocks::kBytes;
 // Each region may be a mapping of its own, of which a process can have only so many. So regions
 // grow with the heap.
 constexpr size_t kRegionGrowthDivisor = 128, kRegionBytesMax = 1 << 30;
+// A region for large blocks has room for several, so that little of it is left over.
+constexpr size_t kWideRegionBlocks = 8, kWideRegionBytesMax = 2 * BlockHeap::kBytesMax;
+
+size_t MappedRegionBytes(size_t heap_bytes, size_t bytes_min) {
+  const size_t share = std::clamp(heap_bytes / kRegionGrowthDivisor, bytes_min, kRegionBytesMax);
+  return (share / kHugePageBytes + 1) * kHugePageBytes;
+}
 
 // Large regions bypass the system's allocator. It would keep a freed one for the thread that
 // allocated it, while another thread fills the cache again.
@@ -98,7 +105,7 @@ struct BlockHeap::Chunk : ChunkHeader {
 
 BlockMemory AllocateBlock(size_t size, BlockLife life) {
   if (kUsesBlockHeap && life == BlockLife::kCached && size <= BlockHeap::kBytesMax) {
-    return BlockMemory(SharedBlockHeap()->Allocate(size));
+    if (char* const bytes = SharedBlockHeap()->Allocate(size)) return BlockMemory(bytes);
   }
   auto* const header = static_cast<ChunkHeader*>(::operator new(sizeof(ChunkHeader) + size));
   char* const bytes = reinterpret_cast<char*>(std::construct_at(header) + 1);
@@ -123,10 +130,11 @@ BlockHeap::~BlockHeap() {
 char* BlockHeap::Allocate(size_t size) {
   static_assert(sizeof(Chunk) == kUnitBytes);
   VARVE_ASSERT(size <= kBytesMax);
-  const size_t needed = (sizeof(ChunkHeader) + size + kUnitBytes - 1) / kUnitBytes * kUnitBytes;
+  const size_t needed = ChunkBytesFor(size);
   std::unique_lock lock(mutex_);
   Chunk* chunk = TakeFitting(needed);
-  if (chunk == nullptr) chunk = TakeRegion(&lock);
+  if (chunk == nullptr) chunk = TakeRegion(needed, &lock);
+  if (chunk == nullptr) return nullptr;
   VARVE_ASSERT(chunk->size >= needed);
   if (chunk->size > needed) {
     Chunk* const rest = std::construct_at(chunk->At(static_cast<ptrdiff_t>(needed)));
@@ -170,8 +178,17 @@ size_t BlockHeap::region_bytes() const {
   return used_region_bytes_ + (spare_ == nullptr ? 0 : spare_->size);
 }
 
-size_t BlockHeap::ListOf(const Chunk& chunk) {
-  return std::min(chunk.size / kUnitBytes, kLists - 1);
+size_t BlockHeap::ChunkBytesFor(size_t size) {
+  const size_t bytes = sizeof(ChunkHeader) + size;
+  const size_t step = bytes <= kSmallBytesMax ? kUnitBytes : std::bit_floor(bytes) / kSteps;
+  return (bytes + step - 1) & ~(step - 1);
+}
+
+size_t BlockHeap::ListOf(size_t chunk_bytes) {
+  if (chunk_bytes < kSmallBytesMax) return chunk_bytes / kUnitBytes;
+  const auto doublings = static_cast<size_t>(std::bit_width(chunk_bytes / kSmallBytesMax)) - 1;
+  const size_t step = (chunk_bytes >> doublings) / (kSmallBytesMax / kSteps) - kSteps;
+  return std::min(kSmallLists + doublings * kSteps + step, kLists - 1);
 }
 
 void BlockHeap::DeleteRegion(Chunk* region) {
@@ -182,7 +199,7 @@ void BlockHeap::DeleteRegion(Chunk* region) {
 
 void BlockHeap::Link(Chunk* chunk) {
   VARVE_ASSERT(IsHeld(mutex_) && !chunk->is_free);
-  const size_t list = ListOf(*chunk);
+  const size_t list = ListOf(chunk->size);
   chunk->is_free = true;
   chunk->before = nullptr;
   chunk->after = std::exchange(lists_[list], chunk);
@@ -192,7 +209,7 @@ void BlockHeap::Link(Chunk* chunk) {
 
 void BlockHeap::Unlink(Chunk* chunk) {
   VARVE_ASSERT(IsHeld(mutex_) && chunk->is_free);
-  const size_t list = ListOf(*chunk);
+  const size_t list = ListOf(chunk->size);
   chunk->is_free = false;
   (chunk->before == nullptr ? lists_[list] : chunk->before->after) = chunk->after;
   if (chunk->after != nullptr) chunk->after->before = chunk->before;
@@ -200,7 +217,7 @@ void BlockHeap::Unlink(Chunk* chunk) {
 }
 
 BlockHeap::Chunk* BlockHeap::TakeFitting(size_t size) {
-  const size_t first = size / kUnitBytes;
+  const size_t first = ListOf(size);
   uint64_t wanted = ~uint64_t{0} << first % 64;
   for (size_t word = first / 64; word < filled_.size(); ++word, wanted = ~uint64_t{0}) {
     const uint64_t found = filled_[word] & wanted;
@@ -220,27 +237,39 @@ BlockHeap::Chunk* BlockHeap::NewRegion(size_t heap_bytes) {
   if (memory == nullptr) memory = ::operator new(size);
   UnpoisonMemory(memory, size);
   if (heap_bytes >= kHugePageBytes && !IsResident(memory)) {
-    const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
-    const size_t large = (share / kHugePageBytes + 1) * kHugePageBytes;
+    const size_t large = MappedRegionBytes(heap_bytes, 0);
     if (void* const mapped = MapRegion(large); mapped != nullptr) {
       ::operator delete(std::exchange(memory, mapped));
       size = large;
     }
   }
+  return AsRegion(memory, size);
+}
+
+BlockHeap::Chunk* BlockHeap::NewWideRegion(size_t heap_bytes, size_t chunk_bytes) {
+  const size_t size =
+      MappedRegionBytes(heap_bytes, std::min(kWideRegionBlocks * chunk_bytes, kWideRegionBytesMax));
+  void* const memory = MapRegion(size);
+  return memory == nullptr ? nullptr : AsRegion(memory, size);
+}
+
+BlockHeap::Chunk* BlockHeap::AsRegion(void* memory, size_t size) {
   Chunk* const region = std::construct_at(static_cast<Chunk*>(memory));
   region->Resize(size, true);
   return region;
 }
 
-BlockHeap::Chunk* BlockHeap::TakeRegion(std::unique_lock<std::mutex>* lock) {
-  Chunk* region = std::exchange(spare_, nullptr);
+BlockHeap::Chunk* BlockHeap::TakeRegion(size_t size, std::unique_lock<std::mutex>* lock) {
+  const bool fits_spare = spare_ != nullptr && spare_->size >= size;
+  Chunk* region = fits_spare ? std::exchange(spare_, nullptr) : nullptr;
   if (region == nullptr) {
     const size_t heap_bytes = used_region_bytes_;
     lock->unlock();  // the fault of a huge page can take milliseconds
-    region = NewRegion(heap_bytes);
+    const bool is_small = size <= ChunkBytesFor(kSmallBytesMax);
+    region = is_small ? NewRegion(heap_bytes) : NewWideRegion(heap_bytes, size);
     lock->lock();
   }
-  used_region_bytes_ += region->size;
+  if (region != nullptr) used_region_bytes_ += region->size;
   return region;
 }
 

@@ -54,14 +54,18 @@ using CachedVector = std::vector<T, CachedAllocator<T>>;
 // back to the system, except for one spare.
 class BlockHeap {
  public:
-  static constexpr size_t kBytesMax = 64 << 10;
+  // glibc gives each larger allocation a mapping of its own, which no thread keeps after its use.
+  static constexpr size_t kBytesMax = 32 << 20;
+  static constexpr size_t kSmallBytesMax = 64 << 10;
 
   BlockHeap() = default;
   BlockHeap(const BlockHeap&) = delete;
   BlockHeap& operator=(const BlockHeap&) = delete;
   ~BlockHeap();  // REQUIRES: everything was freed
 
-  char* Allocate(size_t size);  // REQUIRES: size <= kBytesMax
+  // Above kSmallBytesMax it returns null if no region can be mapped, as on all systems but Linux.
+  // REQUIRES: size <= kBytesMax.
+  char* Allocate(size_t size);
   void Free(char* bytes);
   // Provides the next region of a large heap, so that the calling thread waits for its pages and
   // not the one that allocates.
@@ -71,16 +75,24 @@ class BlockHeap {
  private:
   struct Chunk;
   static constexpr size_t kUnitBytes = 32;
-  // List n has the free chunks of n units. The last one has all larger ones too.
-  static constexpr size_t kLists = kBytesMax / kUnitBytes + 2;
+  // Up to kSmallBytesMax, list n has the free chunks of n units. Above, each doubling of the size
+  // is divided into steps, with a list for each. The last list has all larger chunks too.
+  static constexpr size_t kSmallLists = kSmallBytesMax / kUnitBytes, kDoublings = 9, kSteps = 32;
+  static constexpr size_t kLists = kSmallLists + kDoublings * kSteps + 2;
+  static_assert(kSmallBytesMax << kDoublings == kBytesMax);
 
-  static size_t ListOf(const Chunk& chunk);
+  // The size of the chunk for an allocation. No chunk in the list of that size is smaller.
+  static size_t ChunkBytesFor(size_t size);
+  static size_t ListOf(size_t chunk_bytes);
+  static Chunk* AsRegion(void* memory, size_t size);
   static Chunk* NewRegion(size_t heap_bytes);
+  // For a chunk above kSmallBytesMax. Returns null if nothing can be mapped.
+  static Chunk* NewWideRegion(size_t heap_bytes, size_t chunk_bytes);
   static void DeleteRegion(Chunk* region);
   void Link(Chunk* chunk);
   void Unlink(Chunk* chunk);
   Chunk* TakeFitting(size_t size);
-  Chunk* TakeRegion(std::unique_lock<std::mutex>* lock);
+  Chunk* TakeRegion(size_t size, std::unique_lock<std::mutex>* lock);
   Chunk* JoinNeighbours(Chunk* chunk);
 
   mutable std::mutex mutex_;
