@@ -54,7 +54,11 @@ declare namespace structures {
     filterChecks: number
     filterNegatives: number
     filterFalsePositives: number
+    /** Read by calls that may not wait. */
     blocksFromPageCache: number
+    /** Read by calls that may wait, from the page cache of a file system that has no other calls. */
+    blocksKnownCached: number
+    /** Read by all other calls that may wait. */
     blocksFromDisk: number
     wouldBlock: number
     blockBytesRead: number

@@ -101,7 +101,7 @@ export class LocalAdmin implements Admin {
 
 function statsOf(components: Components): Stats {
   const { tree, writer, scheduler, log, health } = components
-  const engine = native.engineStats(components.engine)
+  const { blocksKnownCached, ...engine } = native.engineStats(components.engine)
   const { counts } = scheduler
   const payload = writer.counts.payloadBytes
   const written = engine.walBytesAppended + counts.flushBytes + counts.compactionBytesWritten
@@ -141,7 +141,7 @@ function statsOf(components: Components): Stats {
       pinnedBytes: tree.pinnedBytes(),
       cacheBytes: engine.cacheBytes
     },
-    reads: engine,
+    reads: { ...engine, blocksFromPageCache: engine.blocksFromPageCache + blocksKnownCached },
     spaces: components.spaces.count,
     ...(components.crashGuard.stopReasons.length > 0 && { stoppedWork: components.crashGuard.stopReasons }),
     ...(components.usedCaches && { caches: components.usedCaches.stats() }),

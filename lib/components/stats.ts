@@ -123,7 +123,7 @@ export interface Stats {
     readonly filterFalsePositives: number
     /** Blocks that were read without waiting for the disk. */
     readonly blocksFromPageCache: number
-    /** Blocks that were read by calls that may wait for the disk. */
+    /** Blocks that were read by calls that may wait for the disk, and were not known to be in the page cache. */
     readonly blocksFromDisk: number
     /** How often a read stopped because it would have had to wait for the disk. A read thread then continues it. */
     readonly wouldBlock: number

@@ -59,6 +59,7 @@ napi_value EngineStats(napi_env env, napi_callback_info info) {
   stats.Number("filterNegatives", reads.filter_negatives.load());
   stats.Number("filterFalsePositives", reads.filter_false_positives.load());
   stats.Number("blocksFromPageCache", reads.blocks_from_page_cache.load());
+  stats.Number("blocksKnownCached", reads.blocks_known_cached.load());
   stats.Number("blocksFromDisk", reads.blocks_from_disk.load());
   stats.Number("wouldBlock", reads.would_block.load());
   stats.Number("blockBytesRead", reads.block_bytes_read.load());

@@ -1,6 +1,7 @@
 // What scans and jobs ask of a disk whose page cache is empty: bytes, requests and successive waits.
 #include "core/file/reopenable.h"
 #include "core/read/scan.h"
+#include "core/table/ahead_buffer.h"
 #include "core/util/hash.h"
 #include "encryption_support.h"
 #include "jobs_support.h"
@@ -134,6 +135,31 @@ class ColdScan : public testing::TestWithParam<bool> {  // true: in reverse
 using ColdJob = ColdScan;
 
 INSTANTIATE_TEST_SUITE_P(Directions, ColdScan, testing::Bool());
+
+TEST(AheadBuffer, AnyNumberThatKeepTheirSharesIsBounded) {
+  std::vector<AheadBuffer> buffers(10000);
+  size_t bytes = 0;
+  for (AheadBuffer& buffer : buffers) {
+    const size_t size = std::min<size_t>(buffer.ShareBytes(), 256 * kKiB);
+    if (size >= 4 * kKiB) buffer.Reserve(size);
+    bytes += buffer.capacity();
+  }
+  EXPECT_LE(bytes, 4 * AheadBuffer::kSharedBytes);
+  buffers.clear();
+  EXPECT_EQ(AheadBuffer().ShareBytes(), AheadBuffer::kSharedBytes);
+}
+
+TEST_P(ColdScan, ContinuesWhenOtherScansTakeItsShareOfTheBuffers) {
+  MakeLevels();
+  std::vector<AheadBuffer> others(10000);
+  before_job_ = [&] {
+    if (jobs_ != 3) return;
+    for (AheadBuffer& other : others) other.Reserve(1);
+  };
+  const Cost cost = CostOfRange(GetParam() ? kKeys - 1 : 0, 0, kKeys);
+  EXPECT_GT(jobs_, 3);
+  EXPECT_LE(cost.requests, FileBytes() / (32 * kKiB));
+}
 
 TEST_P(ColdScan, AShortRangeTakesAboutOneRequestForEachLevelAndOneWait) {
   MakeLevels();

@@ -60,7 +60,8 @@ export class NeighbourScans {
 
 function blocksReadBy({ engine, snapshot }: NeighbourScan): number {
   snapshot.check()
-  return callNative(() => native.engineStats(engine)).blocksFromDisk
+  const { blocksFromDisk, blocksKnownCached } = callNative(() => native.engineStats(engine))
+  return blocksFromDisk + blocksKnownCached
 }
 
 async function readPart(

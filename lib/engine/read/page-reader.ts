@@ -57,6 +57,16 @@ const pageInfo = new Uint32Array(5)
 // Values that are decoded to strings are copied anyway, so they need no memory of their own.
 const pageTexts = Buffer.allocUnsafeSlow(64 << 10)
 
+// Each open reader holds a page. So with more readers than this in a thread, the pages become smaller.
+const fullPagesMax = 16
+const sharedEntriesMin = 16
+let openReaders = 0
+
+/** What one of the open readers may use of a limit of a full page. */
+function shareOf(full: number, least: number): number {
+  return openReaders <= fullPagesMax ? full : Math.max(least, Math.floor((full * fullPagesMax) / openReaders))
+}
+
 export class PageReader<Item> {
   readonly #context: PageContext
   readonly #request: PageRequest
@@ -105,6 +115,7 @@ export class PageReader<Item> {
     this.#scan = callNative(() =>
       native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs, wanted)
     )
+    openReaders++
     this.#view = view()
     this.#viewMs = at.timeMs
     return this.#scan
@@ -170,10 +181,11 @@ export class PageReader<Item> {
     const scan = this.open()
     if (this.#view !== this.#context.view()) this.refresh(this.#context.clock() - viewMsMax)
     const keys = this.#request.encodings.key === undefined ? noBytes : pageKeys
-    const most = Math.min(this.#left, this.#pageMax, entriesMax)
+    const most = Math.min(this.#left, this.#pageMax, shareOf(entriesMax, sharedEntriesMin))
     const { slabs } = this.#context
     let slab = this.#firstSlab()
-    const ownBytes = slab === pageTexts ? 0 : this.#ownBytes
+    const isText = this.#request.encodings.value?.isText === true
+    const ownBytes = isText ? 0 : Math.min(this.#ownBytes, shareOf(ownBytesMax, 1))
     for (;;) {
       const isShared = slab === slabs.slab
       const start = isShared ? slabs.offset : 0
@@ -197,7 +209,9 @@ export class PageReader<Item> {
       // The scan has skipped many deleted or expired entries and has not reached the next live one.
       const isPaused = nextKeyBytes + nextValueBytes === 0 && tier !== tiers.mayBlock
       if ((flags & blocked) !== 0 || isPaused || nextKeyBytes > keysBytes) return false
-      if (nextValueBytes > slab.length - start && slab !== noBytes) slab = Buffer.allocUnsafeSlow(nextValueBytes)
+      if (nextValueBytes <= slab.length - start || slab === noBytes) continue
+      const fitsTexts = isText && nextValueBytes <= pageTexts.length
+      slab = fitsTexts ? pageTexts.subarray(0, nextValueBytes) : Buffer.allocUnsafeSlow(nextValueBytes)
     }
   }
 
@@ -205,7 +219,10 @@ export class PageReader<Item> {
   #firstSlab(): Buffer {
     const { value } = this.#request.encodings
     if (value === undefined) return noBytes
-    if (value.isText) return pageTexts
+    if (value.isText) {
+      const bytes = shareOf(pageTexts.length, slabBytes)
+      return bytes === pageTexts.length ? pageTexts : pageTexts.subarray(0, bytes)
+    }
     const { slabs } = this.#context
     slabs.reserve(1)
     return slabs.slab
@@ -220,7 +237,7 @@ export class PageReader<Item> {
       return
     }
     const { encodings } = this.#request
-    const most = Math.min(this.#left, this.#pageMax, entriesMax)
+    const most = Math.min(this.#left, this.#pageMax, shareOf(entriesMax, firstEntriesMax))
     const keyRoom = encodings.key === undefined ? 0 : keysBytes
     const valueRoom = encodings.value === undefined ? 0 : slabBytes
     for (;;) {
@@ -327,6 +344,7 @@ export class PageReader<Item> {
     this.#closeBitmap()
     this.#kept?.letGo()
     if (scan === undefined) return
+    openReaders--
     if (this.#job === undefined) native.release(scan)
     else {
       const release = (): void => native.release(scan)

@@ -39,6 +39,10 @@ class PagedFile final : public ConvertedFile {
   void StartWriteback(uint64_t offset, uint64_t size) override {
     stored_->StartWriteback(StartOfPageAt(offset), StoredSizeOfPages(size));
   }
+  bool IsKnownCached(uint64_t offset, uint64_t size) const override {
+    const uint64_t start = StartOfPageAt(offset);
+    return stored_->IsKnownCached(start, PagesFor(offset + size) * kStoredPageBytes - start);
+  }
   void StartRead(uint64_t offset, uint64_t size) const override {
     if (size == 0) return;
     const uint64_t start = StartOfPageAt(offset);

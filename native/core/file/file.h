@@ -57,6 +57,9 @@ class File {
   // Reads only from the page cache. Returns kWouldBlock if some of the bytes are not there, or if
   // the kernel or the file system cannot report that.
   virtual Status ReadAtNoWait(uint64_t offset, size_t size, char* to, size_t* read) const = 0;
+  // For statistics: whether a range is in the page cache although the system refuses reads that do
+  // not wait. It is false on other systems, and before AdviseRandom. It may wait for metadata.
+  virtual bool IsKnownCached(uint64_t /*offset*/, uint64_t /*size*/) const { return false; }
   // Starts reading a range into the page cache without waiting for the data, so that the disk works
   // on several ranges at once. It is a hint: Windows ignores it, and so does a closed
   // ReopenableFile. Like ReadAtNoWait, it may have to wait for metadata or a full queue. After

@@ -77,6 +77,7 @@ class PosixFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
+  bool IsKnownCached(uint64_t offset, uint64_t size) const override;
   void StartRead(uint64_t offset, uint64_t size) const override;
   void AdviseRandom() override;
   void DropCached(uint64_t offset, uint64_t size) const override;
@@ -287,6 +288,17 @@ Status PosixFile::Size(uint64_t* size) const {
   if (fstat(descriptor_, &stat) == -1) return Error("cannot stat");
   *size = static_cast<uint64_t>(stat.st_size);
   return Status::Ok();
+}
+
+bool PosixFile::IsKnownCached(uint64_t offset, uint64_t size) const {
+#if defined(__linux__)
+  // A mapping for each call would cost more than the read.
+  if (starter_ == nullptr || CanTryRead() || !pages_->KeepsMapping()) return false;
+  return pages_->WasAllCached() || pages_->Find(offset, size) == Residency::kCached;
+#else
+  (void)offset, (void)size;
+  return false;
+#endif
 }
 
 void PosixFile::StartRead(uint64_t offset, uint64_t size) const {

@@ -79,12 +79,20 @@ Residency FilePages::Ask(uint64_t start, uint64_t end) const {
   return residency;
 }
 
+void FilePages::PrepareOnce() {
+  if (is_prepared_.load(std::memory_order_acquire)) return;
+  const std::lock_guard<std::mutex> guard(prepare_mutex_);
+  if (!is_prepared_) Prepare();
+  is_prepared_ = true;
+}
+
+bool FilePages::KeepsMapping() {
+  PrepareOnce();
+  return mapping_ != nullptr;
+}
+
 Residency FilePages::Find(uint64_t offset, uint64_t size) {
-  if (!is_prepared_.load(std::memory_order_acquire)) {
-    const std::lock_guard<std::mutex> guard(prepare_mutex_);
-    if (!is_prepared_) Prepare();
-    is_prepared_ = true;
-  }
+  PrepareOnce();
   if (!can_ask_) return Residency::kUnknown;
   if (offset >= file_bytes_ || size == 0) return Residency::kCached;  // no page is needed
   const Residency residency = Ask(offset, offset + std::min(size, file_bytes_ - offset));

@@ -22,6 +22,8 @@ class FilePages {
 
   // Starts no read. REQUIRES: the file does not change.
   Residency Find(uint64_t offset, uint64_t size);
+  // Whether Find needs only one system call. REQUIRES: the file does not change.
+  bool KeepsMapping();
   // Whether all pages were cached less than a second ago. Find checks that after many hits in a
   // row, so that the readers of a cached file can save its system call.
   bool WasAllCached() const;
@@ -36,6 +38,7 @@ class FilePages {
   using Clock = std::chrono::steady_clock;
 
   void Prepare();
+  void PrepareOnce();
   Residency Ask(uint64_t start, uint64_t end) const;
 
   const int descriptor_;

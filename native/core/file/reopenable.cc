@@ -249,6 +249,13 @@ Status ReopenableFile::Size(uint64_t* size) const {
   return With([size](File& file) { return file.Size(size); });
 }
 
+bool ReopenableFile::IsKnownCached(uint64_t offset, uint64_t size) const {
+  if (!Pin()) return false;
+  const bool is_cached = file_->IsKnownCached(offset, size);
+  Unpin();
+  return is_cached;
+}
+
 void ReopenableFile::StartRead(uint64_t offset, uint64_t size) const {
   if (!Pin()) return;
   file_->StartRead(offset, size);

@@ -110,6 +110,7 @@ class ReopenableFile final : public File {
   Status Allocate(uint64_t size) override;
   Status Truncate(uint64_t size) override;
   Status Size(uint64_t* size) const override;
+  bool IsKnownCached(uint64_t offset, uint64_t size) const override;
   void StartRead(uint64_t offset, uint64_t size) const override;
   void AdviseRandom() override;  // also for later descriptors
   Status WriteDirect(const DirectWrite& write) override;

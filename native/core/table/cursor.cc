@@ -236,7 +236,7 @@ Status TableCursor::LoadMissing(uint32_t block) {
 Status TableCursor::AdoptAhead(uint32_t block) {
   VARVE_ASSERT(IsAhead(block));
   const uint64_t offset = part().block_offset(block);
-  const Slice bytes(ahead_.get() + (offset - ahead_offset_), part().block_bytes(block));
+  const Slice bytes(ahead_.data() + (offset - ahead_offset_), part().block_bytes(block));
   Block parsed;
   VARVE_TRY(table_->AdoptBlock(offset, bytes, nullptr, options_.tier, Fill(), &parsed));
   pin_ = part().slots().Insert(block, std::move(parsed), Fill());
@@ -277,12 +277,22 @@ bool TableCursor::Extend(const IndexPart& in, uint32_t blocks_max, uint64_t byte
   }
 }
 
+size_t TableCursor::LimitBuffer() {
+  if (options_.reads_all) return options_.readahead_bytes;  // a compaction has a limit of its own
+  const size_t share = ahead_.ShareBytes();
+  if (ahead_.capacity() > share) {
+    ahead_.Free();
+    ahead_first_ = ahead_end_ = 0;
+  }
+  return std::min(share, options_.readahead_bytes);
+}
+
 Status TableCursor::MakePlan(uint32_t block, Plan* plan) {
   const uint32_t wanted = BlocksWanted();
   if (wanted == 1) return Status::Ok();
   const uint64_t reach = ReachBytes();
   const bool is_long = part().block_bytes(block) >= kLongBlockBytes;
-  const uint64_t bytes_max = is_long ? 0 : std::min<uint64_t>(reach, options_.readahead_bytes);
+  const uint64_t bytes_max = is_long ? 0 : std::min<uint64_t>(reach, LimitBuffer());
   if (!Extend(part(), wanted, bytes_max, plan)) return Status::Ok();
   const bool is_at_edge =
       options_.reverse ? plan->first == part().first() : plan->end == part().end();
@@ -299,15 +309,8 @@ Status TableCursor::ReadBlocks(const Plan& plan) {
   const uint64_t offset = OffsetOf(plan.first);
   const auto size = static_cast<size_t>(OffsetOf(plan.end) - offset);
   ahead_first_ = ahead_end_ = 0;
-  if (size > ahead_capacity_) {
-    ahead_ = std::make_unique_for_overwrite<char[]>(size);
-    ahead_capacity_ = size;
-  }
-  VARVE_TRY(table_->ReadRange(offset, size, options_.tier, ahead_.get()));
-  std::atomic<uint64_t>& counter = options_.tier == ReadTier::kMayBlock
-                                       ? table_->counters_->blocks_from_disk
-                                       : table_->counters_->blocks_from_page_cache;
-  counter.fetch_add(plan.end - plan.first, std::memory_order_relaxed);
+  ahead_.Reserve(size);
+  VARVE_TRY(table_->ReadRange(offset, size, options_.tier, ahead_.data(), plan.end - plan.first));
   ahead_first_ = plan.first;
   ahead_end_ = plan.end;
   ahead_offset_ = offset;

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "core/file/read_ahead.h"
+#include "core/table/ahead_buffer.h"
 #include "core/table/reader.h"
 
 namespace varve {
@@ -41,6 +42,8 @@ class TableCursor final : public Cursor {
   Status Load(uint32_t block);
   Status LoadMissing(uint32_t block);
   bool ExceedsNoWaitLimit(uint32_t block);
+  // Returns how many bytes may be read together, and frees a buffer that is larger.
+  size_t LimitBuffer();
   Status MakePlan(uint32_t block, Plan* plan);
   // Adds blocks of a part to the plan. Returns false at the bound of the scan.
   bool Extend(const IndexPart& in, uint32_t blocks_max, uint64_t bytes_max, Plan* plan) const;
@@ -85,8 +88,7 @@ class TableCursor final : public Cursor {
   // Blocks [ahead_first_, ahead_end_) as they are in the file, from ahead_offset_ on.
   uint32_t ahead_first_ = 0, ahead_end_ = 0;
   uint64_t ahead_offset_ = 0;
-  std::unique_ptr<char[]> ahead_;
-  size_t ahead_capacity_ = 0;
+  AheadBuffer ahead_;
 };
 
 }  // namespace varve

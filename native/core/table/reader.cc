@@ -6,6 +6,7 @@
 
 #include "core/block/entry.h"
 #include "core/table/block.h"
+#include "core/table/started_reads.h"
 #include "core/util/coding.h"
 
 namespace varve {
@@ -281,9 +282,7 @@ Status TableReader::FetchBlock(const IndexPart& part, uint32_t block, ReadTier t
     owner = AllocateBlock(size, LifeOf(fill));
   }
   char* const bytes = owner ? owner.get() : stack;
-  VARVE_TRY(ReadRange(offset, size, tier, bytes));
-  Increment(tier == ReadTier::kNoWait ? &counters_->blocks_from_page_cache
-                                      : &counters_->blocks_from_disk);
+  VARVE_TRY(ReadRange(offset, size, tier, bytes, 1));
   Block parsed;
   VARVE_TRY(AdoptBlock(offset, Slice(bytes, size), std::move(owner), tier, fill, &parsed));
   *pin = part.slots().Insert(block, std::move(parsed), fill);
@@ -328,10 +327,21 @@ bool TableReader::Preload(uint32_t* next, char* buffer, size_t buffer_bytes) con
   return *next < parts_.blocks();
 }
 
-Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const {
-  Status status = ReadTableBytes(*file_, offset, size, tier != ReadTier::kNoWait, to);
-  if (status.IsWouldBlock() && tier == ReadTier::kNoWait) Increment(&counters_->would_block);
-  if (status.ok()) Increment(&counters_->block_bytes_read, size);
+Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to,
+                              uint32_t blocks) const {
+  const bool may_wait = tier != ReadTier::kNoWait;
+  std::atomic<uint64_t>* source = &counters_->blocks_from_page_cache;
+  if (may_wait && blocks > 0) {
+    StartedReads* const started = StartedReads::OfThisThread();
+    const bool is_cached = started ? started->WasKnownCached(*file_, offset, size)
+                                   : file_->IsKnownCached(offset, size);
+    source = is_cached ? &counters_->blocks_known_cached : &counters_->blocks_from_disk;
+  }
+  Status status = ReadTableBytes(*file_, offset, size, may_wait, to);
+  if (status.IsWouldBlock() && !may_wait) Increment(&counters_->would_block);
+  if (!status.ok()) return status;
+  Increment(&counters_->block_bytes_read, size);
+  Increment(source, blocks);
   return status;
 }
 

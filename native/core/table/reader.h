@@ -28,8 +28,9 @@ namespace varve {
 
 struct ReadCounters {  // relaxed atomics; one set per database
   std::atomic<uint64_t> filter_checks{0}, filter_negatives{0}, filter_false_positives{0};
-  std::atomic<uint64_t> blocks_from_page_cache{0}, blocks_from_disk{0}, would_block{0};
-  std::atomic<uint64_t> block_bytes_read{0};
+  // A block counts once: it was read with kNoWait, or File::IsKnownCached was true, or neither.
+  std::atomic<uint64_t> blocks_from_page_cache{0}, blocks_known_cached{0}, blocks_from_disk{0};
+  std::atomic<uint64_t> would_block{0}, block_bytes_read{0};
   std::atomic<uint64_t> entries_scanned{0};
 };
 
@@ -152,7 +153,9 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   // Caches the blocks from *next on that fit into the buffer, and advances *next. Returns false at
   // the end of the table, or if a block cannot be read without waiting or cached without evicting.
   bool Preload(uint32_t* next, char* buffer, size_t buffer_bytes) const;
-  Status ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const;
+  // Adds `blocks` to the counter for the source of the bytes.
+  Status ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to,
+                   uint32_t blocks = 0) const;
   // Verifies and parses a block that was just read with its trailer. `owner`: see ParseTableBlock.
   // kWouldBlock: it decompresses to more than the tier allows.
   Status AdoptBlock(uint64_t offset, Slice bytes, BlockMemory owner, ReadTier tier, CacheFill fill,

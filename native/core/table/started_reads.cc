@@ -38,8 +38,7 @@ Status StartedReads::Read(const File& file, uint64_t offset, size_t size, bool m
   const bool is_far = std::exchange(attempt_bytes_, attempt_bytes_ + size) > kRepeatedBytesMax;
   if (may_wait) {
     const bool is_alone = traffic_ && traffic_->queued.load(std::memory_order_relaxed) == 0;
-    if ((is_small && is_alone) || is_far ||
-        std::find(started_.begin(), started_.end(), range) != started_.end()) {
+    if ((is_small && is_alone) || is_far || FindStart(range) != nullptr) {
       if (traffic_ == nullptr) return file.ReadAt(offset, size, to, read);
       traffic_->waiting.fetch_add(1, std::memory_order_relaxed);
       Status status = file.ReadAt(offset, size, to, read);
@@ -54,9 +53,22 @@ Status StartedReads::Read(const File& file, uint64_t offset, size_t size, bool m
   missing_ = range;
   if (may_wait) {
     file.StartRead(offset, std::min(size, kStartedBytesMax));
-    started_.push_back(range);
+    started_.push_back({range, range == cached_});
   }
   return Status::WouldBlock();
+}
+
+bool StartedReads::WasKnownCached(const File& file, uint64_t offset, size_t size) {
+  const Range range{&file, offset, size};
+  if (const Start* const start = FindStart(range)) return start->was_cached;
+  cached_ = file.IsKnownCached(offset, size) ? range : Range();
+  return cached_ == range;
+}
+
+const StartedReads::Start* StartedReads::FindStart(const Range& range) const {
+  const auto found = std::find_if(started_.begin(), started_.end(),
+                                  [&](const Start& start) { return start.range == range; });
+  return found == started_.end() ? nullptr : &*found;
 }
 
 bool StartedReads::IsStillMissing() const {

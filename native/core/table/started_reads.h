@@ -41,6 +41,9 @@ class StartedReads {
 
   Status Read(const File& file, uint64_t offset, size_t size, bool may_wait, char* to,
               size_t* read);
+  // File::IsKnownCached for the next Read. If an earlier attempt has started that read, it is the
+  // answer from before the start.
+  bool WasKnownCached(const File& file, uint64_t offset, size_t size);
   // The size of the read at which the last attempt has stopped; 0: there is none.
   size_t missing_bytes() const { return missing_.size; }
   // Whether that read is still not in the page cache. It never waits. REQUIRES: missing_bytes() > 0.
@@ -54,9 +57,16 @@ class StartedReads {
 
     bool operator==(const Range&) const = default;
   };
+  struct Start {
+    Range range;
+    bool was_cached;
+  };
 
-  std::vector<Range> started_;
+  const Start* FindStart(const Range& range) const;
+
+  std::vector<Start> started_;
   Range missing_;
+  Range cached_;  // what WasKnownCached has just found in the page cache
   size_t attempt_bytes_ = 0;
   ReadTraffic* traffic_ = nullptr;
 };

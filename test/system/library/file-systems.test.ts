@@ -1,15 +1,16 @@
 // Checks with strace that the bytes of every synced write are synced before its acknowledgement, on each file system.
 // For a FUSE file system the calls of its server process are checked, because only they determine what reaches the
-// disk.
+// disk. Further tests check the free space and the counts of reads on unusual file systems.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { inspectSyncs } from '../../../lib/repair/inspect.ts'
+import { withTinyCache } from '../../lib/support/databases.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { tracked } from '../../support/varve.ts'
 import { diskKinds, fileSystemsNeed, hasFileSystems, Mounts } from '../support/file-systems.ts'
@@ -123,5 +124,55 @@ test.runIf(skipUnless('file systems', isTraced, needs))(
       await db.flush()
       expect([db.health, await db.count()]).toEqual(['ok', 200 * (round + 1)])
     }
+  }
+)
+
+/** Reads a database in each way, and checks which source the blocks are counted for. */
+async function checkBlockSources(place: string, canEvict: boolean): Promise<void> {
+  const keys = Array.from({ length: 2000 }, (_, i) => `key ${1000 + i}`)
+  const distant = keys.filter((_, i) => i % 100 === 50)
+  for (const [name, options] of Object.entries({ plain: {}, encrypted: { encryptionKey: Buffer.alloc(32, 1) } })) {
+    const directory = join(place, name)
+    await using db = await open(directory, withTinyCache({ ...options, compression: 'none' }, 0))
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v'.repeat(1000) })))
+    await db.compact()
+    const tables = readdirSync(directory).flatMap((file) => (file.endsWith('.sst') ? [join(directory, file)] : []))
+    const sourcesOf = async (read: () => unknown) => {
+      const before = db.stats().reads
+      await read()
+      const { blocksFromDisk, blocksFromPageCache } = db.stats().reads
+      return { disk: blocksFromDisk - before.blocksFromDisk, cache: blocksFromPageCache - before.blocksFromPageCache }
+    }
+    const gets = [() => db.getMany(distant), () => distant.map((key) => db.getSync(key))]
+    for (const read of canEvict ? gets : []) {
+      for (const table of tables) expect(spawnSync('dd', [`if=${table}`, 'iflag=nocache', 'count=0']).status).toBe(0)
+      expect(await sourcesOf(read)).toEqual({ disk: distant.length, cache: 0 })
+    }
+    for (const table of tables) readFileSync(table)
+    for (const read of gets) expect(await sourcesOf(read)).toEqual({ disk: 0, cache: distant.length })
+    expect((await sourcesOf(() => db.values().all())).disk).toBe(0)
+  }
+}
+
+test.runIf(skipUnless('file systems', isTraced, needs)).each(['tmpfs', 'overlay'])(
+  'cached pages do not count as reads from the disk on %s',
+  async (kind) => {
+    using mounts = new Mounts()
+    await checkBlockSources(mountOf(kind, mounts), kind !== 'tmpfs')
+  }
+)
+
+test.runIf(skipUnless('fuse-overlayfs', hasFuse, `fuse-overlayfs, and ${needs}`))(
+  'cached pages do not count as reads from the disk on FUSE',
+  async () => {
+    using mounts = new Mounts()
+    const place = mounts.directory('fuse')
+    const server = tracked(spawn('fuse-overlayfs', ['-f', '-o', overlayOptions(mounts), place], { stdio: 'ignore' }))
+    const ended = once(server, 'close')
+    await untilMounted(place, server)
+    mounts.note(place)
+    await checkBlockSources(place, true)
+    mounts.unmount(place)
+    await ended
   }
 )
