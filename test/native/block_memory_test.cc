@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/block/memory.h"
+#include "core/util/residency.h"
 #include "testing/seeded_random.h"
 
 namespace varve::block_memory_test {
@@ -153,6 +154,21 @@ TEST(BlockHeap, ALargeBlockPassesASmallSpare) {
   EXPECT_GT(heap.region_bytes(), kMiB);
 }
 
+TEST(BlockHeap, GivesThePagesBetweenSmallBlocksBackForALargeOne) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  constexpr size_t kGapBytes = 200 << 10;
+  std::vector<char*> gaps;
+  for (int i = 0; i < 9; ++i) {
+    std::memset(gaps.emplace_back(heap.Allocate(kGapBytes)), 1, kGapBytes);
+    filled.Add(4000);
+  }
+  for (char* const gap : gaps) heap.Free(gap);
+  filled.Add(kMiB);
+  for (char* const gap : gaps) EXPECT_NE(ResidencyOf(gap + kGapBytes / 2, 1), Residency::kCached);
+  for (int i = 0; i < 20; ++i) filled.Add(kGapBytes / 2);
+}
+
 TEST(BlockHeap, StaysNearWhatIsAllocatedInLargeBlocks) {
   for (const size_t size_max : {kMiB / 4, kMiB}) {
     BlockHeap heap;
@@ -176,6 +192,9 @@ TEST(BlockHeap, ManyThreads) {
       Filled filled(&heap);
       SeededRandom random(seed);
       Churn(&filled, &random, kMiB, 8192, 2000);
+#if defined(__linux__)
+      Churn(&filled, &random, 2 * kMiB, kMiB / 2, 40);
+#endif
     });
   }
   for (std::thread& thread : threads) thread.join();

@@ -3,6 +3,7 @@
 
 #if defined(__linux__)
 #include <sys/mman.h>
+#include <unistd.h>
 #endif
 
 #include <algorithm>
@@ -25,6 +26,8 @@ struct alignas(16) ChunkHeader {
   uint32_t previous_size = 0;  // 0: the first chunk of its region
   bool is_last = false;
   bool is_free = false;
+  bool is_mapped = false;     // its region is from MapRegion
+  bool is_discarded = false;  // its pages were given back
 };
 
 namespace {
@@ -37,6 +40,9 @@ constexpr size_t kSmallRegionBytes = SpareBlocks::kBytes;
 constexpr size_t kRegionGrowthDivisor = 128, kRegionBytesMax = 1 << 30;
 // A region for large blocks has room for several, so that little of it is left over.
 constexpr size_t kWideRegionBlocks = 8, kWideRegionBytesMax = 2 * BlockHeap::kBytesMax;
+// Gaps of at least this size lose their pages, if they are more than an eighth of the heap. One new
+// region causes that for a few times its own size.
+constexpr size_t kGapBytesMin = 16 << 10, kGapsDivisor = 8, kDiscardedRegions = 4;
 
 size_t MappedRegionBytes(size_t heap_bytes, size_t bytes_min) {
   const size_t share = std::clamp(heap_bytes / kRegionGrowthDivisor, bytes_min, kRegionBytesMax);
@@ -62,6 +68,21 @@ void* MapRegion(size_t size) {
 
 void UnmapRegion(void* start, size_t size) { munmap(start, size); }
 
+// Gives back the pages that lie wholly in the range.
+void DiscardPages(void* from, void* to, bool is_mapped) {
+  static const auto page = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
+  const uintptr_t start = (reinterpret_cast<uintptr_t>(from) + page - 1) / page * page;
+  const uintptr_t end = reinterpret_cast<uintptr_t>(to) / page * page;
+  if (start >= end) return;
+  if (is_mapped) {
+    // Otherwise the kernel would fill the gap again, to restore the huge page.
+    const uintptr_t first = start / kHugePageBytes * kHugePageBytes;
+    const uintptr_t last = (end - 1) / kHugePageBytes * kHugePageBytes;
+    madvise(reinterpret_cast<void*>(first), last + kHugePageBytes - first, MADV_NOHUGEPAGE);
+  }
+  madvise(reinterpret_cast<void*>(start), end - start, MADV_DONTNEED);
+}
+
 // Whether a small region has its pages already, judging by the one in its middle.
 bool IsResident(void* region) {
   return ResidencyOf(static_cast<char*>(region) + kSmallRegionBytes / 2, 1) == Residency::kCached;
@@ -72,6 +93,7 @@ bool IsResident(void* region) {
 // Elsewhere all regions are small.
 void* MapRegion(size_t) { return nullptr; }
 void UnmapRegion(void*, size_t) {}
+void DiscardPages(void*, void*, bool) {}
 bool IsResident(void*) { return true; }
 
 #endif
@@ -95,6 +117,7 @@ struct BlockHeap::Chunk : ChunkHeader {
   void Resize(size_t bytes, bool ends_region) {
     size = static_cast<uint32_t>(bytes);
     is_last = ends_region;
+    is_discarded = false;
     if (!is_last) At(size)->previous_size = size;
   }
 
@@ -139,9 +162,12 @@ char* BlockHeap::Allocate(size_t size) {
   if (chunk->size > needed) {
     Chunk* const rest = std::construct_at(chunk->At(static_cast<ptrdiff_t>(needed)));
     rest->Resize(chunk->size - needed, chunk->is_last);
+    rest->is_mapped = chunk->is_mapped;
+    rest->is_discarded = chunk->is_discarded;
     chunk->Resize(needed, false);
     Link(rest);
   }
+  chunk->is_discarded = false;
   return reinterpret_cast<char*>(chunk) + sizeof(ChunkHeader);
 }
 
@@ -256,6 +282,7 @@ BlockHeap::Chunk* BlockHeap::NewWideRegion(size_t heap_bytes, size_t chunk_bytes
 BlockHeap::Chunk* BlockHeap::AsRegion(void* memory, size_t size) {
   Chunk* const region = std::construct_at(static_cast<Chunk*>(memory));
   region->Resize(size, true);
+  region->is_mapped = size > kSmallRegionBytes;
   return region;
 }
 
@@ -267,10 +294,35 @@ BlockHeap::Chunk* BlockHeap::TakeRegion(size_t size, std::unique_lock<std::mutex
     lock->unlock();  // the fault of a huge page can take milliseconds
     const bool is_small = size <= ChunkBytesFor(kSmallBytesMax);
     region = is_small ? NewRegion(heap_bytes) : NewWideRegion(heap_bytes, size);
+    if (!is_small && region != nullptr) DiscardGaps(kDiscardedRegions * region->size);
     lock->lock();
   }
   if (region != nullptr) used_region_bytes_ += region->size;
   return region;
+}
+
+void BlockHeap::DiscardGaps(size_t bytes_max) {
+  std::unique_lock lock(mutex_);
+  const size_t tolerated = used_region_bytes_ / kGapsDivisor;
+  const size_t enough = std::max(tolerated, bytes_max);
+  std::vector<Chunk*> gaps;
+  size_t bytes = 0;
+  for (size_t list = kLists - 1; list >= ListOf(kGapBytesMin); --list) {
+    for (Chunk* gap = lists_[list]; gap != nullptr && bytes <= enough; gap = gap->after) {
+      if (gap->is_discarded) continue;
+      if (bytes < bytes_max) gaps.push_back(gap);
+      bytes += gap->size;
+    }
+  }
+  if (bytes <= tolerated) return;
+  // The gaps count as allocated during the system calls, so that other threads need not wait.
+  for (Chunk* const gap : gaps) Unlink(gap);
+  lock.unlock();
+  for (Chunk* const gap : gaps) {
+    DiscardPages(gap + 1, gap->At(gap->size), gap->is_mapped);
+    gap->is_discarded = true;
+    Free(reinterpret_cast<char*>(gap) + sizeof(ChunkHeader));
+  }
 }
 
 BlockHeap::Chunk* BlockHeap::JoinNeighbours(Chunk* chunk) {

@@ -51,7 +51,8 @@ template <class T>
 using CachedVector = std::vector<T, CachedAllocator<T>>;
 
 // A best-fit allocator within large regions. Free neighbours are joined. An empty region is given
-// back to the system, except for one spare.
+// back to the system, except for one spare. A few small blocks can keep large ones out of a region,
+// so the pages between them are given back when the heap has to grow for a large one.
 class BlockHeap {
  public:
   // glibc gives each larger allocation a mapping of its own, which no thread keeps after its use.
@@ -94,6 +95,9 @@ class BlockHeap {
   Chunk* TakeFitting(size_t size);
   Chunk* TakeRegion(size_t size, std::unique_lock<std::mutex>* lock);
   Chunk* JoinNeighbours(Chunk* chunk);
+  // Gives the pages of about so many bytes of free chunks back, if many are unused.
+  // REQUIRES: the mutex is not held.
+  void DiscardGaps(size_t bytes_max);
 
   mutable std::mutex mutex_;
   std::array<Chunk*, kLists> lists_{};
