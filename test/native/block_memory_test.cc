@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/block/memory.h"
+#include "core/util/residency.h"
 #include "testing/seeded_random.h"
 
 namespace varve::block_memory_test {
@@ -65,7 +66,7 @@ TEST(BlockHeap, EverySizeAtTheEdgesKeepsItsBytes) {
   Filled filled(&heap);
   for (size_t size = 0; size <= 70; ++size) {
     filled.Add(size);
-    filled.Add(BlockHeap::kBytesMax - size);
+    filled.Add(BlockHeap::kSmallBytesMax - size);
   }
 }
 
@@ -92,7 +93,7 @@ TEST(BlockHeap, StaysNearWhatIsAllocatedWhileSizesChange) {
   Churn(&filled, &random, kAllocated, 8192, 6000);
   EXPECT_LE(heap.region_bytes(), kSteady);
   // Small allocations that stay keep large ones out of their regions for a while.
-  for (const size_t size_max : {size_t{2000}, BlockHeap::kBytesMax, size_t{8192}}) {
+  for (const size_t size_max : {size_t{2000}, BlockHeap::kSmallBytesMax, size_t{8192}}) {
     Churn(&filled, &random, kAllocated, size_max, static_cast<int>(48 * kMiB / size_max));
     EXPECT_LE(heap.region_bytes(), 2 * kSteady) << size_max;
   }
@@ -128,6 +129,61 @@ TEST(BlockHeap, PreparesOneSpareRegionForALargeHeap) {
   EXPECT_LE(heap.region_bytes(), kMiB / 4);
 }
 
+#if defined(__linux__)
+
+TEST(BlockHeap, ALargeBlockTakesAGapOnlyIfItFits) {
+  for (size_t edge = BlockHeap::kSmallBytesMax; edge <= BlockHeap::kBytesMax; edge *= 2) {
+    BlockHeap heap;
+    const size_t size = edge - 16;  // a chunk has a header
+    char* const gap = heap.Allocate(size);
+    char* const neighbour = heap.Allocate(1);
+    heap.Free(gap);
+    char* const larger = heap.Allocate(size + 1);
+    char* const equal = heap.Allocate(size);
+    EXPECT_TRUE(larger != gap && equal == gap) << edge;
+    for (char* const bytes : {neighbour, larger, equal}) heap.Free(bytes);
+  }
+}
+
+TEST(BlockHeap, ALargeBlockPassesASmallSpare) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  filled.Add(1);
+  filled.Free(0);
+  filled.Add(kMiB);
+  EXPECT_GT(heap.region_bytes(), kMiB);
+}
+
+TEST(BlockHeap, GivesThePagesBetweenSmallBlocksBackForALargeOne) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  constexpr size_t kGapBytes = 200 << 10;
+  std::vector<char*> gaps;
+  for (int i = 0; i < 9; ++i) {
+    std::memset(gaps.emplace_back(heap.Allocate(kGapBytes)), 1, kGapBytes);
+    filled.Add(4000);
+  }
+  for (char* const gap : gaps) heap.Free(gap);
+  filled.Add(kMiB);
+  for (char* const gap : gaps) EXPECT_NE(ResidencyOf(gap + kGapBytes / 2, 1), Residency::kCached);
+  for (int i = 0; i < 20; ++i) filled.Add(kGapBytes / 2);
+}
+
+TEST(BlockHeap, StaysNearWhatIsAllocatedInLargeBlocks) {
+  for (const size_t size_max : {kMiB / 4, kMiB}) {
+    BlockHeap heap;
+    Filled filled(&heap);
+    SeededRandom random(1);
+    Churn(&filled, &random, 32 * size_max, size_max, 300);
+    // A quarter for gaps, and a region that has just begun.
+    EXPECT_LE(heap.region_bytes(), (32 + 8 + 8) * size_max + 2 * kMiB);
+    while (filled.count() > 0) filled.Free(0);
+    EXPECT_LE(heap.region_bytes(), kMiB / 4);
+  }
+}
+
+#endif
+
 TEST(BlockHeap, ManyThreads) {
   BlockHeap heap;
   std::vector<std::thread> threads;
@@ -136,6 +192,9 @@ TEST(BlockHeap, ManyThreads) {
       Filled filled(&heap);
       SeededRandom random(seed);
       Churn(&filled, &random, kMiB, 8192, 2000);
+#if defined(__linux__)
+      Churn(&filled, &random, 2 * kMiB, kMiB / 2, 40);
+#endif
     });
   }
   for (std::thread& thread : threads) thread.join();
@@ -145,7 +204,7 @@ TEST(BlockHeap, ManyThreads) {
 TEST(BlockMemory, HasAnySizeWithEitherLife) {
   for (const BlockLife life : {BlockLife::kShort, BlockLife::kCached}) {
     for (const size_t size :
-         {size_t{0}, BlockHeap::kBytesMax, BlockHeap::kBytesMax + 1, 3 * kMiB}) {
+         {size_t{0}, BlockHeap::kSmallBytesMax, 3 * kMiB, BlockHeap::kBytesMax + 1}) {
       const BlockMemory one = AllocateBlock(size, life), other = AllocateBlock(size, life);
       std::memset(one.get(), 'a', size);
       std::memset(other.get(), 'b', size);
