@@ -7,6 +7,7 @@ import { mutants as coreMutants } from '../../server/cli/simulation/support/muta
 import { lastingMutants, productionMutants } from '../../server/cli/simulation/support/production-mutants.ts'
 import { shardMutants } from '../../server/cli/simulation/support/shard-mutants.ts'
 import { turnMutants } from '../../server/core/execute/support/mutants.ts'
+import { recoveryMutants } from '../../server/support/recovery/mutants.ts'
 import { report, seedOf } from '../campaign.ts'
 import type { Mutant } from './patches.ts'
 import type { RandomTest } from './program.ts'
@@ -47,6 +48,11 @@ export const suites = {
     mutants: turnMutants,
     randomTest: { file: 'test/server/core/execute/support/run.ts', exportName: 'runTurns' },
     seedsMax: 2_000
+  },
+  recovery: {
+    mutants: recoveryMutants,
+    randomTest: { file: 'test/server/support/recovery/run.ts', exportName: 'runRecovery' },
+    seedsMax: 300
   }
 } satisfies Record<string, Suite>
 

@@ -12,7 +12,7 @@ import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'
 import { heartbeatTicks, Members, type MembersOptions } from './members.ts'
 
-const tickMs = 25
+export const tickMs = 25
 export const ids = [1, 2, 3]
 
 export class TickClock implements ServerClock {

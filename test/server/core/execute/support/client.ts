@@ -50,7 +50,7 @@ export class Client {
   #input = ''
   #wake = (): void => {}
 
-  constructor(server: Server, identity: Identity) {
+  constructor(server: Server, identity?: Identity) {
     const pair = MemorySocket.pair()
     this.caller = server.accept(pair.server, undefined, identity) as Caller
     this.#socket = pair.client

@@ -15,12 +15,14 @@ export class ColdKeys {
   /** The number of running fetches. */
   fetches = 0
   onMiss = (): void => {}
+  /** Each fetch waits for it first. */
+  stall: Promise<void> | undefined
   #percent = 0
   #salt = 0
   #turnsMax = 3
   readonly #fetched = new Set<string>()
 
-  constructor({ databases, reads }: DatabaseStore) {
+  constructor({ databases, reads }: Pick<DatabaseStore, 'databases' | 'reads'>) {
     const sourceOf = databases.source.bind(databases)
     databases.source = (...args) => {
       const source = sourceOf(...args)
@@ -92,6 +94,7 @@ export class ColdKeys {
 
   async #fetch(name: string): Promise<void> {
     this.fetches++
+    if (this.stall !== undefined) await this.stall
     for (let turns = 1 + ((this.#hashOf(name) >>> 8) % this.#turnsMax); turns > 0; turns--) await setImmediate()
     this.#fetched.add(name)
     this.fetches--
