@@ -102,7 +102,11 @@ export class CursorTable {
   admitRestart(cursor: string, nowMs: number): boolean {
     const serial = Number(cursor) % restartUnit
     const isOwn = serial >= this.#first && serial <= this.#last
-    if (!isOwn && restartsOf(cursor) < restartsMax) return true
+    return (!isOwn && restartsOf(cursor) < restartsMax) || this.admitOutdated(cursor, nowMs)
+  }
+
+  /** `admitRestart` for a cursor that is refused at first. */
+  admitOutdated(cursor: string, nowMs: number): boolean {
     const sinceMs = this.#refusals.get(cursor) ?? nowMs
     this.#refusals.set(cursor, sinceMs)
     if (this.#refusals.size > refusalsMax) this.#refusals.delete(this.#refusals.keys().next().value as string)

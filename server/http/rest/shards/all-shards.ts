@@ -9,6 +9,8 @@ export interface AllShards {
   readonly map: ShardMap
   askShard(id: string, words: Words): Promise<ReplyValue>
   random(): number
+  /** Whether a cursor of an earlier map has been refused for long enough that its scan begins again. */
+  admitOutdated(cursor: string): boolean
 }
 
 type Spread = (words: Words, shards: AllShards) => Promise<ReplyValue>
@@ -42,7 +44,8 @@ const scan: Spread = async (words, shards) => {
   const stamp = stampOf(shards.map)
   const cursorOf = (index: number, own: string): string => `${stamp}${String(index).padStart(5, '0')}${own}`
   const given = (words[1] as Buffer).toString('latin1', 0, 64)
-  const cursor = given === '0' ? cursorOf(0, '0') : given
+  const begins = given === '0' || (!given.startsWith(stamp) && /^\d+$/.test(given) && shards.admitOutdated(given))
+  const cursor = begins ? cursorOf(0, '0') : given
   const index = Number(cursor.slice(6, 11))
   const id = owners[index]
   if (id === undefined || !cursor.startsWith(stamp)) return new ReplyError('ERR unknown cursor, start again from 0')

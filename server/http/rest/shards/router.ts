@@ -121,6 +121,10 @@ export class ShardRouter implements Runner, AllShards {
     return this.#retrying(() => this.#on(id, (ask) => askOne(ask, words)))
   }
 
+  admitOutdated(cursor: string): boolean {
+    return this.#server.cursors.admitOutdated(cursor, this.#server.monotonicMs())
+  }
+
   async #route(commands: readonly Words[]): Promise<Routed[]> {
     const slices = new SliceCounter()
     const all: Routed[] = []
