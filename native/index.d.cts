@@ -331,7 +331,7 @@ declare namespace native {
    * `firstIndex`: the index of the first entry in the log, or `index + 1` if it is empty. `needsSync`: some records are
    * not synced yet.
    */
-  function walState(engine: Engine): LogState & { firstIndex: number; needsSync: boolean }
+  function walState(engine: Engine): LogState & { firstIndex: number; needsSync: boolean; isPoisoned?: true }
   /** The newest sequence that reads can see. */
   function visibleSequence(engine: Engine): number
   /** The last cluster membership in the log, and the index of its entry. */
@@ -385,7 +385,8 @@ declare namespace native {
   /**
    * Applies the entries with indexes `from` to `to`, and makes them visible. Returns the size of the memtable. For a
    * single entry, `payload` saves reading it back from the log. It may be a part of the entry, with `before` operations in
-   * the earlier parts and `after` in the later ones. All parts become visible with the last one.
+   * the earlier parts and `after` in the later ones. All parts become visible with the last one. If a read of the log
+   * fails with an I/O error, the entries before it are visible, and a further call may apply the others.
    */
   function applyRecords(
     engine: Engine,

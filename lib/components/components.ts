@@ -8,7 +8,7 @@ import type { Interruption } from '../base/abort.ts'
 import { WakeSignal } from '../base/clock.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { VarveError } from '../base/errors.ts'
-import { type Emit, logEvent } from '../base/events.ts'
+import { type Emit, type EventName, type Events, logEvent } from '../base/events.ts'
 import type { RestClock } from '../base/rest.ts'
 import { timers } from '../base/timers.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
@@ -17,6 +17,7 @@ import { KeyCounts } from '../changes/key-counts.ts'
 import type { CollectionCalls } from '../collections/calls/calls.ts'
 import { OrphanGc } from '../collections/calls/orphan-gc.ts'
 import { CrashGuard } from '../disk/crash-guard.ts'
+import { nameOf } from '../disk/files.ts'
 import { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
 import { Layout } from '../engine/compaction/layout.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
@@ -114,6 +115,8 @@ export class Components {
   readonly #picker: Picker
   readonly #released = new WakeSignal()
   #isReleased = false
+  /** The files whose damage the listeners have heard of, but not its end. */
+  #damagedFiles: Set<string> | undefined
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
   // These are created at their first use, which loads their code.
@@ -177,7 +180,7 @@ export class Components {
     this.fileGc = new FileGc(recovered.disk, directory, this.tree, recovered.lock)
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
-    this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
+    this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer, this)
     this.damage = this.#makeDamage()
     this.scheduler = this.#makeScheduler()
     this.idleMaintenance = this.#makeIdleMaintenance()
@@ -551,7 +554,20 @@ export class Components {
   }
 
   readonly emit: Emit = (event, detail) => {
-    logEvent(this.settings.logger, event, detail)
+    // The components that have the files write to the same logger.
+    if (event !== 'damage' || this.mode.isOwner?.() !== true) logEvent(this.settings.logger, event, detail)
+    this.callListeners(event, detail)
+  }
+
+  /** A sharing process hears of a damaged table both from its own reads and from the owner, and reports it once. */
+  callListeners(event: EventName, detail: unknown): void {
+    if (event === 'damage') {
+      const { file, error } = detail as Events['damage']
+      const name = nameOf(file)
+      this.#damagedFiles ??= new Set()
+      if (this.#damagedFiles.has(name) === (error !== undefined)) return
+      if (!this.#damagedFiles.delete(name)) this.#damagedFiles.add(name)
+    }
     this.events.emit(event, detail)
   }
 }

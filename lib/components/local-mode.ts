@@ -1,9 +1,11 @@
 // The open mode of a database that holds the lock of its directory, and so needs no other thread or process.
 
 import type { DataFormat } from '../base/data-format.ts'
+import { VarveError } from '../base/errors.ts'
 import { History } from '../changes/history.ts'
 import { LocalSource } from '../changes/source.ts'
 import { CollectionCalls } from '../collections/calls/calls.ts'
+import { isDiskFault, mayPass, Retry } from '../disk/retries.ts'
 import { Pins, type Point } from '../engine/read/pins.ts'
 import { Conditional } from '../engine/write/conditional.ts'
 import { Spaces } from '../engine/write/spaces/spaces.ts'
@@ -38,8 +40,31 @@ export function localFactories(components: Components): Factories {
   }
 }
 
+// With a bad sector under the names, the default space can still be read. But a write would bypass its unknown indexes,
+// which would be wrong once the sector can be read again.
 async function load(components: Components): Promise<void> {
-  await components.spaces.load()
+  try {
+    await loadCatalog(components)
+  } catch (error) {
+    const { spaces, damage, settings } = components
+    if (!isDiskFault(error) || spaces.isLoaded) throw error
+    await damage.checked()
+    if (!damage.hasBadPlace) throw error
+    if (!settings.readOnly) throw unreadableNamesError(error as VarveError)
+    const retry: Retry = new Retry(components, () => {
+      loadCatalog(components, !spaces.isLoaded).catch((again) => mayPass(again) && retry.schedule())
+    })
+    retry.schedule()
+  }
+}
+
+function unreadableNamesError({ message, cause, file, offset }: VarveError): VarveError {
+  const text = `The names of the spaces and indexes cannot be read: ${message}. Open the database with readOnly to read its default space, or restore a backup.`
+  return new VarveError('VARVE_IO_ERROR', text, { cause, file, offset })
+}
+
+async function loadCatalog(components: Components, needsNames = true): Promise<void> {
+  if (needsNames) await components.spaces.load()
   if (components.spaces.isLoaded) components.spaceCompressions.prune(components.spaces)
   if (components.recovered.version.member === undefined) await IndexedSpace.load(components)
 }

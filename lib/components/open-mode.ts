@@ -34,6 +34,8 @@ export interface OpenMode {
   readonly declarations?: Declarations
   /** Is set if another open of this thread has created the engine, and this one reads the same tree. */
   readonly treeOf?: { readonly tree: LsmTree; readonly cacheSize: CacheSizing } | undefined
+  /** Only in a sharing process: whether it is the owner, and so has further components for the files. */
+  isOwner?(): boolean
   /** Runs at the end of closing. Returns true if other opens still use the tree, the engine, the disk and the threads. */
   readonly leaveTree?: () => boolean
   /** Completes the opening. Afterwards the names of the spaces and the records of the indexes are known. */

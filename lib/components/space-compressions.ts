@@ -1,5 +1,7 @@
 // SpaceCompressions: applies the compression that `db.space` has chosen for a space, and stores it in the manifest.
 
+import { isFull } from '../disk/fs.ts'
+import { type Closable, mayPass, Retry } from '../disk/retries.ts'
 import type { Layout } from '../engine/compaction/layout.ts'
 import type { Installer } from '../engine/tree/installer.ts'
 import type { Spaces } from '../engine/write/spaces/spaces.ts'
@@ -9,10 +11,12 @@ export class SpaceCompressions {
   readonly #layout: Layout
   readonly #installer: Installer | undefined
   readonly #unstored = new Map<number, CompressionName | null>()
+  readonly #retry: Retry
   #storing: Promise<void> = Promise.resolve()
 
   /** `installer`: undefined if the database writes no files. */
-  constructor(layout: Layout, installer: Installer | undefined) {
+  constructor(layout: Layout, installer: Installer | undefined, database: Closable) {
+    this.#retry = new Retry(database, () => void this.store())
     this.#layout = layout
     this.#installer = installer
   }
@@ -30,9 +34,13 @@ export class SpaceCompressions {
     for (const id of this.#layout.spaces) if (!existing.has(id)) this.set(id, null)
   }
 
-  /** Resolves when the choices are on disk. Never rejects: after a full disk, the next call tries again. */
+  /** Resolves when the choices are on disk. Never rejects: after an error that may pass, it tries again later. */
   store(): Promise<void> {
-    this.#storing = this.#storing.then(() => this.#install()).catch(() => undefined)
+    this.#storing = this.#storing
+      .then(() => this.#install())
+      .catch((error) => {
+        if (mayPass(error) || isFull(error)) this.#retry.schedule()
+      })
     return this.#storing
   }
 
@@ -40,6 +48,7 @@ export class SpaceCompressions {
     if (this.#unstored.size === 0) return
     const spaces = Object.fromEntries(this.#unstored)
     await this.#installer?.install({ add: [], remove: [], options: { spaces } }, [], [])
+    this.#retry.reset()
     for (const [id, name] of this.#unstored) if (spaces[id] === name) this.#unstored.delete(id)
   }
 }

@@ -1,8 +1,9 @@
 // ServedIndexes: the library's side of the indexes in the spaces of a single server. The server writes their records and
 // maintains their entries. The library builds and sweeps them.
 
+import { VarveError } from '../base/errors.ts'
 import type { Components } from '../components/components.ts'
-import { mayPass, retryLater } from '../disk/retries.ts'
+import { mayPass, Retry } from '../disk/retries.ts'
 import type { Spaces } from '../engine/write/spaces/spaces.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { report } from '../indexes/local/steps.ts'
@@ -14,39 +15,55 @@ export const idReserverOf = (database: Database<Buffer, Buffer>): Pick<Spaces, '
 export class ServedIndexes {
   readonly #components: Components
   readonly #spaceNames: readonly string[]
-  /** The calls of `adopt` in a row that have failed. */
-  #failures = 0
+  readonly #retry: Retry
+  /** It is set while a change of the catalog could not be read. */
+  #endRefusal: (() => void) | undefined
 
   constructor(database: Database<Buffer, Buffer>, spaceNames: readonly string[]) {
     this.#components = Database.componentsOf(database)
     this.#spaceNames = spaceNames
+    this.#retry = new Retry(this.#components, () => this.#adoptAgain())
   }
 
   /** Without a name, in any space of the server. It is true while a change of the catalog could not be read. */
   existIn(spaceName?: string): boolean {
-    if (this.#failures > 0) return true
+    if (this.#endRefusal !== undefined) return true
     return this.#components.spaces.hasDerived(spaceName === undefined ? this.#spaceNames : [spaceName])
   }
 
   /**
    * Has to follow a batch that changes the catalog, before a program can write past a new index. That batch is written,
-   * so an error that may pass is not thrown, and the call is repeated in the background.
+   * so an error that may pass is not thrown, and the call is repeated in the background. Until it succeeds, the
+   * program's writes to the spaces of the server are refused.
    */
   adopt(): void {
     try {
       this.#components.writer.drainSync()
       IndexedSpace.adopt(this.#components)
-      this.#failures = 0
+      this.#endRefusal?.()
+      this.#endRefusal = undefined
+      this.#retry.reset()
     } catch (error) {
       if (!mayPass(error)) throw error
-      retryLater(this.#components, ++this.#failures, () => this.#retry())
+      this.#endRefusal?.()
+      this.#endRefusal = IndexedSpace.refuseWrites(this.#components, this.#spaceNames, () =>
+        this.#refuse(error as Error)
+      )
+      this.#retry.schedule()
       this.#report(error)
     }
   }
 
-  #retry(): void {
+  // The catalog is read again outside of the refused write.
+  #refuse(cause: Error): never {
+    void Promise.resolve().then(() => this.#adoptAgain())
+    const text = `The catalog of indexes could not be read (${cause.message}), so this write was not made. Repeat the write.`
+    throw new VarveError('VARVE_IO_ERROR', text, { cause })
+  }
+
+  #adoptAgain(): void {
     try {
-      if (this.#failures > 0) this.adopt()
+      if (this.#endRefusal !== undefined && !this.#components.isClosed) this.adopt()
     } catch (error) {
       this.#report(error)
     }

@@ -2,20 +2,18 @@
 // open removes what is left at the close.
 
 import type native from '#native'
-import { backoffMs } from '../base/backoff.ts'
-import type { Cancel } from '../base/clock.ts'
-import { timers } from '../base/timers.ts'
 import type { Disk } from './fs.ts'
-import { backgroundBackoff, mayPass } from './retries.ts'
+import { mayPass, Retry } from './retries.ts'
 import { ignoringError, startTask, type Task } from './tasks.ts'
 
 export class Removals {
   readonly #disk: Disk
   readonly #lock: native.Lock | undefined
   readonly #left: string[] = []
-  #failures = 0
-  /** Set during a pause and the retry after it. */
-  #cancelTimer: Cancel | undefined
+  readonly #retry = new Retry(this, () => {
+    this.#retrying = Promise.resolve(this.#retrying).then(() => startTask(this.#removeLeft()))
+  })
+  #closing: AbortController | undefined
   #retrying: Promise<void> | undefined
   #isClosed = false
 
@@ -35,18 +33,17 @@ export class Removals {
     } catch (error) {
       if (!mayPass(error)) throw error
       this.#left.push(path)
-      this.#schedule()
+      this.#retry.schedule()
     }
   }
 
-  #schedule(): void {
-    if (this.#isClosed) return
-    this.#cancelTimer ??= timers.after(backoffMs(++this.#failures, backgroundBackoff), () => {
-      this.#retrying = startTask(this.#retry())
-    })
+  get closing(): AbortController {
+    this.#closing ??= new AbortController()
+    if (this.#isClosed) this.#closing.abort()
+    return this.#closing
   }
 
-  *#retry(): Task<void> {
+  *#removeLeft(): Task<void> {
     try {
       // A process that has taken the directory may use these names.
       if (this.#lock !== undefined) yield this.#disk.renewLock(this.#lock)
@@ -54,14 +51,13 @@ export class Removals {
     } catch (error) {
       if (!mayPass(error)) this.#left.length = 0
     }
-    this.#cancelTimer = undefined
-    if (this.#left.length > 0) this.#schedule()
-    else this.#failures = 0
+    if (this.#left.length > 0) this.#retry.schedule()
+    else this.#retry.reset()
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#cancelTimer?.()
+    this.#closing?.abort()
     await this.#retrying
   }
 }

@@ -7,12 +7,15 @@ import { keepAliveTimers, timers } from '../base/timers.ts'
 import { isOutOfDescriptors, isPermanent } from './fs.ts'
 
 /** An open database. `closing` is read only after an error, because it is created at its first use. */
-interface Closable {
+export interface Closable {
   readonly closing: AbortController
 }
 
-/** A caller waits for about 0.6 seconds in all. */
-const awaited = { firstMs: 20, mostMs: 320, triesMax: 6 } as const
+interface Patience extends Backoff {
+  readonly triesMax: number
+  readonly isRepeated: (error: unknown) => boolean
+}
+
 export const backgroundBackoff: Backoff = { firstMs: 500, mostMs: 60_000 }
 
 export const isIoError = (error: unknown): error is VarveError =>
@@ -24,24 +27,56 @@ export const mayPass = (error: unknown): boolean => isIoError(error) && !isPerma
 /** Like `mayPass`, but false for a lack of descriptors, for which writes are refused at once. */
 export const isDiskFault = (error: unknown): boolean => mayPass(error) && !isOutOfDescriptors(error)
 
+/** A caller waits for about 0.6 seconds in all. */
+const callerPatience: Patience = { firstMs: 20, mostMs: 320, triesMax: 6, isRepeated: isDiskFault }
+/** A cluster member waits for about 5 seconds, because it has to stop if it gives up. */
+export const memberPatience: Patience = { firstMs: 20, mostMs: 1_000, triesMax: 11, isRepeated: mayPass }
+
 /**
  * Repeats work after a fault of the disk, and rejects if the fault lasts. The pauses keep the process alive. Closing
  * ends a pause, and the attempt after it is the last.
  */
-export async function withRetries<Result>(work: () => Promise<Result>, database?: Closable): Promise<Result> {
+export async function withRetries<Result>(
+  work: () => Result | Promise<Result>,
+  database?: Closable,
+  patience = callerPatience
+): Promise<Result> {
   for (let tries = 1; ; tries++) {
     try {
       return await work()
     } catch (error) {
-      if (!isDiskFault(error) || tries === awaited.triesMax || database?.closing.signal.aborted === true) throw error
-      await sleep(keepAliveTimers, backoffMs(tries, awaited), database?.closing.signal)
+      if (!patience.isRepeated(error) || tries === patience.triesMax || database?.closing.signal.aborted === true)
+        throw error
+      await sleep(keepAliveTimers, backoffMs(tries, patience), database?.closing.signal)
     }
   }
 }
 
-/** Calls `retry` after a backoff, unless the database is closed first. It does not keep the process alive. */
-export function retryLater({ closing: { signal } }: Closable, failures: number, retry: () => void): void {
-  void sleep(timers, backoffMs(failures, backgroundBackoff), signal).then(() => {
-    if (!signal.aborted) retry()
-  })
+/** Repeats background work with growing pauses, until its owner closes. It does not keep the process alive. */
+export class Retry {
+  readonly #owner: Closable
+  readonly #work: () => void
+  #failures = 0
+  #isDue = false
+
+  constructor(owner: Closable, work: () => void) {
+    this.#owner = owner
+    this.#work = work
+  }
+
+  /** Calls the work after a pause. Further calls during that pause have no effect. */
+  schedule(): void {
+    const { signal } = this.#owner.closing
+    if (this.#isDue || signal.aborted) return
+    this.#isDue = true
+    void sleep(timers, backoffMs(++this.#failures, backgroundBackoff), signal).then(() => {
+      this.#isDue = false
+      if (!signal.aborted) this.#work()
+    })
+  }
+
+  /** The work has ended. Unless it has scheduled a retry, the next pause is short again. */
+  reset(): void {
+    if (!this.#isDue) this.#failures = 0
+  }
 }

@@ -12,6 +12,7 @@ import { assert } from '../base/assert.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import type { Components } from '../components/components.ts'
 import { join, tableName } from '../disk/files.ts'
+import { memberPatience, withRetries } from '../disk/retries.ts'
 import { startTask } from '../disk/tasks.ts'
 import type { EntryLog } from '../engine/log/entry-log.ts'
 import { KeptView } from '../engine/read/kept-view.ts'
@@ -40,6 +41,9 @@ export interface IncomingSnapshot {
 /** The size of the batches in which entries are read from the log. */
 const appliedBytes = 1 << 20
 
+const retried = <Result>(components: Components, step: () => Promise<Result>): Promise<Result> =>
+  withRetries(step, components, memberPatience)
+
 /** Replaces all tables and the log by the snapshot. REQUIRES: no entry is applied meanwhile. */
 export async function installSnapshot(
   components: Components,
@@ -52,7 +56,7 @@ export async function installSnapshot(
     `a snapshot up to entry ${flushed.index} is older than what is applied`
   )
   // The memtable must be empty. Otherwise its old entries would hide those of the new tables, or be flushed later.
-  await components.admin.flush()
+  await retried(components, () => components.admin.flush())
   await components.scheduler.exclusively(() => switchTo(components, log, incoming))
   await components.log.dropAll(flushed.index)
   await components.spaces.load()
@@ -88,20 +92,22 @@ async function switchTo(
   { flushed, tables, dataFormat = 1, lineage: ofSender }: IncomingSnapshot,
   keepsLog = false
 ): Promise<void> {
-  const { tree, installer, applier } = components
+  const { tree, installer, applier, fileGc } = components
   // The next compaction is picked by the free space, which was last measured without these tables.
   await startTask(components.health.measure())
-  await components.prepareFormat(dataFormat)
+  await retried(components, () => components.prepareFormat(dataFormat))
   const moved: { level: number; table: TableFile }[] = []
-  for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(components, table, path) })
-  const restart = keepsLog ? undefined : await components.log.prepareRestart(flushed)
+  for (const { level, table, path } of tables)
+    moved.push({ level, table: await retried(components, () => moveIn(components, table, path)) })
+  const restart = keepsLog ? undefined : await retried(components, () => components.log.prepareRestart(flushed))
   const remove = tree.version.levels.flatMap((files, level) => files.map(({ number }) => ({ level, number })))
   const added = moved.map(({ table }) => table)
   const lineage = ofSender && {
     ...withOrigins(tree.version.lineage, ancestryOf(ofSender)),
     ancestors: ofSender.ancestors
   }
-  await installer.install({ add: moved, remove, flushed, lineage }, added, [], {
+  const around = {
+    keepsFiles: true,
     before: () => keepForReaders(components),
     after: () => {
       restart?.()
@@ -109,7 +115,14 @@ async function switchTo(
       if (!keepsLog) log.noteRestart(flushed.index)
       applier?.moveTo(flushed)
     }
-  })
+  }
+  try {
+    await retried(components, () => installer.install({ add: moved, remove, flushed, lineage }, added, [], around))
+  } catch (error) {
+    // After a failure of the installer, the manifest may name the tables.
+    if (installer.failure === undefined) for (const { number } of added) await startTask(fileGc.remove(number))
+    throw error
+  }
 }
 
 /** Lets open snapshots and iterators read the old view, because the new view may lack entries that they see. */

@@ -28,6 +28,7 @@ import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
 import { openComponents } from '../database/open.ts'
 import { join, tableName } from '../disk/files.ts'
+import { memberPatience, Retry, withRetries } from '../disk/retries.ts'
 import { inTurns } from '../disk/steps.ts'
 import { bodyOf, type EntryBody } from '../engine/log/entry.ts'
 import { EntryLog } from '../engine/log/entry-log.ts'
@@ -206,8 +207,19 @@ export class Member {
       log,
       sinceIndex: identity.sinceIndex,
       failure: () => components.writer.failure,
-      onPoison: (error) => components.poison(error)
+      onPoison: (error) => components.poison(error),
+      onReadError: (error) => components.emit('background-error', { what: 'reading the log', error })
     })
+  }
+
+  /** Repeats work after an error of the disk that may pass, and rejects if the error lasts. */
+  withRetries<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+    return withRetries(work, this.#components, memberPatience)
+  }
+
+  /** Returns a way to repeat background work until the member closes. */
+  retryOf(work: () => void): Retry {
+    return new Retry(this.#components, work)
   }
 
   /** Only with the option `archive`. */

@@ -72,6 +72,7 @@ napi_value WalState(napi_env env, napi_callback_info info) {
   AddLogState(&state, wal->position(), wal->hard_state(), wal->synced_index());
   state.Number("firstIndex", wal->first_index());
   state.Boolean("needsSync", wal->needs_sync());
+  if (!wal->poison().ok()) state.Boolean("isPoisoned", true);
   return state.value();
 }
 

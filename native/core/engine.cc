@@ -217,12 +217,16 @@ Status Engine::HoldWrites(bool on) {
 }
 
 Status Engine::ApplyEntries(uint64_t from, uint64_t to, uint64_t* memtable_bytes) {
-  return Apply(from, to, memtable_bytes, [&](Memtable* memtable, Sequence* last) {
+  Status unread;
+  const Status status = Apply(from, to, memtable_bytes, [&](Memtable* memtable, Sequence* last) {
     LogPosition applied;
-    VARVE_TRY(wal_->Apply(from, to, ~uint64_t{0}, memtable, &applied));
+    Status result = wal_->Apply(from, to, ~uint64_t{0}, memtable, &applied);
     *last = applied.sequence;
-    return Status::Ok();
+    // A read fails between two entries, so the caller can continue after the visible ones.
+    if (result.code() == Code::kIoError) std::swap(result, unread);
+    return result;
   });
+  return status.ok() ? unread : status;
 }
 
 Status Engine::ApplyPayload(uint64_t index, Slice payload, uint64_t* memtable_bytes,

@@ -20,7 +20,8 @@ import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing, type Waiting } from '../tree/pacing.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
-import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
+import { OutputEstimates } from './output-estimates.ts'
+import type { Compaction, Picker } from './picker.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
 import { joinCreditAfter } from './small-files.ts'
 
@@ -45,6 +46,14 @@ export interface BackgroundCounts {
   readonly compactionBytesWritten: number
 }
 
+type Work = 'flush' | 'compaction'
+
+interface Failing {
+  /** The number of attempts in a row that have failed. */
+  readonly tries: number
+  readonly error: unknown
+}
+
 const backoff: Backoff = { firstMs: 20, mostMs: 5_000 }
 /** Nothing tells when descriptors are free again, and an attempt without them fails early. */
 const descriptorBackoff: Backoff = { firstMs: 20, mostMs: 500 }
@@ -55,6 +64,8 @@ const refusingTries = 12
 /** A merge of level 0 may be followed by that of another level, and by a value GC. */
 const followingMax = 3
 const firstWakeMs = 50
+
+const hasLasted = ({ tries, error }: Failing): boolean => tries >= refusingTries && !isShortage(error)
 
 export class Scheduler {
   readonly spaceLimits = new Set<SpaceLimit>()
@@ -78,10 +89,9 @@ export class Scheduler {
   #paused = 0
   /** A compaction is due, but there is not enough disk space for it. */
   #isShort = false
-  /** The number of compactions in a row that have failed, and the last error. */
-  #failing: { readonly tries: number; readonly error: unknown } | undefined
-  /** The kinds of work that have failed for long. The success of another kind does not end the refusal of writes. */
-  readonly #refusing = new Set<string>()
+  /** The kinds of work whose last attempt has failed. */
+  readonly #failing = new Map<Work, Failing>()
+  readonly #estimates = new OutputEstimates(() => this.#context.snapshots()[0])
   /** Number of failed attempts of all flushes and compactions. */
   #failures = 0
   /** What joins of small files may still read, and the bytes of the flushes that this includes. */
@@ -170,7 +180,9 @@ export class Scheduler {
     const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
     const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, spaceBytes))
     const wished = wishes.find((wish) => wish?.isUrgent) ?? wishes.find((wish) => wish !== undefined)
-    return wished ?? picker.pick(tree.version, tree.busy, expiredMs(), oldest, spaceBytes)
+    if (wished !== undefined && !this.#estimates.exceeds(wished, spaceBytes)) return wished
+    const pick = (busy: ReadonlySet<number>) => picker.pick(tree.version, busy, expiredMs(), oldest, spaceBytes)
+    return this.#estimates.pickFitting(pick, tree.busy, spaceBytes)
   }
 
   /** A bulk load has added files without a flush. */
@@ -209,7 +221,7 @@ export class Scheduler {
     if (picked === undefined) return
     this.#isShort = true
     if (tree.pressure() === 0) return
-    const bytes = Math.ceil(outputBytesOf(picked))
+    const bytes = Math.ceil(this.#estimates.bytesOf(picked))
     const error = new VarveError('VARVE_DISK_FULL', `a compaction that is due needs ${bytes} bytes`)
     health.noteFullDisk(error, bytes)
     this.#gate.release()
@@ -230,8 +242,9 @@ export class Scheduler {
       if (!isFull(error)) throw error
       const { health } = this.#context
       yield* health.measure()
+      this.#estimates.noteFullDisk(compaction, health.spaceBytes)
       // Puts need not wait for the room of a compaction that the picker will leave out.
-      const isRepeated = outputBytesOf(compaction) <= health.spaceBytes
+      const isRepeated = this.#estimates.bytesOf(compaction) <= health.spaceBytes
       health.noteFullDisk(error, isRepeated ? bytesOf(compaction.inputs.flatMap(({ tables }) => tables)) : 0)
       throw error
     }
@@ -240,7 +253,7 @@ export class Scheduler {
   *#compact(compaction: Compaction): Task<void> {
     const { tree, picker, health } = this.#context
     yield* this.#compactions.run(compaction, picker.outputLimitsOf(compaction, tree.version, health.spaceBytes))
-    this.#failing = undefined
+    this.#failing.delete('compaction')
   }
 
   /** The database is being written to, or a writer waits for a sync: slows down a compaction that is not urgent. */
@@ -281,9 +294,9 @@ export class Scheduler {
   /** `drain` for a user's call. It keeps the process alive, and rejects if compactions keep failing. */
   async drainAwaited(): Promise<void> {
     if (this.#context.tree.aside.size > 0) await this.#context.damage.checkAgain()
-    const before = this.#failing
+    const before = this.#failing.get('compaction')
     const mayGoOn = (): boolean => {
-      const failing = this.#failing
+      const failing = this.#failing.get('compaction')
       if (failing !== undefined && failing !== before && failing.tries >= toldTries) throw failing.error
       return true
     }
@@ -383,19 +396,18 @@ export class Scheduler {
   }
 
   /** A compaction is not repeated here, but picked again after its pause. */
-  *#retrying(what: 'flush' | 'compaction', work: () => Promise<void>): Task<void> {
-    for (let tries = 1; ; tries++) {
+  *#retrying(what: Work, work: () => Promise<void>): Task<void> {
+    for (;;) {
       try {
         yield work()
-        this.#refusing.delete(what)
-        if (this.#refusing.size === 0) this.#context.health.endFailingWork()
+        this.#failing.delete(what)
+        // The refusal of writes stays if the other kind of work has caused it.
+        if (![...this.#failing.values()].some(hasLasted)) this.#context.health.endFailingWork()
         return
       } catch (error) {
         if (!this.#noteFailure(what, error)) return
-        if (what === 'compaction') {
-          tries += this.#failing?.tries ?? 0
-          this.#failing = { tries, error }
-        }
+        const tries = (this.#failing.get(what)?.tries ?? 0) + 1
+        this.#failing.set(what, { tries, error })
         this.#releaseWaiting(what, error as Error, tries)
         const delayMs = backoffMs(tries, isOutOfDescriptors(error) ? descriptorBackoff : backoff)
         if ((yield this.#pause(delayMs)) === 'interrupted' || what === 'compaction') return
@@ -416,7 +428,6 @@ export class Scheduler {
   /** Ends the waits for work that will not succeed soon. The writes of delayed writers are already in the log. */
   #releaseWaiting(what: string, error: Error, tries: number): void {
     if (isShortage(error) || tries >= refusingTries) {
-      if (!isShortage(error)) this.#refusing.add(what)
       if (!isFull(error)) this.#context.health.noteFailingWork(error)
       this.#gate.release()
     }
@@ -438,7 +449,7 @@ export class Scheduler {
 
   /** There may be free space or descriptors again: repeats failed work at once. */
   retryNow(): void {
-    this.#failing = undefined
+    this.#failing.clear()
     this.#wakeSignal.wake()
     this.wake()
   }

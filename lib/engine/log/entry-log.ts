@@ -6,10 +6,14 @@
 // 2. An entry whose index is not above the last one replaces the entry with this index and all later ones.
 // 3. After the first failed write or sync, even for lack of disk space, every call fails. It is unknown which of the
 //    later bytes are on disk, so no later entry may be acknowledged. Opening the log again determines its content.
+// 4. A call that fails with VARVE_IO_ERROR could not open or read a file, and may be repeated.
 
 import native from '#native'
+import { backoffMs } from '../../base/backoff.ts'
+import { timers } from '../../base/timers.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
 import { callNative } from '../../disk/fs.ts'
+import { memberPatience } from '../../disk/retries.ts'
 import { emptyBody, entriesOf, framed, hardStateKind, kindNumbers, type LogEntry } from './entry.ts'
 import type { Log } from './log.ts'
 
@@ -29,6 +33,8 @@ export interface EntryLogOptions {
   readonly failure: () => Error | undefined
   /** Refuses further writes: `failure` returns the error from then on. */
   readonly onPoison: (error: Error) => void
+  /** `tryRead` has failed. */
+  readonly onReadError: (error: Error) => void
 }
 
 const hardStateBytes = 24
@@ -36,6 +42,8 @@ const hardStateBytes = 24
 const keptPayloadBytesMax = (8 << 20) + (64 << 10)
 /** The most that one call reads, unless a single entry is longer. */
 const readBytesMax = 8 << 20
+/** Failed reads that are further apart do not count as one fault. */
+const faultGapMs = 10_000
 
 export class EntryLog {
   readonly #options: EntryLogOptions
@@ -47,6 +55,8 @@ export class EntryLog {
   #frame = framed(emptyBody.payload)
   #lastIndex: number
   #hardState: HardState
+  /** The failures of `tryRead` in a row, and the index at which the last one began. */
+  #unread: { readonly first: number; readonly tries: number; readonly retryAtMs: number } | undefined
 
   constructor(options: EntryLogOptions) {
     this.#options = options
@@ -82,6 +92,29 @@ export class EntryLog {
     if (first < this.firstIndex) return undefined
     if (first > this.#lastIndex) return []
     return entriesOf(this.readRecords(first, bytesMax))
+  }
+
+  /**
+   * `read` for a caller that cannot wait, and asks again later. It returns no entries during the pause after an error of
+   * the disk, and throws if the error lasts.
+   */
+  tryRead(first: number, bytesMax: number): LogEntry[] | undefined {
+    if (this.#unread !== undefined && first >= this.firstIndex) {
+      const lateMs = timers.monotonicMs() - this.#unread.retryAtMs
+      if (lateMs < 0) return []
+      if (lateMs > faultGapMs) this.#unread = undefined
+    }
+    try {
+      const entries = this.read(first, bytesMax)
+      if (this.#unread?.first === first) this.#unread = undefined
+      return entries
+    } catch (error) {
+      const tries = (this.#unread?.tries ?? 0) + 1
+      if (!memberPatience.isRepeated(error) || tries >= memberPatience.triesMax) throw error
+      this.#unread = { first, tries, retryAtMs: timers.monotonicMs() + backoffMs(tries, memberPatience) }
+      this.#options.onReadError(error as Error)
+      return []
+    }
   }
 
   /** The bytes that `entriesOf` turns into the result of `read`. REQUIRES: the log has the entry `first`. */
@@ -139,7 +172,7 @@ export class EntryLog {
       this.#options.log.expect(true)
       callNative(work)
     } catch (error) {
-      onPoison(error as Error)
+      if (!this.#options.log.isIntactAfter(error)) onPoison(error as Error)
       throw failure() ?? error
     }
     // Starting the next segment may have failed after the record was written.

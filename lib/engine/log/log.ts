@@ -19,8 +19,9 @@ import { toVarveError, VarveError } from '../../base/errors.ts'
 import { type Resolvers, withResolvers } from '../../base/resolvers.ts'
 import { timers } from '../../base/timers.ts'
 import { join, walName } from '../../disk/files.ts'
-import { callNative, type Disk, isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
+import { callNative, type Disk, isFull, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { mayPass } from '../../disk/retries.ts'
 import { afterwards, finish, ignoringError, resultOf, startTask, type Task, withShortcut } from '../../disk/tasks.ts'
 import type { OpenLogs } from './open-logs.ts'
 import { RecycledSegments } from './recycled-segments.ts'
@@ -163,6 +164,11 @@ export class Log {
   get longIndex(): number {
     this.#longIndex ??= this.state().index
     return this.#longIndex
+  }
+
+  /** Whether an append has failed before it wrote anything, while it opened or read a file. It may then be repeated. */
+  isIntactAfter(error: unknown): boolean {
+    return mayPass(error) && native.walState(this.#options.engine).isPoisoned !== true
   }
 
   /** Counts an appended record, and switches to the next segment if the active one is full. */
@@ -399,7 +405,7 @@ export class Log {
       )
     } catch (error) {
       if (isFull(error)) this.sealActive()
-      else if (!isOutOfDescriptors(error)) this.#options.onPoison(toVarveError(error))
+      else if (!this.isIntactAfter(error)) this.#options.onPoison(toVarveError(error))
       return false
     }
     this.noteAppend(recordKindRoom.length)

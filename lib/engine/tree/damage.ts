@@ -111,6 +111,11 @@ export class Damage {
     await Promise.all([...this.#watches.values()].map(({ checks, checking }) => (checks === 1 ? checking : undefined)))
   }
 
+  /** Whether a place has failed again at its last check, while other reads of the disk have succeeded. */
+  get hasBadPlace(): boolean {
+    return [...this.#watches.values()].some(({ aloneSinceMs }) => aloneSinceMs !== undefined)
+  }
+
   /** Reads all watched places again, without waiting for the end of their pauses. */
   async checkAgain(): Promise<void> {
     for (const watch of [...this.#watches.values()]) {

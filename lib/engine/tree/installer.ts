@@ -34,6 +34,8 @@ export interface AroundInstall {
    * `finishNow` blocks until the edit is installed or has failed.
    */
   readonly confirm?: (finishNow: () => void) => boolean
+  /** A failure leaves the files of the new tables to the caller, which cannot write them again. */
+  readonly keepsFiles?: boolean
   readonly before?: () => void
   readonly after?: () => void
 }
@@ -80,7 +82,7 @@ export class Installer {
       // The manifest must state the format before it names such a table.
       yield* this.#renewManifest(formatOf(tables, edit.dataFormat))
     } catch (error) {
-      if (this.#failure === undefined) yield* this.#discard(tables)
+      if (this.#failure === undefined) yield* this.#discard(tables, around)
       throw error
     }
     try {
@@ -88,7 +90,7 @@ export class Installer {
     } catch (error) {
       if (!this.#mayRetry(error)) throw this.#poison(error)
       // An incomplete line is ignored when the manifest is read.
-      yield* this.#discard(tables)
+      yield* this.#discard(tables, around)
       throw error
     }
     void fileGc.collect().then(this.#context.onFilesRemoved)
@@ -152,11 +154,11 @@ export class Installer {
     return isShortage(error) || (mayPass(error) && this.#context.manifest.isIntact)
   }
 
-  *#discard(tables: readonly TableFile[]): Task<void> {
+  *#discard(tables: readonly TableFile[], around: AroundInstall | undefined): Task<void> {
     const { tree, fileGc } = this.#context
     for (const { number } of tables) {
       tree.forget(number)
-      yield* fileGc.remove(number)
+      if (around?.keepsFiles !== true) yield* fileGc.remove(number)
     }
   }
 

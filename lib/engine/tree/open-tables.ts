@@ -6,6 +6,7 @@ import { VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { callNative, isOutOfDescriptors } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { isDiskFault } from '../../disk/retries.ts'
 import type { OpenedTable } from './lsm-tree.ts'
 import { isValueFile, type TableFile, type Version } from './version.ts'
 
@@ -13,6 +14,8 @@ export interface TableSource {
   readonly engine: native.Engine
   readonly directory: string
   readonly pooling: (file: TableFile) => native.Pooling
+  /** Whether a table that the disk fails to read is listed if possible, so that only its reads fail. */
+  readonly listsUnreadable?: boolean
 }
 
 export interface OpenedTables {
@@ -56,7 +59,8 @@ export async function openTables(
       const { blocks, dataBytes, filterBytes } = properties
       if (file.blocks === undefined) completed.set(number, { ...file, blocks, dataBytes, filterBytes })
     } catch (error) {
-      failures.set(number, error)
+      if (source.listsUnreadable && isDiskFault(error) && isListable(file)) await list(source, [file], tables)
+      if (!tables.has(number)) failures.set(number, error)
     }
   }
 

@@ -8,7 +8,7 @@
 
 import native from '#native'
 import { assert } from '../../base/assert.ts'
-import { toVarveError, VarveError } from '../../base/errors.ts'
+import { nativeCode, toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { subBatchesOf, subBatchOperationsMax } from '../../bytes/sub-batches.ts'
 import { callNative } from '../../disk/fs.ts'
@@ -180,9 +180,8 @@ export class Applier {
   #applySlice(slice: readonly Applicable[], membership: unknown, applyRest?: () => number): void {
     const { engine, scheduler, time, idleMaintenance } = this.#context
     const next = positionAfter(this.#position, slice)
-    const { index } = this.#position
     const memtableBytes = this.#orPoison(() => {
-      const bytes = applyRest?.() ?? native.applyRecords(engine, index + 1, next.index, longPayloadOf(slice))
+      const bytes = applyRest?.() ?? this.#applyRecords(slice)
       const visible = native.visibleSequence(engine)
       assert(visible === next.sequence, `entry ${next.index} ends at sequence ${visible}, not ${next.sequence}`)
       return bytes
@@ -197,6 +196,23 @@ export class Applier {
     this.counts.operations += countOf(slice)
     this.counts.payloadBytes += bytesOf(slice)
     this.#rotateIfFull(memtableBytes)
+  }
+
+  /** Returns the size of the memtable. If the log cannot be read, the remaining entries are applied from their payloads. */
+  #applyRecords(slice: readonly Applicable[]): number {
+    const { engine } = this.#context
+    let { index: last, sequence } = this.#position
+    try {
+      return native.applyRecords(engine, last + 1, last + slice.length, longPayloadOf(slice))
+    } catch (error) {
+      if (nativeCode(toVarveError(error)) !== 'IO_ERROR') throw error
+    }
+    let memtableBytes = 0
+    for (const { index, operations, payload } of slice) {
+      sequence += operations
+      if (sequence > native.visibleSequence(engine)) memtableBytes = native.applyRecords(engine, index, index, payload)
+    }
+    return memtableBytes
   }
 
   /** The caller lets the meter read the last entry, which may be long. REQUIRES: the position precedes the slice. */

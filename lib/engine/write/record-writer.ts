@@ -4,14 +4,14 @@
 // The callers are answered separately from that. Those that asked for a sync wait for it, and backpressure.ts delays
 // all of them while flushes and compactions do not keep up.
 //
-// A full disk fails only the records that meet it. After another I/O error the content of the log is unknown, so the
-// database is *poisoned*: all later writes fail with `failure`.
+// A full disk, or a file of the log that cannot be opened, fails only the records that meet it. After another I/O error
+// the content of the log is unknown, so the database is *poisoned*: all later writes fail with `failure`.
 
 import native from '#native'
 import { nativeCode, poisoned, toVarveError } from '../../base/errors.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
-import { isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
+import { isFull, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { type Durability, limits } from '../../options/options.ts'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
@@ -240,8 +240,7 @@ export class RecordWriter {
   /** Returns the error to report to callers. */
   #noteFailedWrite(cause: unknown): Error {
     const error = toVarveError(cause)
-    // A lack of file descriptors does not poison: the log could not open its file, so it has written nothing.
-    const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !isOutOfDescriptors(error))
+    const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !this.#context.log.isIntactAfter(error))
     if (isFinal) this.poison(error)
     if (isFull(error)) this.#context.health.noteFullDisk(error, 0)
     return isFinal ? (this.failure ?? error) : error

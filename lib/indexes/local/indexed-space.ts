@@ -51,6 +51,8 @@ export class IndexedSpace implements Derived {
   /** The undeclared indexes by function that a put has bypassed. Each unique one maps to its warning. */
   readonly #passed = new WeakMap<IndexRecord, string | undefined>()
   readonly #shared: Declarations | undefined
+  /** It is set while the space may have an index that is not known here. */
+  #refuse: (() => never) | undefined
 
   private constructor(context: Context, space: KnownSpace) {
     this.#shared = context.declarations
@@ -130,6 +132,24 @@ export class IndexedSpace implements Derived {
       for (const record of indexed.#records.values()) indexed.#adopt(record)
   }
 
+  /** Calls `refuse` in each write of the program to these spaces, until the returned function is called. */
+  static refuseWrites(context: IndexContext, names: readonly string[], refuse: () => never): () => void {
+    const { spaces } = context
+    const all = spaces
+      .idsOf(names)
+      .map(([name]) => IndexedSpace.of(context, name === '' ? spaces.default : spaces.of(name)))
+    for (const indexed of all) {
+      indexed.#refuse = refuse
+      spaces.setDerived(indexed.space, indexed)
+    }
+    return () => {
+      for (const indexed of all) {
+        indexed.#refuse = undefined
+        indexed.#detachIfUnused()
+      }
+    }
+  }
+
   static #reload(context: IndexContext): IndexedSpace[] {
     const records = recordsNow(new IndexStore(context))
     const spaceIds = new Map(records.map(({ id, spaceId }) => [id, spaceId]))
@@ -200,7 +220,12 @@ export class IndexedSpace implements Derived {
     if (live !== undefined) live.failure ??= droppedIndexError(name)
     if (this.store.isWriter || live?.isDeclared !== true) this.#live.delete(name)
     this.#records.delete(name)
-    if (this.#records.size + this.#live.size === 0) this.space.owner.setDerived(this.space, undefined)
+    this.#detachIfUnused()
+  }
+
+  #detachIfUnused(): void {
+    if (this.#records.size + this.#live.size === 0 && this.#refuse === undefined)
+      this.space.owner.setDerived(this.space, undefined)
   }
 
   names(): string[] {
@@ -362,6 +387,7 @@ export class IndexedSpace implements Derived {
   }
 
   get coversHashes(): boolean {
+    if (this.#refuse !== undefined) return true
     for (const { definition } of this.#records.values()) if (coversHashes(definition)) return true
     return false
   }
@@ -388,6 +414,7 @@ export class IndexedSpace implements Derived {
     fetches: Fetches | undefined,
     records: Iterable<IndexRecord> = this.#records.values()
   ): Slices | undefined {
+    this.#refuse?.()
     const before = this.#latest(fetches === undefined)
     const hasPuts = operations.some(({ type, space }) => type === 'put' && space === this.space.id)
     try {
@@ -401,6 +428,7 @@ export class IndexedSpace implements Derived {
   }
 
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void {
+    this.#refuse?.()
     const before = this.#latest(mayBlock)
     const records = [...this.#records.values()].filter(({ definition }) => coversHashes(definition))
     const indexes = this.#maintained(records, before, batch, workspace.grows)

@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
-import { isDiskFault, isIoError, mayPass, retryLater, withRetries } from '../../disk/retries.ts'
+import { isDiskFault, isIoError, mayPass, Retry, withRetries } from '../../disk/retries.ts'
 import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -22,7 +22,7 @@ import { readInSlices, report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 /** How an index recovers from an error of the disk or of another process. */
-interface Retry {
+interface Recovery {
   mayPass(error: unknown): boolean
   again(): Promise<void>
 }
@@ -60,10 +60,9 @@ export class LiveIndex implements StoredIndex {
   readonly #runner: StepRunner
   #ready: Promise<void> | undefined
   #hasReported = false
-  #suspensions = 0
-  #isRetryDue = false
-  /** The way to continue the build. It is set while the index is suspended. */
   #retry: Retry | undefined
+  /** The way to continue the build. It is set while the index is suspended. */
+  #recovery: Recovery | undefined
   /** Whether the mark 'swept' is set. It is updated only if another thread or process maintains the index. */
   #isMarkedOrphanFree = true
 
@@ -99,12 +98,12 @@ export class LiveIndex implements StoredIndex {
 
   /** Whether `built` has rejected because of the disk or another process. */
   get isSuspended(): boolean {
-    return this.#retry !== undefined
+    return this.#recovery !== undefined
   }
 
   /** Returns `built`. A suspended index first continues its build, or asks the owner again. */
   whenBuilt(): Promise<void> {
-    if (this.#retry !== undefined && this.failure === undefined) this.#await(this.#retry.again(), this.#retry)
+    if (this.#recovery !== undefined && this.failure === undefined) this.#await(this.#recovery.again(), this.#recovery)
     return this.built
   }
 
@@ -200,8 +199,8 @@ export class LiveIndex implements StoredIndex {
   }
 
   /** Makes reads wait for the owner of a shared database to build the index. `building` calls `adopt` at its end. */
-  awaitOwner(building: Promise<void>, retry: Retry): void {
-    this.#await(building, retry)
+  awaitOwner(building: Promise<void>, recovery: Recovery): void {
+    this.#await(building, recovery)
     this.#reportFailure()
   }
 
@@ -217,14 +216,14 @@ export class LiveIndex implements StoredIndex {
     this.follow()
   }
 
-  #await(built: Promise<void>, retry?: Retry): void {
+  #await(built: Promise<void>, recovery?: Recovery): void {
     this.isComplete = false
-    this.#ready = this.#retry = undefined
+    this.#ready = this.#recovery = undefined
     this.built = built
     built.catch((error) => {
       if (built !== this.built || error === this.refusal) return
       if (isIoError(error)) this.isComplete = false
-      if (retry?.mayPass(error) === true) this.#retry = retry
+      if (recovery?.mayPass(error) === true) this.#recovery = recovery
       else if (this.#isInterruption(error)) this.isInterrupted = true
       else this.failure ??= toVarveError(error)
     })
@@ -246,12 +245,8 @@ export class LiveIndex implements StoredIndex {
 
   #suspend(fault: Error): void {
     this.diskFault = fault
-    if (this.#isRetryDue) return
-    this.#isRetryDue = true
-    retryLater(this.store.context, ++this.#suspensions, () => {
-      this.#isRetryDue = false
-      this.continueBuild()
-    })
+    this.#retry ??= new Retry(this.store.context, () => this.continueBuild())
+    this.#retry.schedule()
   }
 
   /** Continues a suspended build in the background. */

@@ -6,7 +6,7 @@ import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
-import { mayPass, retryLater } from '../../disk/retries.ts'
+import { mayPass, Retry } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { noteSwept } from '../model/records.ts'
@@ -38,13 +38,13 @@ export class IndexOrphanGc {
   readonly #runner: StepRunner
   #tasks: Task[] = []
   #closingEntries = 0
-  #failures = 0
-  #isRetryDue = false
+  readonly #retry: Retry
 
   /** `check` throws if the index was dropped. */
   constructor(index: OpenIndex, check: () => void) {
     const { context } = index.store
     this.#index = index
+    this.#retry = new Retry(index.store.context, () => this.#start())
     this.#runner = new StepRunner(context, index.space, () => {
       const isOver =
         this.#tasks[0] === wholeIndex
@@ -80,15 +80,6 @@ export class IndexOrphanGc {
     this.#start()
   }
 
-  #retryLater(): void {
-    if (this.#isRetryDue) return
-    this.#isRetryDue = true
-    retryLater(this.#index.store.context, ++this.#failures, () => {
-      this.#isRetryDue = false
-      this.#start()
-    })
-  }
-
   #start(): void {
     const { orphanGcPasses } = this.#index.store.context
     if (this.running !== undefined) return
@@ -107,11 +98,11 @@ export class IndexOrphanGc {
           if (this.isDone) noteSwept(sink, system, record.id)
         })
       }
-      this.#failures = 0
+      this.#retry.reset()
     } catch (error) {
       for (const { snapshot } of this.#tasks) snapshot?.close()
       if (!this.isDone) this.#tasks = [wholeIndex]
-      if (mayPass(error)) this.#retryLater()
+      if (mayPass(error)) this.#retry.schedule()
       report(store.context, `sweeping the index '${record.name}'`, error)
     } finally {
       store.context.orphanGcPasses.delete(this.running as Promise<void>)

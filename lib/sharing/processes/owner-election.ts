@@ -230,7 +230,7 @@ export class OwnerElection {
     const { error, ...rest } = detail
     this.#owner?.announce({ notice: 'event', name, detail: rest, error: error && sentError(error) })
     warnIfUnheard(this.#components, name, detail)
-    this.#components.events.emit(name, detail)
+    this.#components.callListeners(name, detail)
   }
 
   #activity(): Activity | undefined {

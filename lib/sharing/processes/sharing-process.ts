@@ -135,6 +135,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       admin: this.#admin,
       declarations: this.declarations,
       treeOf: found,
+      isOwner: () => this.isOwner,
       load: () => this.#load(),
       close: () => this.#close(),
       leaveTree: () => this.#leaveMirror()
@@ -226,7 +227,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       callListener(() => this.declarations.definitionOf(news.index)?.onProgress?.(news.done, news.total))
     else if (news.notice === 'event') {
       const detail = { ...news.detail, ...(news.error && { error: receivedError(news.error) }) }
-      callListener(() => this.#components.events.emit(news.name, detail))
+      callListener(() => this.#components.callListeners(news.name, detail))
     }
   }
 

@@ -8,6 +8,7 @@
 import type { Stats } from '../../../lib/index.ts'
 import { features, fieldsOf, type Spans, supports } from '../../../lib/internal/base.ts'
 import { emptyBody, type IncomingSnapshot, type LogEntry, type Member } from '../../../lib/internal/member.ts'
+import { mayPass, type Retry } from '../../../lib/internal/store.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
 import { ChangeLog } from '../../core/store/change-log.ts'
@@ -109,6 +110,7 @@ export class ClusterMember implements Store {
   /** Undefined unless the cluster uses lease reads. */
   readonly #leaseClock: LeaseClock | undefined
   #applied: LogIndex
+  #rereading: Retry | undefined
   #closed: Promise<void> | undefined
 
   constructor(options: ClusterMemberOptions) {
@@ -128,7 +130,7 @@ export class ClusterMember implements Store {
     )
     this.databases = databases
     this.indexes = new StoreIndexes({ databases, hasApplied: (name) => databases.hasIndexes(name), member: this })
-    this.shard = new MemberShard(this, () => databases.ownership)
+    this.shard = new MemberShard(this, () => this.#readKept(() => databases.ownership))
     this.#watchedLog = new MemberWatchedLog(log, databases, () => this.#applied)
     this.watches = new Watches(this.#watchedLog)
     this.writeObservers.add(this.watches)
@@ -162,6 +164,7 @@ export class ClusterMember implements Store {
     this.handover = new Handover(driver, leadership, this.#writes, this.#syncTicks)
     this.#slowLeader = this.#makeSlowLeader()
     this.#records = memberRecords({
+      readKept: (read) => this.#readKept(read),
       database: member.database,
       readBarrier: () => this.refresh(),
       write: (operation) => this.#writes.writeSystem(operation)
@@ -597,10 +600,26 @@ export class ClusterMember implements Store {
     if (damage === undefined) {
       this.databases.replaced()
       this.watches.reset()
-      this.shard.update()
-      this.#records.changed()
+      this.#readRecords()
     }
     this.#options.onDamage?.(damage, isReplaced)
+  }
+
+  /** Renews what is kept in memory of the system records, such as the users and the slots of a shard. */
+  #readRecords(): void {
+    this.shard.update()
+    this.#records.changed()
+    this.#rereading?.reset()
+  }
+
+  #readKept<Result>(read: () => Result): Result {
+    try {
+      return read()
+    } catch (error) {
+      this.#rereading ??= this.#member.retryOf(() => this.isHalted || this.#readRecords())
+      if (mayPass(error)) this.#rereading.schedule()
+      throw error
+    }
   }
 
   #end(error: Error): void {
@@ -648,8 +667,7 @@ export class ClusterMember implements Store {
   #appliedUpTo(index: LogIndex, changesSystem: boolean): void {
     this.#applied = index
     this.#writes.appliedUpTo(index)
-    if (changesSystem) this.shard.update()
-    if (changesSystem) this.#records.changed()
+    if (changesSystem) this.#readRecords()
     this.#readIndex.applied(index)
     this.time.answerWaiting()
   }

@@ -10,6 +10,8 @@ export interface SystemRecordsContext {
   /** Resolves once every entry committed before the call is applied here. */
   readonly readBarrier: () => Promise<unknown>
   readonly write: (write: Write) => Promise<void>
+  /** Runs a read whose result a listener keeps. If it fails, the listeners are called again later. */
+  readonly readKept: <Result>(read: () => Result) => Result
 }
 
 export interface MemberRecords extends SystemRecords {
@@ -17,7 +19,7 @@ export interface MemberRecords extends SystemRecords {
   changed(): void
 }
 
-export function memberRecords({ database, readBarrier, write }: SystemRecordsContext): MemberRecords {
+export function memberRecords({ database, readBarrier, write, readKept }: SystemRecordsContext): MemberRecords {
   const listeners: (() => void)[] = []
   const { system } = database
   const space = systemDatabase
@@ -27,7 +29,7 @@ export function memberRecords({ database, readBarrier, write }: SystemRecordsCon
       await readBarrier()
       return under(prefix).all()
     },
-    listApplied: (prefix) => [...under(prefix)],
+    listApplied: (prefix) => readKept(() => [...under(prefix)]),
     put: (key, value) =>
       write({
         type: 'put',

@@ -52,7 +52,9 @@ function hasUnappliedMembership({ log }: Raft): boolean {
   for (let first = log.applied + 1; first < end; ) {
     const entries = log.slice(first, end, scanBytes)
     // Entries that were truncated from the log are applied: a snapshot covers them, and its membership is in force.
-    if (entries === undefined || entries.length === 0) return false
+    if (entries === undefined) return false
+    // Entries that cannot be read may contain a change.
+    if (entries.length === 0) return true
     if (entries.some(({ kind }) => kind === 'membership')) return true
     first += entries.length
   }

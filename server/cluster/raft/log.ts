@@ -15,6 +15,8 @@ export class RaftLog {
   readonly #applyingBytesMax: number
   #applyingBytes = 0
   #isApplyingPaused = false
+  /** The storage could not read the next entries to apply. It is asked again after the next tick. */
+  isUnreadable = false
   #committed: LogIndex
   #applying: LogIndex
   #applied: LogIndex
@@ -137,6 +139,7 @@ export class RaftLog {
   hasNextCommitted(allowUnstable: boolean): boolean {
     return (
       !this.#isApplyingPaused &&
+      !this.isUnreadable &&
       this.unstable.snapshot === undefined &&
       this.#applying < this.#appliableIndex(allowUnstable)
     )
@@ -148,6 +151,7 @@ export class RaftLog {
     const end = this.#appliableIndex(allowUnstable) + 1
     const entries = this.slice(this.#applying + 1, end, this.#applyingBytesMax - this.#applyingBytes)
     invariant(entries !== undefined, `entry ${this.#applying + 1} is to be applied, but was cut from the log`)
+    this.isUnreadable = entries.length === 0
     return entries
   }
 
@@ -169,7 +173,7 @@ export class RaftLog {
 
   /**
    * Returns the entries from `first` up to but not including `end` that fit into `bytesMax`, at least one; undefined if
-   * `first` was truncated.
+   * `first` was truncated, and none if the storage cannot read them.
    */
   slice(first: LogIndex, end: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     if (first < this.firstIndex()) return undefined

@@ -53,6 +53,7 @@ export class RawNode implements RaftNode {
   }
 
   tick(): void {
+    this.#raft.log.isUnreadable = false
     tick(this.#raft)
   }
 

@@ -64,7 +64,8 @@ export interface LogStorage {
   term(index: LogIndex): Term | undefined
   /**
    * Returns the entries from `first` up to but not including `end` that fit into `bytesMax` (see `entryBytes`), at
-   * least one. Returns undefined if `first` was truncated.
+   * least one. Returns undefined if `first` was truncated, and no entries if they cannot be read at the moment. The
+   * node then asks again later.
    */
   entries(first: LogIndex, end: LogIndex, bytesMax: number): readonly Entry[] | undefined
   /** The newest snapshot that can be sent. While it is undefined, the leader asks again later. */

@@ -117,7 +117,7 @@ export class MemberShard implements ShardState {
     try {
       this.ownership = this.#visible()
     } catch {
-      // The record lies in a damaged table. Reads and writes fail in the same way until it is repaired.
+      // Reads and writes fail in the same way. The member calls this again after a pause, or after the repair of its tables.
     }
     if (this.ownership !== before) for (const listener of [...this.#listeners]) listener()
   }

@@ -208,3 +208,64 @@ test('idle maintenance continues after an error', async () => {
   await machine.sleep(60_000)
   expect(counts.reclaims).toBeGreaterThan(reclaims)
 })
+
+test('a program cannot write past an index of a server that could not be read', async () => {
+  await using scene = await filled()
+  const { db, run, put } = scene
+  await run(
+    db
+      .space('other')
+      .index('n', 'n')
+      .ready.then(() => db.flush())
+  )
+  const served = new ServedIndexes(db as never, [''])
+  scene.fail(reads)
+  served.adopt()
+  await expect(put(1)).rejects.toThrow('catalog of indexes')
+  await run(db.space('unserved').put('a', 'b'))
+  scene.heal()
+  await expect(put(1)).rejects.toThrow('Repeat the write')
+  await put(1)
+  expect(served.existIn()).toBe(false)
+})
+
+test.each([opens, reads])('a resting log that cannot be opened fails only that write (calls: %i)', async (calls) => {
+  await using scene = await filled()
+  Database.componentsOf(scene.db).log.closeFiles()
+  await scene.machine.sleep(1)
+  scene.failOnce(calls)
+  await expect(scene.put(1)).rejects.toMatchObject(ioError)
+  await scene.put(2)
+  expect(scene.db.health).toBe('ok')
+})
+
+test('the compression of a space is stored after an error', async () => {
+  await using scene = await filled()
+  const { db, machine } = scene
+  const stored = () => Object.values(Database.componentsOf(db).tree.version.options?.spaces ?? {})
+  scene.fail(opens)
+  db.space('named', { compression: 'none' })
+  await machine.sleep(100)
+  scene.heal()
+  expect(stored()).toEqual([])
+  await machine.sleep(1000)
+  expect(stored()).toEqual(['none'])
+})
+
+test('with a bad sector under the names, a database opens only for reading, and gets them later', async () => {
+  const { machine, db, run, heal } = await filled(3000, { compression: 'none' })
+  await run(db.space('named').put('a', 'b'))
+  await run(db.compact().then(() => db.close()))
+  const tables = [...(await filesOf(machine))].filter(([name]) => name.endsWith('.sst'))
+  const [name, bytes] = tables.find(([, bytes]) => bytes.includes('named')) as [string, Buffer]
+  native.memoryFaults(machine.fs, { atCall: 0, badFile: `/data/${name}`, badOffset: bytes.indexOf('named') })
+  await expect(run(machine.open(options))).rejects.toThrow('with readOnly')
+  const reader = await run(machine.open({ ...options, readOnly: true }))
+  await using _ = { [Symbol.asyncDispose]: () => run(reader.close()) }
+  expect(await run(reader.get('k2000'))).toEqual({ n: 2000 })
+  await machine.sleep(1000)
+  expect(() => reader.spaces()).toThrow(name)
+  heal()
+  await machine.sleep(1000)
+  expect(reader.spaces()).toEqual(['named'])
+})

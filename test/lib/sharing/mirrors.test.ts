@@ -1,6 +1,8 @@
 // Several opens of a shared directory in one thread, as hot reloads leave them.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { expect, test } from 'vitest'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { createMemoryBudget, open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -70,4 +72,33 @@ test('a module that is evaluated again shares them too', async () => {
   await first.list('jobs').push('a')
   await first.close()
   expect(await second.list('jobs').shift()).toBe('a')
+})
+
+test('each reports a damaged table once, and its end', async () => {
+  const path = scratch()
+  const options = { shared: true, blockCacheBytes: 0, compression: 'none', largeValueBytes: 0 } as const
+  const logger = { warn: vi.fn(), error: vi.fn() }
+  await using owner = await open(path, { ...options, logger })
+  await using other = await open(path, options)
+  const heard = [owner, other].map((db) => {
+    const events: string[] = []
+    db.on('damage', ({ error }) => events.push(error?.code ?? 'ended'))
+    return events
+  })
+  await owner.put('key', 'v'.repeat(3000))
+  await owner.compact()
+  await other.flush()
+  const file = join(path, readdirSync(path).find((name) => name.endsWith('.sst')) as string)
+  const bytes = readFileSync(file)
+  const check = async (): Promise<void> => {
+    for (const db of [owner, other]) await Database.componentsOf(db).damage.checkAgain()
+    for (const db of [owner, other]) await db.resume()
+  }
+  writeFileSync(file, Buffer.from(bytes).fill(0, 1000, 1010), { flag: 'r+' })
+  await expect(owner.get('key')).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
+  await check()
+  writeFileSync(file, bytes, { flag: 'r+' })
+  await check()
+  for (const events of heard) expect(events).toEqual(['VARVE_CORRUPTION', 'ended'])
+  expect(logger.error).toHaveBeenCalledTimes(1)
 })

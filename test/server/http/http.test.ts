@@ -1,8 +1,11 @@
 // Tests the HTTP server: health, metrics and invalid requests.
+
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { constants } from 'node:os'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { VarveError } from '../../../lib/base/errors.ts'
 import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { AdminServer } from '../../../server/http/admin-server.ts'
 import { checksOf, exposeAll } from '../../../server/http/metrics/all.ts'
@@ -97,7 +100,9 @@ describe('health', () => {
   })
 
   test('a server without descriptors does not blame a full disk', () => {
-    const putRefusal = Object.assign(new Error('Too many open files'), { code: 'VARVE_IO_ERROR' })
+    const putRefusal = new VarveError('VARVE_IO_ERROR', 'Writes are refused.', {
+      cause: { errno: constants.errno.EMFILE }
+    })
     const database = { stats: () => store.database.stats(), health: 'stopped', putRefusal } as const
     const { disk } = checksOf({ server: figures, database })
     expect(disk).toMatch(/no file descriptor left.*ulimit -n/)

@@ -108,7 +108,7 @@ export class Spaces {
   readonly system = this.#knownAs('(system)', systemSpace, 'stored')
   #nextId = firstNamedId
   #nextProvisionalId = firstProvisionalId
-  /** The damage that has made the names unreadable. */
+  /** The error that has made the names unreadable. */
   #failure: unknown
   #isOpened = false
   #derivedCount = 0
@@ -121,17 +121,23 @@ export class Spaces {
 
   /**
    * Reads the names when the database is opened, and when a member has replaced its tables. If they are damaged, only
-   * calls that need a named space fail, because the default space needs no name. An I/O error fails the open. But a
-   * member continues even if the error lasts, because it reads the names again at each use.
+   * calls that need a named space fail, because the default space needs no name. So it is after an I/O error, but the
+   * call then rejects, and may be repeated. A member continues even if the error lasts, because it reads the names
+   * again at each use.
    */
   async load(): Promise<void> {
-    this.#failure = undefined
+    const { isReplicated } = this.#context
+    if (isReplicated) this.#failure = undefined
     try {
       await (this.#isOpened ? withRetries(() => this.#load()) : this.#load())
+      this.#failure = undefined
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_UNSUPPORTED') throw error
       if (!isIoError(error)) this.#failure = error
-      else if (!this.#isOpened && !this.#context.isReplicated) throw error
+      else if (!this.#isOpened && !isReplicated) {
+        this.#failure = error
+        throw error
+      }
     }
     this.#isOpened = true
   }

@@ -2,8 +2,9 @@
 // and is the `LogStorage` of the core. The Raft log is the write-ahead log of the database (`lib/member/member.ts`).
 //
 // 1. `append` writes in the order of the calls and resolves once the write is durable. It writes at once unless a
-//    snapshot is being installed, or the directory has to get the data format that an entry needs. Entries come
-//    before the hard state, so if a crash leaves only a part of the write, no commit index refers to missing entries.
+//    snapshot is being installed, the directory has to get the data format that an entry needs, or a file of the log
+//    could not be opened or read. Entries come before the hard state, so if a crash leaves only a part of the write, no
+//    commit index refers to missing entries.
 // 2. After a call has rejected, nothing may be acknowledged, and the node must stop.
 // 3. `apply` resolves once the entries are visible. After a restart, `applied` is the last flushed entry. The core
 //    hands out later entries again once it knows that they are committed.
@@ -16,6 +17,7 @@ import {
   type IncomingSnapshot,
   type Member
 } from '../../../../lib/internal/member.ts'
+import { mayPass } from '../../../../lib/internal/store.ts'
 import { limitEntries } from '../../raft/entry.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../../raft/membership.ts'
@@ -67,7 +69,7 @@ export class MemberLog implements LogStorage {
   #synced: Promise<void> = Promise.resolve()
   /** The core's latest hard state. The log may contain one with a lower commit index. */
   #latestState: HardState
-  /** Set while a snapshot or a later format is being installed. Later writes wait for it. */
+  /** Set while a snapshot or a later format is being installed, or a write is repeated. Later writes wait for it. */
   #installing: Promise<void> | undefined
   /** `call` runs once, while the entry that names the system record `key` is the last applied one. */
   marker: { readonly key: string; readonly call: () => void } | undefined
@@ -121,7 +123,7 @@ export class MemberLog implements LogStorage {
   entries(first: LogIndex, end: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     const recent = first < this.firstIndex() ? undefined : this.#recent.slice(first, end)
     if (recent !== undefined) return limitEntries(recent, bytesMax)
-    const read = this.#member.log.read(first, bytesMax + recordOverheadBytes)
+    const read = this.#member.log.tryRead(first, bytesMax + recordOverheadBytes)
     if (read === undefined) return undefined
     return limitEntries(read.slice(0, end - first).map(toEntry), bytesMax)
   }
@@ -151,8 +153,18 @@ export class MemberLog implements LogStorage {
   async append(append: StorageAppend): Promise<void> {
     const waits =
       this.#installing !== undefined || append.snapshot !== undefined || this.#missingFormat(append) !== undefined
-    if (waits) await this.#appendAfterInstalling(append)
-    else await this.#write(append)
+    if (waits || !this.#tryWrite(append)) await this.#appendAfterInstalling(append)
+    else await this.#durable(append)
+  }
+
+  #tryWrite(append: StorageAppend): boolean {
+    try {
+      this.#write(append)
+      return true
+    } catch (error) {
+      if (mayPass(error)) return false
+      throw error
+    }
   }
 
   #missingFormat({ entries }: StorageAppend): DataFormat | undefined {
@@ -175,10 +187,11 @@ export class MemberLog implements LogStorage {
     const installed = before.then(async () => {
       if (snapshot !== undefined) await this.#install(snapshot)
       const format = this.#missingFormat(append)
-      if (format !== undefined) await this.#member.database.prepareFormat(format)
+      if (format !== undefined) await this.#member.withRetries(() => this.#member.database.prepareFormat(format))
+      await this.#member.withRetries(() => this.#write(append))
     })
     // Continues before the write is durable, so that the next write can start.
-    const written = installed.then(() => ({ synced: this.#write(append) }))
+    const written = installed.then(() => ({ synced: this.#durable(append) }))
     const installing = written.then(() => {
       if (this.#installing === installing) this.#installing = undefined
     })
@@ -204,7 +217,7 @@ export class MemberLog implements LogStorage {
 
   // A changed commit index alone is not synced, because the leader sends it again. This saves a sync for which the next
   // entries would have to wait.
-  async #write({ entries, hardState, responses }: StorageAppend): Promise<void> {
+  #write({ entries, hardState }: StorageAppend): void {
     const { log } = this.#member
     if (hardState !== undefined) this.#latestState = hardState
     if (entries.length > 0) {
@@ -218,6 +231,9 @@ export class MemberLog implements LogStorage {
       if (!isOnlyCommit) this.#isUnsynced = true
       if (!isOnlyCommit || hardState.commit - commit >= unwrittenCommitsMax) log.setHardState(hardState)
     }
+  }
+
+  async #durable({ responses }: StorageAppend): Promise<void> {
     if (responses.length === 0) return
     if (this.#isUnsynced) {
       this.#isUnsynced = false

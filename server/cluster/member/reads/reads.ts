@@ -3,8 +3,9 @@
 // Linearizable reads wait for the leader's commit index. Local reads do so only if the applied state may be older than
 // their bound. Once half of the bound has passed, the index is requested in advance, so that frequent reads seldom wait.
 
-import { features, type Source, type Spans, VarveError } from '../../../../lib/internal/base.ts'
+import { features, type Source, type Spans } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
+import { isIoError } from '../../../../lib/internal/store.ts'
 import { servedEnd } from '../../../core/store/shard-state.ts'
 import type { Reads, RespOutput, Snapshot } from '../../../core/store/store.ts'
 import { type LogIndex, none } from '../../raft/types.ts'
@@ -116,7 +117,7 @@ export class MemberReads implements Reads {
   }
 
   async recover(error: unknown): Promise<boolean> {
-    if (!isDamage(error) && !(error instanceof VarveError && error.code === 'VARVE_IO_ERROR')) return error === due
+    if (!isDamage(error) && !isIoError(error)) return error === due
     const { member } = this.#context
     await member.damageChecked()
     // A known bad sector would only fail again.

@@ -159,3 +159,63 @@ test('the statistics show for how long a sync has waited for the disk', async ()
   await synced
   expect(pendingMs()).toBe(0)
 })
+
+const failingReads = { atCall: 1, forever: true, operations: 2 }
+
+test.each([false, true])(
+  'a member that cannot read the entries to apply stops only if that lasts (%s)',
+  async (lasts) => {
+    const { members, leader, node } = await start()
+    const follower = members.node((node.id % 3) + 1)
+    await leader.write([put('k', 'logged')])
+    await read(members.store(follower.id), 'k')
+    await members.down(follower)
+    await members.up(follower)
+    native.memoryFaults(follower.fs, failingReads)
+    await members.pass(20)
+    expect(members.failures).toEqual([])
+    if (lasts) await members.until(() => members.failures.length > 0)
+    native.memoryFaults(follower.fs, null)
+    if (!lasts) expect(await read(members.store(follower.id), 'k')).toBe('logged')
+  }
+)
+
+test('a leader sends entries that it could not read at first', async () => {
+  const { members, leader, node } = await start()
+  const behind = members.node((node.id % 3) + 1)
+  await members.down(behind)
+  await leader.write([put('k', 'logged')])
+  // A restart empties the cache of recent entries.
+  const others = members.nodes.filter((one) => one !== behind)
+  for (const one of others) await members.down(one)
+  for (const one of others) await members.up(one)
+  const { fs } = members.node((await members.elected()).raftStatus.id)
+  native.memoryFaults(fs, failingReads)
+  await members.up(behind)
+  await members.until(() => native.memoryCalls(fs) >= 3)
+  native.memoryFaults(fs, null)
+  expect([await read(members.store(behind.id), 'k'), members.failures]).toEqual(['logged', []])
+})
+
+test('the listeners of system records are called again after a failed read', async () => {
+  const { members, leader, node } = await start({ engine: { blockCacheBytes: 0 } })
+  const follower = members.node((node.id % 3) + 1)
+  const { records } = members.store(follower.id)
+  await leader.records.put('user:ada', {})
+  await records.list('user:')
+  await follower.member?.flush()
+  let users: number | 'unread' | undefined
+  records.onChange?.(() => {
+    try {
+      users = records.listApplied?.('user:').length
+    } catch {
+      users = 'unread'
+    }
+  })
+  native.memoryFaults(follower.fs, failingReads)
+  await leader.records.put('user:bob', {})
+  await members.until(() => users === 'unread')
+  native.memoryFaults(follower.fs, null)
+  await members.until(() => users === 2)
+  expect(members.failures).toEqual([])
+})

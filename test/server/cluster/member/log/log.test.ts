@@ -194,6 +194,17 @@ describe('the log storage', () => {
     })
   })
 
+  test('replaces entries after a failed read of the log, and keeps the order of the writes', async () => {
+    const { machine, member, log } = await fresh()
+    await machine.run(log.append(write({ entries: [word(1, 1, 'a'), word(2, 1, 'b')], responses: done })))
+    native.memoryFaults(machine.fs, { atCall: 1, operations: 2 })
+    const writes = [word(2, 2, 'c'), word(3, 2, 'd')].map((entry) => write({ entries: [entry], responses: done }))
+    await machine.run(Promise.all(writes.map((one) => log.append(one))))
+    expect(member.log.read(1, 1 << 20)?.map(({ term }) => term)).toEqual([1, 2, 2])
+    await machine.run(member.close())
+    machine.release()
+  })
+
   test('knows after a crash that the membership change before a stored one is committed', async () => {
     const { machine, member, log } = await fresh()
     const change = (index: number): Entry => ({ kind: 'membership', index, term: 1, change: encodedChange })
