@@ -220,22 +220,23 @@ export class FaultRun {
   }
 
   /**
-   * Runs `before` and the workload, ends the fault, and waits a minute. Checks that all calls have settled, and that all
-   * keys can be read. Returns the database, unless it could not be opened.
+   * Runs the workload between the `further` calls, ends the fault, and waits for the longest backoff. Checks that all
+   * calls have settled, and that all keys can be read. Returns the database, unless it could not be opened.
    */
   async workAndRecover(
     n: number,
     more: OpenOptions,
-    before: (db: Database) => Promise<unknown>
+    further: Readonly<Record<'before' | 'after', readonly ((db: Database) => Promise<unknown>)[]>>
   ): Promise<{ db: Database | undefined; calls: number }> {
     const { machine } = this
     const db = await this.#openFailingAt(n, more)
     if (db === undefined) return { db, calls: n }
-    await this.#attempt(before(db))
+    for (const call of further.before) await this.#attempt(call(db))
     await this.#use(db)
+    for (const call of further.after) await this.#attempt(call(db))
     const calls = native.memoryCalls(machine.fs)
     native.memoryFaults(machine.fs, null)
-    await machine.run(sleep(machineTime(), 60_000), 10_000)
+    await machine.run(sleep(machineTime(), 70_000), 10_000)
     await machine.run(Promise.all(this.#waiting), 0)
     const { failures } = this
     await this.#read(db)

@@ -1,17 +1,31 @@
 // A disk call fails, once or for a while. Afterwards the database is well again without a new open: every call settles,
 // every key can be read, compactions catch up, and the health is 'ok'. It begins with tables that are not loaded yet.
+// Indexes, a cache, expiries and a change feed have to catch up too.
+import { constants } from 'node:os'
 import { beforeAll, expect, test } from 'vitest'
 import { Database } from '../../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { keyA } from '../../../lib/support/encryption.ts'
 import { type Fault, FaultRun } from '../../../lib/support/fault-run.ts'
-import { type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { FeatureLoad } from '../../../lib/support/feature-load.ts'
+import { type Files, filesOf, Machine, machineTime, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
 import { meetsRareEvents, progress, report, seedCountOf, seedOf } from '../../../support/campaign.ts'
 import { layoutAt, noise } from '../../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
-const seeds = seedCountOf('recovery', { short: 6, long: 300 })
-const masks = { all: 255, reads: 2, 'opens and reads': 3, 'all but writes and syncs': 1 | 2 | 32 | 128 } as const
+const seeds = seedCountOf('recovery', { short: 8, long: 300 })
+const { EIO, ENOSPC, EMFILE } = constants.errno
+/** The masks are those of native/testing/memory_disk.h. */
+const kinds = [
+  { name: 'EIO', errno: EIO, operations: 255 },
+  { name: 'EIO of reads', errno: EIO, operations: 2 },
+  { name: 'EIO of opens and reads', errno: EIO, operations: 1 | 2 },
+  { name: 'EIO of all but writes and syncs', errno: EIO, operations: 1 | 2 | 32 | 128 },
+  { name: 'EIO after half a write', errno: EIO, operations: 4, shortWrite: true },
+  { name: 'ENOSPC', errno: ENOSPC, operations: 4 | 8 | 16 | 32 },
+  { name: 'ENOSPC after half a write', errno: ENOSPC, operations: 4, shortWrite: true },
+  { name: 'EMFILE', errno: EMFILE, operations: 1 }
+] as const
 /** A database with more than 64 tables loads them at their first read. */
 const oldKeys = Array.from({ length: 70 }, (_, i) => `old ${100 + i}`)
 const oldValues = oldKeys.map((key) => noise(key, 33_000))
@@ -24,6 +38,7 @@ beforeAll(useMachineTime)
 async function oldFiles(key: OpenOptions): Promise<Files> {
   const machine = new Machine(1)
   const db = await machine.run(machine.open({ ...key, tableBytes: 32 << 10, compression: 'none', largeValueBytes: 0 }))
+  await machine.run(FeatureLoad.prepare(db))
   for (const [i, one] of oldKeys.entries()) {
     await machine.run(db.space('old').put(one, oldValues[i] as string))
     await machine.run(db.flush())
@@ -35,10 +50,11 @@ async function oldFiles(key: OpenOptions): Promise<Files> {
   return files
 }
 
-async function checkWell(machine: Machine, db: Database): Promise<void> {
+async function checkWell(machine: Machine, db: Database, load: FeatureLoad): Promise<void> {
   const { tree, scheduler } = Database.componentsOf(db)
   expect({ health: db.health, damage: db.stats().damage }).toEqual({ health: 'ok', damage: undefined })
   expect({ aside: tree.aside.size, hasWork: scheduler.hasWork }).toEqual({ aside: 0, hasWork: false })
+  await machine.run(load.check(db))
   await machine.run(db.put('after', 'the fault', { sync: true }))
   await machine.run(db.flush())
 }
@@ -46,10 +62,14 @@ async function checkWell(machine: Machine, db: Database): Promise<void> {
 async function run(files: Files, key: OpenOptions, fault: Fault, n: number) {
   const one = new FaultRun(1, 0, fault, machineWith(files))
   const { machine } = one
-  const { db, calls } = await one.workAndRecover(n, key, readOld)
+  const load = new FeatureLoad()
+  const startMs = machineTime().nowMs
+  const clock = (): number => 1_700_000_000_000 + Math.floor(machineTime().nowMs - startMs)
+  const options = { ...key, clock, logExpiries: true, historyBytes: 16 << 20 }
+  const { db, calls } = await one.workAndRecover(n, options, { before: [readOld, ...load.before], after: load.after })
   if (db !== undefined) {
     expect((await machine.run(readOld(db))).every((value, i) => value === oldValues[i])).toBe(true)
-    if (one.poison === undefined) await checkWell(machine, db)
+    if (one.poison === undefined) await checkWell(machine, db, load)
     else expect(one.poison.message).toMatch(documentedPoison)
     await machine.run(db.close())
   }
@@ -68,9 +88,10 @@ test.each([
   const violations: string[] = []
   for (let seed = first; seed < first + seeds; seed++) {
     progress(`recovery, ${name}: seed ${seed - first + 1} of ${seeds}`)
-    const { below, oneOf } = drawsOf(randomOf(seed))
-    const [calls, operations] = oneOf(Object.entries(masks))
-    const fault = { name: 'EIO', errno: 5, shortWrite: false, forever: below(2) === 0, layout: layoutAt(0), operations }
+    const { below } = drawsOf(randomOf(seed))
+    const kind = kinds[seed % kinds.length] as (typeof kinds)[number]
+    const { operations } = kind
+    const fault = { shortWrite: false, ...kind, forever: below(2) === 0, layout: layoutAt(0) }
     const count = callsByMask.get(operations) ?? (await run(files, key, fault, 0)).calls
     callsByMask.set(operations, count)
     const n = 1 + below(count)
@@ -78,7 +99,7 @@ test.each([
       ({ outcome }) => counts[outcome]++,
       (error) =>
         violations.push(
-          `seed ${seed}: ${calls}, ${fault.forever ? 'from' : 'at'} call ${n}: ${error} ${JSON.stringify(error.actual)}`
+          `seed ${seed}: ${kind.name}, ${fault.forever ? 'from' : 'at'} call ${n}: ${error} ${JSON.stringify(error.actual)}`
         )
     )
   }
