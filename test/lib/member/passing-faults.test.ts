@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { timers } from '../../../lib/base/timers.ts'
+import { Database } from '../../../lib/database/database.ts'
 import { batchesOf } from '../../../lib/member/member.ts'
 import { useMachineTime } from '../support/machine.ts'
 import { at, contentOf, enter, entriesOf, filled, ship, started } from '../support/members.ts'
@@ -12,18 +13,20 @@ beforeAll(useMachineTime)
 test.each([1, 2])('entries are applied once each if the reads of the log fail from read %i on', async (atCall) => {
   const machine = await started()
   const member = await enter(machine)
-  const entries = entriesOf(1, 1, 200, 'value')
-  for (const entry of entries) {
-    member.log.append([entry])
-    if (entry.index % 20 === 0) await machine.run(member.log.sync())
+  const entries = entriesOf(1, 1, 20, 'value')
+  const { log } = Database.componentsOf(member.database)
+  // Each segment needs a read of its own.
+  for (const half of [entries.slice(0, 10), entries.slice(10)]) {
+    member.log.append(half)
+    await machine.run(member.log.sync().then(() => log.prepare()))
+    log.rotate()
   }
-  await machine.run(member.apply(entries.slice(0, 100)))
-  await machine.run(member.flush())
   native.memoryFaults(machine.fs, { atCall, forever: true, operations: reads })
-  await machine.run(member.apply(entries.slice(100)))
+  await machine.run(member.apply(entries))
+  expect(native.memoryCalls(machine.fs)).toBe(atCall)
   native.memoryFaults(machine.fs, null)
   await machine.run(member.flush())
-  expect([member.applied.sequence, (await contentOf(machine, member)).length]).toEqual([200, 200])
+  expect([member.applied.sequence, (await contentOf(machine, member)).length]).toEqual([20, 20])
   await machine.run(member.close())
   expect(await machine.run(machine.verify())).toMatchObject({ ok: true })
 })

@@ -77,7 +77,7 @@ test('a module that is evaluated again shares them too', async () => {
 test('each reports a damaged table once, and its end', async () => {
   const path = scratch()
   const options = { shared: true, blockCacheBytes: 0, compression: 'none', largeValueBytes: 0 } as const
-  const logger = { warn: vi.fn(), error: vi.fn() }
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
   await using owner = await open(path, { ...options, logger })
   await using other = await open(path, options)
   const heard = [owner, other].map((db) => {
