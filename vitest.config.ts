@@ -28,6 +28,8 @@ const builtModules: Plugin = {
 }
 
 const isolated = [
+  // Iterators that earlier files have left open would count.
+  'test/lib/engine/read/many-iterators.test.ts',
   // These tests allocate gigabytes, collect garbage, and end their process if they find a fault.
   'test/native-binding/**/*.test.ts',
   // Their fake timers would also catch those that earlier files of the process still set.

@@ -5,10 +5,7 @@
 
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
-import { backoffMs } from '../base/backoff.ts'
-import { sleep } from '../base/clock.ts'
 import { VarveError } from '../base/errors.ts'
-import { keepAliveTimers } from '../base/timers.ts'
 import { wrap } from '../disk/data-key.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {
@@ -30,7 +27,6 @@ import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
 import { checkKeyNameIsFree, findKey, renewKeyCopies } from '../disk/key-files.ts'
 import { refuseOtherStore } from '../disk/other-stores.ts'
-import { isDiskFault, memberPatience } from '../disk/retries.ts'
 import { inTurns } from '../disk/steps.ts'
 import { firstReservedBytes } from '../engine/log/log.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
@@ -40,7 +36,7 @@ import { withNewLineage, withSession } from '../engine/tree/lineage.ts'
 import { type OpenedTable, poolingOf } from '../engine/tree/lsm-tree.ts'
 import { currentManifest, Manifest, manifestSteps } from '../engine/tree/manifest.ts'
 import { openTables } from '../engine/tree/open-tables.ts'
-import { emptyVersion, type TableFile, type Version } from '../engine/tree/version.ts'
+import { emptyVersion, type Version } from '../engine/tree/version.ts'
 import type { Environment, Settings } from '../options/options.ts'
 import { optionsAtOpen, settingsWith } from '../options/stored-options.ts'
 import { createEngine } from './memory-budget.ts'
@@ -184,7 +180,7 @@ async function recoverLocked(
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const opened = await openOwnTables(locked, disk, directory, state.version, settings)
+  const opened = await openOwnTables(locked, directory, state.version, settings)
   state = { ...state, version: opened.version }
   let nextNumber = numberAfter(names, state)
   const memtable = native.createMemtable(engine, settings.memtableBytes)
@@ -380,36 +376,22 @@ export async function loadState(
 
 async function openOwnTables(
   { role, engine, held }: Locked,
-  disk: Disk,
   directory: string,
   version: Version,
   { tableBytes }: Settings
 ): Promise<Pick<Recovered, 'version' | 'tables' | 'damaged'>> {
   const isMember = version.member !== undefined && role !== 'standalone'
-  const pooling = (file: TableFile): native.Pooling => poolingOf(file, tableBytes)
-  const tables = new Map<number, OpenedTable>()
+  const opened = await openTables(
+    { engine, directory, pooling: (file) => poolingOf(file, tableBytes), listsUnreadable: isMember },
+    version
+  )
+  for (const { handle } of opened.tables.values()) held.add(handle)
   const damaged = new Map<number, VarveError>()
-  let completed = version
-  let wanted: TableFile[] | undefined
-  for (let tries = 1; ; tries++) {
-    const opened = await openTables({ engine, directory, pooling, listsUnreadable: isMember }, completed, wanted)
-    completed = opened.version
-    for (const [number, table] of opened.tables) {
-      held.add(table.handle)
-      tables.set(number, table)
-    }
-    if (opened.failures.size === 0) break
-    for (const [number, error] of opened.failures) {
-      if (!isMember || !(isDamage(error) || isDiskFault(error))) throw error
-      if (isDamage(error) || tries === memberPatience.triesMax) damaged.set(number, error as VarveError)
-    }
-    wanted = version.levels.flat().filter(({ number }) => !tables.has(number) && !damaged.has(number))
-    if (wanted.length === 0) break
-    // An error is damage only if it lasts while other reads succeed. So an outage of the disk fails the open here.
-    await outcome(native.probeRange(disk.stored.executor, disk.stored.fs, join(directory, currentName), 0, 1))
-    await sleep(keepAliveTimers, backoffMs(tries, memberPatience))
+  for (const [number, error] of opened.failures) {
+    if (!isMember || !isDamage(error)) throw error
+    damaged.set(number, error)
   }
-  return { version: completed, tables, damaged }
+  return { version: opened.version, tables: opened.tables, damaged }
 }
 
 const numberAfter = (names: readonly string[], { nextNumber }: State): number =>

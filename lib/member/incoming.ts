@@ -75,12 +75,12 @@ export async function replaceTables(components: Components, log: EntryLog, incom
   for (;;) {
     const next = components.position().index + 1
     if (next > flushed.index) break
-    const entries = log.read(next, appliedBytes) ?? []
+    const entries = (await retried(components, async () => log.read(next, appliedBytes))) ?? []
     applier.applyPaused(entries.filter(({ index }) => index <= flushed.index))
   }
   const { index, sequence } = components.position()
   assert(index === flushed.index && sequence === flushed.sequence, `a snapshot up to entry ${flushed.index} is too old`)
-  await components.admin.flush()
+  await retried(components, () => components.admin.flush())
   await components.scheduler.exclusively(() => switchTo(components, log, incoming, true))
   await components.spaces.load()
   components.writer.observers.meter?.reset()

@@ -449,7 +449,7 @@ export class Scheduler {
 
   /** There may be free space or descriptors again: repeats failed work at once. */
   retryNow(): void {
-    this.#failing.clear()
+    this.#failing.delete('compaction')
     this.#wakeSignal.wake()
     this.wake()
   }

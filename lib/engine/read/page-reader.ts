@@ -57,7 +57,8 @@ const pageInfo = new Uint32Array(5)
 // Values that are decoded to strings are copied anyway, so they need no memory of their own.
 const pageTexts = Buffer.allocUnsafeSlow(64 << 10)
 
-// Each open reader holds a page. So with more readers than this in a thread, the pages become smaller.
+// Each open reader holds a page. So with more readers than this in a thread, the pages become smaller. A reader
+// counts from its second page, because programs that take one entry often leave the close to the garbage collector.
 const fullPagesMax = 16
 const sharedEntriesMin = 16
 let openReaders = 0
@@ -70,6 +71,7 @@ function shareOf(full: number, least: number): number {
 export class PageReader<Item> {
   readonly #context: PageContext
   readonly #request: PageRequest
+  #pages = 0
   #scan: native.Scan | undefined
   #items: Item[] = []
   /** The cost of the page in point reads. */
@@ -115,7 +117,6 @@ export class PageReader<Item> {
     this.#scan = callNative(() =>
       native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs, wanted)
     )
-    openReaders++
     this.#view = view()
     this.#viewMs = at.timeMs
     return this.#scan
@@ -197,7 +198,7 @@ export class PageReader<Item> {
       const flags = pageInfo[2] ?? 0
       if (count > 0 || (flags & done) !== 0) {
         this.#isDone = (flags & done) !== 0
-        this.#pageMax = entriesMax
+        this.#notePage()
         this.#ownBytes = Math.min(ownBytesMax, Math.max(2 * slabBytes, 4 * this.#ownBytes))
         for (const next of nextSlabs) slabs.continueIn(asSlab(next))
         if (isShared || nextSlabs.length > 0) slabs.offset += pageInfo[1] ?? 0
@@ -213,6 +214,11 @@ export class PageReader<Item> {
       const fitsTexts = isText && nextValueBytes <= pageTexts.length
       slab = fitsTexts ? pageTexts.subarray(0, nextValueBytes) : Buffer.allocUnsafeSlow(nextValueBytes)
     }
+  }
+
+  #notePage(): void {
+    this.#pageMax = entriesMax
+    if (this.#scan !== undefined && ++this.#pages === 2) openReaders++
   }
 
   /** Where the first values of a page go. */
@@ -344,7 +350,8 @@ export class PageReader<Item> {
     this.#closeBitmap()
     this.#kept?.letGo()
     if (scan === undefined) return
-    openReaders--
+    if (this.#pages > 1) openReaders--
+    this.#pages = 0
     if (this.#job === undefined) native.release(scan)
     else {
       const release = (): void => native.release(scan)

@@ -43,6 +43,8 @@ constexpr size_t kWideRegionBlocks = 8, kWideRegionBytesMax = 2 * BlockHeap::kBy
 // Gaps of at least this size lose their pages, if they are more than an eighth of the heap. One new
 // region causes that for a few times its own size.
 constexpr size_t kGapBytesMin = 16 << 10, kGapsDivisor = 8, kDiscardedRegions = 4;
+// The caller may be the event loop, and each gap takes system calls.
+constexpr size_t kDiscardedGapsMax = 256;
 
 size_t MappedRegionBytes(size_t heap_bytes, size_t bytes_min) {
   const size_t share = std::clamp(heap_bytes / kRegionGrowthDivisor, bytes_min, kRegionBytesMax);
@@ -310,7 +312,7 @@ void BlockHeap::DiscardGaps(size_t bytes_max) {
   for (size_t list = kLists - 1; list >= ListOf(kGapBytesMin); --list) {
     for (Chunk* gap = lists_[list]; gap != nullptr && bytes <= enough; gap = gap->after) {
       if (gap->is_discarded) continue;
-      if (bytes < bytes_max) gaps.push_back(gap);
+      if (bytes < bytes_max && gaps.size() < kDiscardedGapsMax) gaps.push_back(gap);
       bytes += gap->size;
     }
   }

@@ -122,6 +122,7 @@ export class Users {
   #isSeeded = false
   /** The end of the queue of changes, which run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve()
+  #reloadTimer: NodeJS.Timeout | undefined
 
   constructor({ records, nowMs = () => Math.floor(performance.now()), throttle }: UsersOptions = {}) {
     this.#records = records
@@ -158,6 +159,7 @@ export class Users {
    * member that cannot reach the others must not admit a removed user. If reading fails, it is tried again later.
    */
   #reload(): void {
+    clearTimeout(this.#reloadTimer)
     try {
       const applied = this.#records?.listApplied?.(userKeys)
       if (applied === undefined) return
@@ -165,7 +167,7 @@ export class Users {
       const isSame = JSON.stringify(applied.map(([, value]) => value)) === JSON.stringify(this.list().map(encodeUser))
       if (!isSame) this.#replaceAll(applied)
     } catch {
-      setTimeout(() => this.#reload(), reloadMs).unref()
+      this.#reloadTimer = setTimeout(() => this.#reload(), reloadMs).unref()
     }
   }
 

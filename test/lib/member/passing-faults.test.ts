@@ -1,7 +1,6 @@
 // The storage of a member goes on after a file could not be opened or read.
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import { timers } from '../../../lib/base/timers.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { batchesOf } from '../../../lib/member/member.ts'
 import { useMachineTime } from '../support/machine.ts'
@@ -83,10 +82,11 @@ test('a member starts with a bad sector in the footer of a table, which is damag
   await machine.run(member.close())
 })
 
-test.each([true, false])('a table that has to be loaded is damaged only if its error lasts (%s)', async (lasts) => {
+test('a table that has to be loaded fails the start only while its error lasts', async () => {
   const machine = await withBadFooter(true)
-  if (!lasts) timers.after(1000, () => native.memoryFaults(machine.fs, null))
+  await expect(enter(machine)).rejects.toMatchObject({ code: 'VARVE_IO_ERROR' })
+  native.memoryFaults(machine.fs, null)
   const member = await enter(machine)
-  expect(member.damage?.code).toBe(lasts ? 'VARVE_IO_ERROR' : undefined)
+  expect(member.damage).toBeUndefined()
   await machine.run(member.close())
 })

@@ -30,7 +30,7 @@ test.each([
   expect(db.stats().reads.blockBytesRead - iterators.length * 3 * step * valueBytes).toBeLessThan(16 * MiB)
 })
 
-test('pages have fewer entries only while many iterators are open', async () => {
+test('pages have fewer entries only while many iterators are in use', async () => {
   await using db = await filled(2000, 10)
   const entriesAhead = async (): Promise<number> => {
     const before = db.stats().reads.entriesScanned
@@ -39,6 +39,9 @@ test('pages have fewer entries only while many iterators are open', async () => 
     return db.stats().reads.entriesScanned - before - length
   }
   const others = Array.from({ length: 500 }, () => db.iterator())
+  for (const iterator of others) await iterator.next()
+  expect(await entriesAhead()).toBeGreaterThan(900)
+  for (const iterator of others) await iterator.nextv(200)
   expect(await entriesAhead()).toBeLessThan(50)
   await Promise.all(others.map((iterator) => iterator.close()))
   expect(await entriesAhead()).toBeGreaterThan(900)
