@@ -6,6 +6,8 @@
 // 2. No body is kept before its token is accepted.
 // 3. Clients repeat a request whose HTTP connection breaks, even a write. So a failure gets a response, also if its
 //    outcome is unknown or the server stops.
+// 4. Reads whose replies find no room are dropped and repeated. If they waited in their connection, they would hold the
+//    server's memory for replies, which the requests ahead of them need to finish. Other commands have to wait there.
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type SecureContextOptions, TLSSocket } from 'node:tls'
@@ -15,9 +17,11 @@ import type { Identity } from '../../core/auth/users.ts'
 import type { Caller, ServerView } from '../../core/commands/base/caller.ts'
 import { HttpError } from '../answer.ts'
 import { connectAs } from '../clients.ts'
+import { Budget, NoRoom, Share } from './budget.ts'
+import { traitsOf } from './commands.ts'
 import { streamEvents } from './events.ts'
 import { type Encoding, outcomeJson, outcomesJson } from './json-replies.ts'
-import { type Budget, bodyBytesMax, replyBytesMax, Share } from './limits.ts'
+import { bodyBytesMax, replyBytesMax } from './limits.ts'
 import { type RestRequest, readRequest, type Words } from './request.ts'
 import { RespConnection } from './resp-connection.ts'
 import { refuse, send, setHead } from './response.ts'
@@ -40,6 +44,22 @@ export interface RestOptions {
   readonly hasStaleReads: boolean
 }
 
+/** A request whose token is accepted. */
+interface Call {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly bearer: Bearer
+  readonly input: Share
+  readonly output: Share
+  readonly signal: AbortSignal
+  readonly end: () => void
+  readonly hasEnded: () => boolean
+}
+
+type Commands = Exclude<RestRequest, { kind: 'events' }>
+
+/** A waiting body is refused before Node.js closes its connection, which it does after a minute. */
+const bodyWaitTicksMax = 50
 const closeMs = 1_000
 /** A request whose token is revoked has this time for its reply. It may be the one that has changed the password. */
 const revokedMs = 200
@@ -63,22 +83,26 @@ export class RestApi {
     const { limits } = options.server.view
     this.#options = options
     this.#pool = new MemberPool(() => options.server.certificates)
-    this.#input = {
-      usedBytes: 0,
+    this.#input = new Budget({
       bytesMax: () => limits.inputBytesTotalMax,
-      refusal: 'The requests over HTTP need more memory than limits.input. Send less at a time, or raise it.'
-    }
-    this.#output = {
-      usedBytes: 0,
+      refusal:
+        'The requests over HTTP need more memory than limits.input. Send less at a time, or raise it. Nothing has run.',
+      dataBytesMax: bodyBytesMax,
+      tooLong: longBody,
+      waitTicksMax: bodyWaitTicksMax
+    })
+    this.#output = new Budget({
       bytesMax: () => limits.outputBytesTotalMax,
-      refusal: `The replies over HTTP need more memory than limits.output. Read less at a time, or raise it. ${mayHaveRun}`
-    }
+      refusal: `The replies over HTTP need more memory than limits.output. Read less at a time, or raise it. ${mayHaveRun}`,
+      dataBytesMax: replyBytesMax,
+      tooLong: longReply
+    })
   }
 
   /** Never rejects. */
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const input = new Share(this.#input, bodyBytesMax, longBody)
-    const output = new Share(this.#output, replyBytesMax, longReply)
+    const input = new Share(this.#input)
+    const output = new Share(this.#output)
     try {
       if (response.socket === null) await this.#waitForSocket(request, response)
       this.#unfinished.add(response.once('close', () => this.#unfinished.delete(response)))
@@ -99,6 +123,8 @@ export class RestApi {
   async close(): Promise<void> {
     await this.#finished()
     this.#pool.close()
+    this.#input.refuseAll()
+    this.#output.refuseAll()
     await this.#finished()
   }
 
@@ -132,22 +158,27 @@ export class RestApi {
     const encoding = encodingOf(request)
     const ending = new AbortController()
     const { signal } = ending
-    // Without a reason, each call would create an exception with its stack.
-    const end = (): void => ending.abort('ended')
+    const end = (): void => {
+      // Without a reason, each call would create an exception with its stack.
+      ending.abort('ended')
+      input.stopWaiting()
+      output.stopWaiting()
+    }
     let grace: NodeJS.Timeout | undefined
     const stopWatching = tokens.onRevoked(bearer, () => (grace ??= setTimeout(end, revokedMs).unref()))
     response.once('close', end)
     try {
-      const read = await readRequest(request, input)
-      if (signal.aborted || grace !== undefined) throw new HttpError(401, 'The token was revoked.')
-      const connection = this.#connect(bearer, request, response)
-      signal.addEventListener('abort', () => connection.close())
-      if (read.kind === 'events') return await streamEvents(read.words, connection, response, output)
-      const reply = await run(read, this.#runnerOf(connection, bearer, output, signal))
+      const hasEnded = (): boolean => signal.aborted || grace !== undefined
+      const call = { request, response, bearer, input, output, signal, end, hasEnded }
+      const outcome = await this.#readAndRun(call)
+      input.release()
+      if (outcome.kind === 'events') return await streamEvents(outcome.words, this.#connect(call), response, output)
+      const { kind, reply } = outcome
       end()
+      output.complete()
       setHead(response, !isError(reply) ? 200 : unavailableCodes.includes(reply.code) ? 503 : 400)
-      const isList = read.kind !== 'single' && Array.isArray(reply)
-      await send(response, isList ? outcomesJson(reply, encoding) : outcomeJson(reply, encoding), true)
+      const isList = kind !== 'single' && Array.isArray(reply)
+      await send(response, isList ? outcomesJson(reply, encoding) : outcomeJson(reply, encoding), true, output)
     } finally {
       stopWatching()
       clearTimeout(grace)
@@ -155,7 +186,41 @@ export class RestApi {
     }
   }
 
-  #connect({ identity }: Bearer, request: IncomingMessage, response: ServerResponse): RespConnection {
+  /** The result does not refer to the body, so a slow reader does not keep it in memory. */
+  async #readAndRun(
+    call: Call
+  ): Promise<Exclude<RestRequest, Commands> | { kind: Commands['kind']; reply: ReplyValue }> {
+    const { request, input, output } = call
+    const read = await readRequest(request, input)
+    if (read.kind === 'events') return read
+    input.complete()
+    const { isRead, isBlocking } = await traitsOf(this.#options.server.view, read.commands)
+    output.isRepeatable = isRead
+    if (isBlocking && read.kind !== 'multi-exec')
+      input.delay = output.delay = { cause: 'blocking command', cut: call.end }
+    for (;;) {
+      const reply = await this.#attempt(read, call)
+      if (reply !== undefined) return { kind: read.kind, reply }
+      await output.startOver()
+    }
+  }
+
+  /** Returns undefined if the replies were dropped for lack of room. */
+  async #attempt(read: Commands, call: Call): Promise<ReplyValue | undefined> {
+    const connection = this.#connect(call)
+    try {
+      return await run(read, this.#runnerOf(connection, call))
+    } catch (error) {
+      if (!(error instanceof NoRoom)) throw error
+      // The listener would keep the connection and its unfinished reply in memory.
+      call.signal.removeEventListener('abort', connection.close)
+      connection.close()
+      return undefined
+    }
+  }
+
+  #connect({ bearer: { identity }, request, response, signal, hasEnded }: Call): RespConnection {
+    if (hasEnded()) throw new HttpError(401, 'The token was revoked.')
     const { server, hasStaleReads } = this.#options
     let caller: Caller | undefined
     const socket = connectAs(identity, request, (serverEnd) => {
@@ -169,10 +234,12 @@ export class RestApi {
     }
     // Clients send this header, even if it is empty, unless their option readYourWrites is off.
     caller.readsLatest = hasStaleReads && request.headers['upstash-sync-token'] !== undefined
-    return new RespConnection(socket)
+    const connection = new RespConnection(socket)
+    signal.addEventListener('abort', connection.close)
+    return connection
   }
 
-  #runnerOf(connection: RespConnection, { credentials }: Bearer, share: Share, signal: AbortSignal): Runner {
+  #runnerOf(connection: RespConnection, { bearer: { credentials }, output: share, signal }: Call): Runner {
     const { view } = this.#options.server
     const ask: Ask = (commands) => connection.ask(commands, share)
     if (view.cluster?.shards?.map === undefined) return runnerOn(ask)
@@ -187,7 +254,7 @@ function encodingOf({ headers }: IncomingMessage): Encoding {
   return String(headers['upstash-encoding']).toLowerCase() === 'base64' ? 'base64' : 'utf8'
 }
 
-async function run({ kind, commands }: Exclude<RestRequest, { kind: 'events' }>, runner: Runner): Promise<ReplyValue> {
+async function run({ kind, commands }: Commands, runner: Runner): Promise<ReplyValue> {
   const accepted = commands.filter((command): command is Words => !isError(command))
   if (kind === 'multi-exec') return commands.find(isError) ?? runner.transaction(accepted)
   const replies = await runner.pipeline(accepted)

@@ -7,8 +7,8 @@
 import type { ServerResponse } from 'node:http'
 import { carriageReturn, lineFeed } from '../../base/protocol/line-ends.ts'
 import { ReplyError, type ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { Share } from './budget.ts'
 import { errorText, textPieces, valueJson } from './json-replies.ts'
-import type { Share } from './limits.ts'
 import type { Words } from './request.ts'
 import type { RespConnection } from './resp-connection.ts'
 import { refuse, send, setHead } from './response.ts'
@@ -31,7 +31,8 @@ export async function streamEvents(
   // nginx would otherwise hold the events back.
   response.setHeader('x-accel-buffering', 'no')
   while (replies.length > 0) {
-    await send(response, eventsOf(replies), false)
+    share.complete()
+    await send(response, eventsOf(replies), false, share)
     share.release()
     const heartbeat = setInterval(() => response.write(':\n\n'), heartbeatMs)
     replies = await connection.read(share).finally(() => clearInterval(heartbeat))

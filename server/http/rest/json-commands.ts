@@ -6,7 +6,8 @@ import { isUtf8 } from 'node:buffer'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SliceCounter } from '../../../lib/internal/base.ts'
 import { HttpError } from '../answer.ts'
-import { commandsMax, pieceBytes, type Share, unitsOfItem, wordsMax } from './limits.ts'
+import type { Share } from './budget.ts'
+import { commandsMax, pieceBytes, unitsOfItem, wordsMax } from './limits.ts'
 
 /** The name and the arguments of a command. Clients send null for an argument that is undefined. */
 export type GivenWords = readonly (Buffer | null)[]
@@ -27,6 +28,7 @@ export async function parseCommands(body: Buffer, isList: boolean, share: Share)
   const steps = new Parser(body, isList, share).commands()
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value
+    await share.room()
     await nextTurn()
   }
 }

@@ -5,8 +5,9 @@ import { SliceCounter } from '../../../lib/internal/base.ts'
 import { wordOf } from '../../base/protocol/description.ts'
 import { ReplyError } from '../../base/protocol/resp-replies.ts'
 import { HttpError } from '../answer.ts'
+import type { Share } from './budget.ts'
 import { type GivenWords, parseCommands } from './json-commands.ts'
-import { type Share, unitsOfItem } from './limits.ts'
+import { unitsOfItem } from './limits.ts'
 
 export type Words = readonly Buffer[]
 
@@ -33,6 +34,7 @@ const refusals: ReadonlyMap<string, ReplyError> = new Map(
   )
 )
 
+const slowBody = 'The body arrives too slowly while other requests wait for limits.input. Nothing has run.'
 const nullArgument = new ReplyError('ERR an argument is null or undefined: send a string or a number')
 
 /** Unlike `decodeURIComponent`, it accepts bytes that are not UTF-8. */
@@ -70,8 +72,11 @@ function checked(words: GivenWords): Words | ReplyError {
 }
 
 async function bodyOf(request: IncomingMessage, share: Share): Promise<Buffer> {
-  share.check(Number(request.headers['content-length'] ?? 0))
+  share.expect(Number(request.headers['content-length'] ?? 0))
   const chunks = await chunksOf(request, share)
+  share.delay = undefined
+  // The last chunk may have begun a wait.
+  await share.room()
   if (chunks.length === 1) return chunks[0] as Buffer
   const body = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, 0))
   const slices = new SliceCounter()
@@ -88,7 +93,7 @@ function chunksOf(request: IncomingMessage, share: Share): Promise<Buffer[]> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     const fail = (error: unknown): void => {
-      request.off('data', take)
+      request.off('data', take).resume()
       chunks.length = 0
       reject(error)
     }
@@ -96,6 +101,10 @@ function chunksOf(request: IncomingMessage, share: Share): Promise<Buffer[]> {
       try {
         share.take(chunk.length, 1)
         chunks.push(chunk)
+        const room = share.room()
+        if (room === undefined) return
+        request.pause()
+        room.then(() => request.resume(), fail)
       } catch (error) {
         fail(error)
       }
@@ -103,6 +112,7 @@ function chunksOf(request: IncomingMessage, share: Share): Promise<Buffer[]> {
     const onClose = (): void => {
       if (!request.readableEnded) fail(new HttpError(400, 'The body is incomplete.'))
     }
+    share.delay = { cause: 'client', cut: () => fail(new HttpError(408, slowBody)) }
     request.on('data', take).on('close', onClose)
     request.on('end', () => resolve(chunks))
     if (request.destroyed) onClose()

@@ -3,7 +3,8 @@ import type { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SliceCounter } from '../../../lib/internal/base.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../base/protocol/resp-replies.ts'
-import { pieceBytes, type Share, unitsOfItem } from './limits.ts'
+import type { Share } from './budget.ts'
+import { pieceBytes, unitsOfItem } from './limits.ts'
 import type { Words } from './request.ts'
 
 /** A chunk of short items takes about a millisecond for so many bytes. */
@@ -70,14 +71,17 @@ export class RespConnection {
     if (text !== '') flush()
   }
 
-  /** Waits for the next replies. There are none if the connection has closed. Throws above the limits of `share`. */
+  /** Waits for the next replies. There are none if the connection has closed. Throws if `share` refuses them. */
   async read(share: Share): Promise<readonly ReplyValue[]> {
     for (;;) {
       while (this.#chunks.length === 0 && this.isOpen) await new Promise<void>((resolve) => (this.#wake = resolve))
       const chunk = this.#chunks.shift()
       if (chunk === undefined) return []
       if (this.#chunks.length === 0) this.#socket.resume()
-      const { valueCount } = this.#parser
+      const { valueCount, isUnfinished } = this.#parser
+      // The first chunk does not wait, because it may answer a login, which has a time limit.
+      const room = valueCount > 0 || isUnfinished ? share.room() : undefined
+      if (room !== undefined) await room
       const replies = this.#parse(chunk)
       share.take(chunk.length, this.#parser.valueCount - valueCount)
       if (chunk.length === parsedBytesMax) await nextTurn()
@@ -85,7 +89,7 @@ export class RespConnection {
     }
   }
 
-  close(): void {
+  readonly close = (): void => {
     this.#socket.destroy()
   }
 

@@ -2,6 +2,7 @@
 import type { ServerResponse } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SliceCounter } from '../../../lib/internal/base.ts'
+import type { Share } from './budget.ts'
 import { unitsOfItem } from './limits.ts'
 
 /** A client that reads nothing for this time is disconnected, because its replies take memory that all share. */
@@ -22,26 +23,34 @@ export function refuse(response: ServerResponse, status: number, error: string):
 }
 
 /** Returns early if the client is gone. */
-export async function send(response: ServerResponse, pieces: Iterable<string>, isLast: boolean): Promise<void> {
+export async function send(
+  response: ServerResponse,
+  pieces: Iterable<string>,
+  isLast: boolean,
+  share: Share
+): Promise<void> {
   const slices = new SliceCounter()
   let text = ''
   for (const piece of pieces) {
     text += piece
     if (!slices.endsWith(unitsOfItem(piece.length))) continue
-    await write(response, text)
+    await write(response, text, share)
     await nextTurn()
     if (response.destroyed) return
     text = ''
   }
   if (isLast) response.end(text)
-  else await write(response, text)
+  else await write(response, text, share)
 }
 
-function write(response: ServerResponse, text: string): Promise<void> | undefined {
+function write(response: ServerResponse, text: string, share: Share): Promise<void> | undefined {
+  share.moved(text.length)
   if (response.destroyed || response.write(text)) return undefined
   return new Promise((resolve) => {
-    const timer = setTimeout(() => response.destroy(), stalledMs)
+    share.delay = { cause: 'client', cut: () => response.destroy() }
+    const timer = setTimeout(share.delay.cut, stalledMs)
     const resume = (): void => {
+      share.delay = undefined
       clearTimeout(timer)
       response.off('drain', resume).off('close', resume)
       resolve()

@@ -7,7 +7,7 @@ import { ReplyError } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMember } from '../../../base/topology/shards/map.ts'
 import { realEnvironment } from '../../../client/environment.ts'
 import type { Credentials } from '../../clients.ts'
-import type { Share } from '../limits.ts'
+import type { Share } from '../budget.ts'
 import { RespConnection } from '../resp-connection.ts'
 import { type Ask, isError } from '../runner.ts'
 

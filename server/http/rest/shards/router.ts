@@ -6,7 +6,7 @@
 import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { SliceCounter } from '../../../../lib/internal/base.ts'
-import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../../base/protocol/description.ts'
+import { acceptsCount, argumentsAt, keysOf } from '../../../base/protocol/description.ts'
 import { isLastingRefusal, wasNotExecuted, wasScriptNotExecuted } from '../../../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMap } from '../../../base/topology/shards/map.ts'
@@ -14,6 +14,7 @@ import { RouteTable } from '../../../base/topology/shards/route-table.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import type { ServerView } from '../../../core/commands/base/caller.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
+import { commandOf, onlyReads } from '../commands.ts'
 import { unitsOfItem } from '../limits.ts'
 import type { Words } from '../request.ts'
 import { type Ask, isError, type Runner, runnerOn } from '../runner.ts'
@@ -25,7 +26,6 @@ interface Routed {
   /** The name of the command. It is empty for an unknown or malformed command, which this member answers itself. */
   readonly name: string
   readonly slot: number | undefined
-  /** Whether the command has no effect and does not block. Even a read-only script can publish. */
   readonly isRead: boolean
   readonly isScript: boolean
   reply: ReplyValue
@@ -55,8 +55,6 @@ const displaced = new ReplyError('CLUSTERDOWN other servers answer at all addres
 /** Replaces MOVED, which a client over HTTP cannot follow. */
 const withoutRedirection = (reply: ReplyValue, isRefused: boolean): ReplyValue =>
   isRefused && isError(reply) && reply.code === 'MOVED' ? notRun : reply
-
-const unrepeatableFlags: readonly Flag[] = ['write', 'may_write', 'script', 'pubsub', 'blocking']
 
 export class ShardRouter implements Runner, AllShards {
   readonly #server: ServerView
@@ -126,14 +124,12 @@ export class ShardRouter implements Runner, AllShards {
     const all: Routed[] = []
     for (const words of commands) {
       const args = words.slice(1)
-      const named = this.#server.commands.get(wordOf(words[0] as Buffer))
-      const found = named?.subcommands && args[0] ? named.subcommands.get(wordOf(args[0])) : named
+      const found = commandOf(this.#server, words)
       const command = found && acceptsCount(found, args) && found.fault?.(args) === undefined ? found : undefined
       const key = command && (keysOf(command, args)[0] ?? argumentsAt(command.shardChannels, args)[0])
       const slot = key === undefined || key.length > keyBytesMax ? undefined : slotOf(key)
-      const flags = command?.flags ?? []
-      const isRead = flags.includes('read') && !flags.some((flag) => unrepeatableFlags.includes(flag))
-      const isScript = flags.includes('script')
+      const isRead = onlyReads(command)
+      const isScript = command?.flags.includes('script') === true
       all.push({ words, name: command?.name ?? '', slot, isRead, isScript, reply: null, isRefused: false })
       if (slices.endsWith(unitsOfItem(key?.length ?? 0))) await nextTurn()
     }

@@ -2,10 +2,11 @@
 import { expect, test } from 'vitest'
 import { parseCommands } from '../../../../server/http/rest/json-commands.ts'
 import { valueJson } from '../../../../server/http/rest/json-replies.ts'
-import { commandsMax, pieceBytes, Share, wordsMax } from '../../../../server/http/rest/limits.ts'
+import { commandsMax, pieceBytes, wordsMax } from '../../../../server/http/rest/limits.ts'
+import { shareOf } from './support.ts'
 
 async function parsed(text: string | Buffer, isList = false): Promise<(string | undefined)[][]> {
-  const share = new Share({ usedBytes: 0, bytesMax: () => Infinity, refusal: '' }, Infinity, '')
+  const share = shareOf(Infinity)
   return (await parseCommands(Buffer.from(text), isList, share)).map((words) => words.map((word) => word?.toString()))
 }
 

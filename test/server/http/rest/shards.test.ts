@@ -7,17 +7,16 @@ import type { ShardMember } from '../../../../server/base/topology/shards/map.ts
 import { Ownership } from '../../../../server/base/topology/shards/ownership.ts'
 import { suspensionAdvice } from '../../../../server/base/topology/shards/suspension.ts'
 import { commands as table } from '../../../../server/core/commands/table.ts'
-import { Share } from '../../../../server/http/rest/limits.ts'
 import type { Ask } from '../../../../server/http/rest/runner.ts'
 import { type Borrower, MemberPool } from '../../../../server/http/rest/shards/member-pool.ts'
 import { ShardRouter } from '../../../../server/http/rest/shards/router.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { commands } from './support.ts'
+import { commands, shareOf } from './support.ts'
 
 const wordsOf = (...lines: string[]) => commands(...lines).map((words) => words.map((word) => Buffer.from(word)))
 const borrower = (): Borrower => ({
   credentials: undefined,
-  share: new Share({ usedBytes: 0, bytesMax: () => 2 ** 20, refusal: '' }, 2 ** 20, ''),
+  share: shareOf(2 ** 20),
   signal: new AbortController().signal
 })
 

@@ -1,6 +1,7 @@
 // Servers with Redis over HTTP, and plain requests to them.
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
+import { Budget, Share } from '../../../../server/http/rest/budget.ts'
 import type { Config, EmbeddedServer } from '../../../../server/start/index.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { served } from '../../start/support.ts'
@@ -9,6 +10,11 @@ export type Rest = EmbeddedServer['rest']
 
 export const servedRest = (config: Config = {}): Promise<EmbeddedServer> =>
   served({ temporary: true, rest: true, config })
+
+export const budgetOf = (bytes: number): Budget =>
+  new Budget({ bytesMax: () => bytes, refusal: 'no room', dataBytesMax: bytes, tooLong: '', waitTicksMax: 50 })
+
+export const shareOf = (bytes: number): Share => new Share(budgetOf(bytes))
 
 /** Resolves with the status and the body. An array is sent as JSON. */
 export async function call(

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import { send } from '../../../../server/http/rest/response.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { opened, servedRest } from './support.ts'
+import { opened, servedRest, shareOf } from './support.ts'
 
 test('a silent subscription gets comments', async () => {
   const { rest } = await servedRest()
@@ -20,7 +20,7 @@ test('a response that is not read ends after 30 seconds', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   atEnd(() => vi.useRealTimers())
   const response = new PassThrough()
-  const sent = send(response as unknown as ServerResponse, ['x'.repeat(2 ** 20), 'y'], true)
+  const sent = send(response as unknown as ServerResponse, ['x'.repeat(2 ** 20), 'y'], true, shareOf(Infinity))
   vi.advanceTimersByTime(29_999)
   expect(response.destroyed).toBe(false)
   vi.advanceTimersByTime(1)
