@@ -22,6 +22,7 @@ import { traitsOf } from './commands.ts'
 import { streamEvents } from './events.ts'
 import { type Encoding, outcomeJson, outcomesJson } from './json-replies.ts'
 import { bodyBytesMax, replyBytesMax } from './limits.ts'
+import { Pacer } from './pacer.ts'
 import { type RestRequest, readRequest, type Words } from './request.ts'
 import { RespConnection } from './resp-connection.ts'
 import { refuse, send, setHead } from './response.ts'
@@ -75,6 +76,7 @@ export class RestApi {
   readonly #pool: MemberPool
   readonly #input: Budget
   readonly #output: Budget
+  readonly #pacer = new Pacer()
   /** The number of waiting requests of each HTTP connection. */
   readonly #waiting = new WeakMap<object, number>()
   readonly #unfinished = new Set<ServerResponse>()
@@ -195,6 +197,8 @@ export class RestApi {
     if (read.kind === 'events') return read
     input.complete()
     const { isRead, isBlocking } = await traitsOf(this.#options.server.view, read.commands)
+    await this.#pacer.begin()
+    output.onTake = this.#pacer.received
     output.isRepeatable = isRead
     if (isBlocking && read.kind !== 'multi-exec')
       input.delay = output.delay = { cause: 'blocking command', cut: call.end }

@@ -140,6 +140,7 @@ export class Share {
   /** Makes `room` reject with NoRoom instead of waiting. */
   isRepeatable = false
   delay: Delay | undefined
+  onTake: ((dataBytes: number) => void) | undefined
   readonly #budget: Budget
   #expectedBytes = 0
   #dataBytes = 0
@@ -170,6 +171,7 @@ export class Share {
     this.#heldBytes += dataBytes + items * itemBytes
     this.#check(this.#dataBytes, this.#heldBytes)
     this.moved(dataBytes)
+    this.onTake?.(dataBytes)
   }
 
   /** Counts bytes that were received or sent as progress. */

@@ -11,6 +11,8 @@ export const replyBytesMax = 32 * 2 ** 20
 export const itemBytes = 128
 /** Long strings are converted in pieces of this size. A multiple of 3 needs no padding in base64. */
 export const pieceBytes = 24 * 2 ** 10
+/** Replies are parsed in chunks of this size. One with short items takes about a millisecond. */
+export const parsedBytesMax = 8 * 2 ** 10
 
 /** The units of work for one item of this size. A slice has room for two pieces. */
 export const unitsOfItem = (bytes: number): number => ((bytes + itemBytes) * sliceUnits) / (2 * pieceBytes)

@@ -4,11 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SliceCounter } from '../../../lib/internal/base.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { Share } from './budget.ts'
-import { pieceBytes, unitsOfItem } from './limits.ts'
+import { parsedBytesMax, pieceBytes, unitsOfItem } from './limits.ts'
 import type { Words } from './request.ts'
-
-/** A chunk of short items takes about a millisecond for so many bytes. */
-const parsedBytesMax = 8 * 2 ** 10
 
 export class RespConnection {
   readonly #socket: Duplex
