@@ -53,6 +53,8 @@ const timeoutMs = 5_000
 /** A request of the REST API may have a long body. */
 const restTimeoutMs = 60_000
 const headerBytesMax = 8 * 2 ** 10
+/** A body that waits for memory holds one read of its socket. With the default of Node.js 22 it would hold two. */
+const highWaterMark = 16 * 2 ** 10
 
 const ownPaths = /^\/(livez|readyz|canstop|clusterz|metrics|console(\/.*)?)(\?|$)/
 const restIsOff = JSON.stringify({ error: 'ERR Redis over HTTP is off. Turn it on with http.rest (--http-rest).' })
@@ -71,7 +73,7 @@ export class AdminServer {
     this.#options = options
     const requestTimeout = options.rest === undefined ? timeoutMs : restTimeoutMs
     this.#http = createServer(
-      { maxHeaderSize: headerBytesMax, requestTimeout, headersTimeout: timeoutMs, ...keepAliveOptions },
+      { maxHeaderSize: headerBytesMax, highWaterMark, requestTimeout, headersTimeout: timeoutMs, ...keepAliveOptions },
       (request, response) => void this.#serve(request, response)
     )
     this.#http.maxConnections = connectionsMax

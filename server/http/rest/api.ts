@@ -23,7 +23,7 @@ import { streamEvents } from './events.ts'
 import { type Encoding, outcomeJson, outcomesJson } from './json-replies.ts'
 import { bodyBytesMax, replyBytesMax } from './limits.ts'
 import { Pacer } from './pacer.ts'
-import { type RestRequest, readRequest, type Words } from './request.ts'
+import { bodyOf, type RestRequest, readRequest, type Words } from './request.ts'
 import { RespConnection } from './resp-connection.ts'
 import { refuse, send, setHead } from './response.ts'
 import { type Ask, isError, type Runner, runnerOn } from './runner.ts'
@@ -176,7 +176,6 @@ export class RestApi {
       input.release()
       if (outcome.kind === 'events') return await streamEvents(outcome.words, this.#connect(call), response, output)
       const { kind, reply } = outcome
-      end()
       output.complete()
       setHead(response, !isError(reply) ? 200 : unavailableCodes.includes(reply.code) ? 503 : 400)
       const isList = kind !== 'single' && Array.isArray(reply)
@@ -193,20 +192,26 @@ export class RestApi {
     call: Call
   ): Promise<Exclude<RestRequest, Commands> | { kind: Commands['kind']; reply: ReplyValue }> {
     const { request, input, output } = call
-    const read = await readRequest(request, input)
+    const { view } = this.#options.server
+    const body = await bodyOf(request, input)
+    const read = await readRequest(request, body, input)
     if (read.kind === 'events') return read
     input.complete()
-    const { isRead, isBlocking } = await traitsOf(this.#options.server.view, read.commands)
+    const { isRead, isBlocking } = await traitsOf(view, read.commands)
     await this.#pacer.begin()
     output.onTake = this.#pacer.received
     output.isRepeatable = isRead
     if (isBlocking && read.kind !== 'multi-exec')
       input.delay = output.delay = { cause: 'blocking command', cut: call.end }
-    for (;;) {
-      const reply = await this.#attempt(read, call)
-      if (reply !== undefined) return { kind: read.kind, reply }
+    let reply = await this.#attempt(read, call)
+    while (reply === undefined) {
       await output.startOver()
+      reply = await this.#attempt(read, call)
     }
+    call.end()
+    // A broken connection to another shard may still be writing from the body.
+    if (view.cluster?.shards === undefined) view.store.discard(body)
+    return { kind: read.kind, reply }
   }
 
   /** Returns undefined if the replies were dropped for lack of room. */

@@ -184,10 +184,10 @@ export class Share {
   /** The request may take more at once (undefined), or when the promise resolves. */
   room(): Promise<void> | undefined {
     const budget = this.#budget
-    if (this.#wait !== undefined || this.#heldBytes <= budget.grantOf(this) + shortBytes) return this.#wait
+    const bytes = Math.max(this.#expectedBytes, this.#heldBytes)
+    if (this.#wait !== undefined || bytes <= budget.grantOf(this) + shortBytes) return this.#wait
     this.#setBlocked(0)
     const isKnown = this.#heldBytes <= this.#expectedBytes + shortBytes
-    const bytes = Math.max(this.#expectedBytes, this.#heldBytes)
     if (budget.tryGrant(this, bytes, this.#hasWaited || (!isKnown && bytes <= moderateBytes))) return undefined
     return this.isRepeatable ? Promise.reject(new NoRoom()) : this.#waitFor(isKnown ? bytes : this.#guessedBytes)
   }

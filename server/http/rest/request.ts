@@ -34,6 +34,7 @@ const refusals: ReadonlyMap<string, ReplyError> = new Map(
   )
 )
 
+const incompleteBody = 'The body is incomplete.'
 const slowBody = 'The body arrives too slowly while other requests wait for limits.input. Nothing has run.'
 const nullArgument = new ReplyError('ERR an argument is null or undefined: send a string or a number')
 
@@ -44,9 +45,8 @@ export const percentDecoded = (text: string): Buffer =>
     'latin1'
   )
 
-export async function readRequest(request: IncomingMessage, share: Share): Promise<RestRequest> {
+export async function readRequest(request: IncomingMessage, body: Buffer, share: Share): Promise<RestRequest> {
   const [, path = '', query = ''] = /^\/([^?]*)\??(.*)$/s.exec(request.url ?? '') ?? []
-  const body = await bodyOf(request, share)
   const kind = path === 'pipeline' || path === 'multi-exec' ? path : 'single'
   if (path === '' || kind !== 'single')
     return { kind, commands: (await parseCommands(body, kind !== 'single', share)).map(checked) }
@@ -71,13 +71,23 @@ function checked(words: GivenWords): Words | ReplyError {
   return refusals.get(name) ?? (words as Words)
 }
 
-async function bodyOf(request: IncomingMessage, share: Share): Promise<Buffer> {
-  share.expect(Number(request.headers['content-length'] ?? 0))
-  const chunks = await chunksOf(request, share)
-  share.delay = undefined
-  // The last chunk may have begun a wait.
-  await share.room()
-  if (chunks.length === 1) return chunks[0] as Buffer
+export async function bodyOf(request: IncomingMessage, share: Share): Promise<Buffer> {
+  const length = Number(request.headers['content-length'] ?? 0)
+  share.expect(length)
+  let body: Buffer | undefined
+  let at = 0
+  const chunks: Buffer[] = []
+  await receive(request, share, (chunk) => {
+    if (length === 0) chunks.push(chunk)
+    else {
+      body ??= Buffer.allocUnsafe(length)
+      at += chunk.copy(body, at)
+    }
+  })
+  return body ?? joined(chunks)
+}
+
+async function joined(chunks: Buffer[]): Promise<Buffer> {
   const body = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, 0))
   const slices = new SliceCounter()
   let at = 0
@@ -89,32 +99,36 @@ async function bodyOf(request: IncomingMessage, share: Share): Promise<Buffer> {
 }
 
 /** The rest of a refused body is read and dropped. Clients would send it again if the connection broke. */
-function chunksOf(request: IncomingMessage, share: Share): Promise<Buffer[]> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = []
-    const fail = (error: unknown): void => {
-      request.off('data', take).resume()
-      chunks.length = 0
-      reject(error)
-    }
-    const take = (chunk: Buffer): void => {
-      try {
+async function receive(request: IncomingMessage, share: Share, keep: (chunk: Buffer) => void): Promise<void> {
+  if (request.destroyed) throw new HttpError(400, incompleteBody)
+  let wake = (): void => {}
+  let isCut = false
+  const onChange = (): void => wake()
+  const cut = (): void => {
+    isCut = true
+    wake()
+  }
+  share.delay = { cause: 'client', cut }
+  request.on('readable', onChange).on('close', onChange)
+  try {
+    while (!request.complete || request.readableLength > 0) {
+      // A chunk waits in the stream, because taking it would make Node.js read the next one.
+      if (request.readableLength > 0) await share.room()
+      if (isCut) throw new HttpError(408, slowBody)
+      if (request.destroyed) throw new HttpError(400, incompleteBody)
+      const chunk: Buffer | null = request.read()
+      if (chunk === null) await new Promise<void>((resolve) => (wake = resolve))
+      else {
         share.take(chunk.length, 1)
-        chunks.push(chunk)
-        const room = share.room()
-        if (room === undefined) return
-        request.pause()
-        room.then(() => request.resume(), fail)
-      } catch (error) {
-        fail(error)
+        keep(chunk)
       }
     }
-    const onClose = (): void => {
-      if (!request.readableEnded) fail(new HttpError(400, 'The body is incomplete.'))
-    }
-    share.delay = { cause: 'client', cut: () => fail(new HttpError(408, slowBody)) }
-    request.on('data', take).on('close', onClose)
-    request.on('end', () => resolve(chunks))
-    if (request.destroyed) onClose()
-  })
+    await share.room()
+  } finally {
+    share.delay = undefined
+    // Unlike `resume`, a listener takes effect in the tick in which the one for 'readable' is removed.
+    request.off('readable', onChange).off('close', onChange).on('data', drop)
+  }
 }
+
+const drop = (): void => {}
