@@ -31,7 +31,7 @@ const isolated = [
   // These tests allocate gigabytes, collect garbage, and end their process if they find a fault.
   'test/native-binding/**/*.test.ts',
   // Their fake timers would also catch those that earlier files of the process still set.
-  'test/server/http/rest/{shards,timers}.test.ts'
+  'test/server/http/rest/{crowds,shards,timers}.test.ts'
 ]
 const system = 'test/system/**/*.test.ts'
 const long = 'test/long/**/*.test.ts'

@@ -18,7 +18,7 @@ import type { Caller, ServerView } from '../../core/commands/base/caller.ts'
 import { HttpError } from '../answer.ts'
 import { connectAs } from '../clients.ts'
 import { Budget, NoRoom, Share } from './budget.ts'
-import { traitsOf } from './commands.ts'
+import { allOnlyRead, mayBlock } from './commands.ts'
 import { streamEvents } from './events.ts'
 import { type Encoding, outcomeJson, outcomesJson } from './json-replies.ts'
 import { bodyBytesMax, replyBytesMax } from './limits.ts'
@@ -76,10 +76,12 @@ export class RestApi {
   readonly #pool: MemberPool
   readonly #input: Budget
   readonly #output: Budget
-  readonly #pacer = new Pacer()
+  readonly #pacer: Pacer
   /** The number of waiting requests of each HTTP connection. */
   readonly #waiting = new WeakMap<object, number>()
   readonly #unfinished = new Set<ServerResponse>()
+  /** Calls that wait for memory have no connection to the server, but they hold sockets that probes need. */
+  #callCount = 0
 
   constructor(options: RestOptions) {
     const { limits } = options.server.view
@@ -99,6 +101,7 @@ export class RestApi {
       dataBytesMax: replyBytesMax,
       tooLong: longReply
     })
+    this.#pacer = new Pacer(this.#output)
   }
 
   /** Never rejects. */
@@ -158,6 +161,7 @@ export class RestApi {
       throw new HttpError(403, 'This server requires TLS. Use a URL that begins with https://.')
     const bearer = await tokens.bearerOf(request)
     const encoding = encodingOf(request)
+    if (this.#callCount >= this.#options.server.view.limits.connectionsMax) throw this.#turnAway(response)
     const ending = new AbortController()
     const { signal } = ending
     const end = (): void => {
@@ -169,6 +173,7 @@ export class RestApi {
     let grace: NodeJS.Timeout | undefined
     const stopWatching = tokens.onRevoked(bearer, () => (grace ??= setTimeout(end, revokedMs).unref()))
     response.once('close', end)
+    this.#callCount++
     try {
       const hasEnded = (): boolean => signal.aborted || grace !== undefined
       const call = { request, response, bearer, input, output, signal, end, hasEnded }
@@ -181,6 +186,7 @@ export class RestApi {
       const isList = kind !== 'single' && Array.isArray(reply)
       await send(response, isList ? outcomesJson(reply, encoding) : outcomeJson(reply, encoding), true, output)
     } finally {
+      this.#callCount--
       stopWatching()
       clearTimeout(grace)
       end()
@@ -197,12 +203,12 @@ export class RestApi {
     const read = await readRequest(request, body, input)
     if (read.kind === 'events') return read
     input.complete()
-    const { isRead, isBlocking } = await traitsOf(view, read.commands)
-    await this.#pacer.begin()
-    output.onTake = this.#pacer.received
-    output.isRepeatable = isRead
-    if (isBlocking && read.kind !== 'multi-exec')
-      input.delay = output.delay = { cause: 'blocking command', cut: call.end }
+    output.isRepeatable = await allOnlyRead(view, read.commands)
+    if (read.kind !== 'multi-exec') {
+      const applies = (): boolean => !output.isWaiting && [...output.awaited].some((words) => mayBlock(view, words))
+      input.delay = output.delay = { cause: 'blocking command', applies, cut: call.end }
+    }
+    await this.#pace(call)
     let reply = await this.#attempt(read, call)
     while (reply === undefined) {
       await output.startOver()
@@ -212,6 +218,17 @@ export class RestApi {
     // A broken connection to another shard may still be writing from the body.
     if (view.cluster?.shards === undefined) view.store.discard(body)
     return { kind: read.kind, reply }
+  }
+
+  /** A complete write begins even if its client closes the connection during the wait. */
+  async #pace({ response, output, end }: Call): Promise<void> {
+    output.onTake = this.#pacer.received
+    const turn = this.#pacer.begin()
+    if (turn === undefined || output.isRepeatable) return turn
+    response.off('close', end)
+    await turn
+    if (this.#unfinished.has(response)) response.once('close', end)
+    else setImmediate(end)
   }
 
   /** Returns undefined if the replies were dropped for lack of room. */
@@ -237,15 +254,19 @@ export class RestApi {
     })
     if (caller === undefined) {
       socket.destroy()
-      response.setHeader('connection', 'close')
-      const cause = server.isStopping ? 'is stopping' : 'has reached limits.connections (maxclients)'
-      throw new HttpError(503, `The server ${cause}. Nothing has run; try again.`)
+      throw this.#turnAway(response)
     }
     // Clients send this header, even if it is empty, unless their option readYourWrites is off.
     caller.readsLatest = hasStaleReads && request.headers['upstash-sync-token'] !== undefined
     const connection = new RespConnection(socket)
     signal.addEventListener('abort', connection.close)
     return connection
+  }
+
+  #turnAway(response: ServerResponse): HttpError {
+    response.setHeader('connection', 'close')
+    const cause = this.#options.server.isStopping ? 'is stopping' : 'has reached limits.connections (maxclients)'
+    return new HttpError(503, `The server ${cause}. Nothing has run; try again.`)
   }
 
   #runnerOf(connection: RespConnection, { bearer: { credentials }, output: share, signal }: Call): Runner {

@@ -17,6 +17,8 @@ const tickMs = 1_000
 /** A client is slow if it takes this many ticks for `progressPart` of its bytes. */
 const slowTicks = 3
 const progressPart = 1 / 10
+/** For so many ticks, a repeatable share lets younger ones go first. */
+const yieldingTicks = 3
 
 export interface BudgetOptions {
   readonly bytesMax: () => number
@@ -31,6 +33,10 @@ export interface BudgetOptions {
 /** Something other than the server that a request waits for. */
 export interface Delay {
   readonly cause: 'client' | 'blocking command'
+  /** Whether the present tick counts. By default, all do. */
+  readonly applies?: () => boolean
+  /** Replaces `slowTicks`. */
+  readonly ticksMax?: number
   /** Ends the request. */
   readonly cut: () => void
 }
@@ -40,6 +46,10 @@ interface Waiter {
   readonly bytes: number
   readonly end: (isGranted: boolean) => void
 }
+
+/** The oldest share goes first, unless it yields. */
+const byTurn = ({ share: a }: Waiter, { share: b }: Waiter): number =>
+  Number(a.yields) - Number(b.yields) || a.number - b.number
 
 /** A repeatable request has to drop its replies, and to run again after `Share.startOver`. */
 export class NoRoom extends Error {}
@@ -64,17 +74,19 @@ export class Budget {
     return (share && this.#grants.get(share)) ?? 0
   }
 
+  /** Whether shares wait, or so many growing ones would probably fill half of the limit. */
+  isTight(growingCount: number): boolean {
+    return this.#waiting.length > 0 || growingCount * guessedBytesMin >= this.options.bytesMax() / 2
+  }
+
   /** Raises a grant to `bytes` if that needs no wait. */
   tryGrant(share: Share, bytes: number, mayOvertake: boolean): boolean {
     const fits = (mayOvertake || this.#waiting.length === 0) && this.#fits(share, bytes, 1)
     return this.#grant(share, bytes, fits)
   }
 
-  /** The oldest share goes first. Repeatable ones go last, because they hold nothing while they wait. */
   enqueue(waiter: Waiter): void {
-    const { isRepeatable, number } = waiter.share
-    const isAhead = ({ share }: Waiter) => (share.isRepeatable === isRepeatable ? share.number < number : isRepeatable)
-    this.#waiting.splice(this.#waiting.findLastIndex(isAhead) + 1, 0, waiter)
+    this.#waiting.splice(this.#waiting.findLastIndex((other) => byTurn(other, waiter) < 0) + 1, 0, waiter)
     this.#timer ??= setInterval(() => this.#tick(), tickMs).unref()
     this.#admit()
   }
@@ -117,6 +129,7 @@ export class Budget {
   }
 
   #admit(): void {
+    if (this.#grantedBytes <= this.options.bytesMax()) this.#over = undefined
     while (this.#waiting.length > 0) {
       const { share, bytes, end } = this.#waiting[0] as Waiter
       if (!this.#grant(share, bytes, this.#fits(share, bytes, grantedPart))) return
@@ -129,6 +142,7 @@ export class Budget {
 
   #tick(): void {
     for (const share of new Set([...this.#waiting.map(({ share }) => share), ...this.#grants.keys()])) share.tick()
+    this.#waiting.sort(byTurn)
     // CONFIG SET may have raised the limit.
     this.#admit()
   }
@@ -141,6 +155,8 @@ export class Share {
   isRepeatable = false
   delay: Delay | undefined
   onTake: ((dataBytes: number) => void) | undefined
+  /** The first unanswered command on each connection of the request. */
+  readonly awaited = new Set<readonly Buffer[]>()
   readonly #budget: Budget
   #expectedBytes = 0
   #dataBytes = 0
@@ -157,6 +173,15 @@ export class Share {
   constructor(budget: Budget) {
     this.#budget = budget
     this.number = budget.shareCount++
+  }
+
+  get isWaiting(): boolean {
+    return this.#wait !== undefined
+  }
+
+  /** A repeatable share goes last at first, because it holds nothing while it waits. */
+  get yields(): boolean {
+    return this.isRepeatable && this.#waitedTicks < yieldingTicks
   }
 
   /** Announces the final size. Throws if one request may not have so many bytes. */
@@ -202,6 +227,7 @@ export class Share {
   /** The request takes no more, and returns the rest of its grant. */
   complete(): void {
     this.delay = undefined
+    this.awaited.clear()
     this.#movedBytes = this.#delayedTicks = 0
     this.#setBlocked(0)
     this.#budget.correct(this, this.#heldBytes > shortBytes ? this.#heldBytes : 0)
@@ -226,7 +252,8 @@ export class Share {
       if (++this.#waitedTicks >= waitTicksMax) budget.refuse(this)
       return
     }
-    if (this.delay === undefined || ++this.#delayedTicks < slowTicks) return
+    if (this.delay === undefined || this.delay.applies?.() === false) return
+    if (++this.#delayedTicks < (this.delay.ticksMax ?? slowTicks)) return
     if (this.delay.cause === 'client' || budget.blockedBytes + this.#heldBytes > bytesMax()) this.delay.cut()
     else {
       this.#setBlocked(this.#heldBytes)

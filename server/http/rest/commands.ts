@@ -1,7 +1,7 @@
 // What the REST API has to know about a command before it runs.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SliceCounter } from '../../../lib/internal/base.ts'
-import { type Flag, wordOf } from '../../base/protocol/description.ts'
+import { acceptsCount, type Flag, wordOf } from '../../base/protocol/description.ts'
 import { ReplyError } from '../../base/protocol/resp-replies.ts'
 import type { ServerView } from '../../core/commands/base/caller.ts'
 import type { Command } from '../../core/commands/base/command.ts'
@@ -19,22 +19,23 @@ export function commandOf({ commands }: ServerView, words: Words): Command | und
 export const onlyReads = (command: Command | undefined): boolean =>
   command?.flags.includes('read') === true && !command.flags.some((flag) => unrepeatableFlags.includes(flag))
 
-const mayBlock = (command: Command | undefined): boolean =>
-  command !== undefined && (command.name === 'WAIT' || command.flags.includes('blocking'))
+/** Whether the client has chosen how long the command may take. XREAD does not block without BLOCK. */
+export function mayBlock(server: ServerView, words: Words): boolean {
+  const command = commandOf(server, words)
+  if (command === undefined) return false
+  if (command.blocking === undefined) return command.name === 'WAIT' || command.flags.includes('blocking')
+  const args = words.slice(1)
+  return (
+    acceptsCount(command, args) && command.fault?.(args) === undefined && command.blocking.timeoutOf(args) !== undefined
+  )
+}
 
-/** Whether all commands only read, and whether any may block. */
-export async function traitsOf(
-  server: ServerView,
-  commands: readonly (Words | ReplyError)[]
-): Promise<{ isRead: boolean; isBlocking: boolean }> {
+export async function allOnlyRead(server: ServerView, commands: readonly (Words | ReplyError)[]): Promise<boolean> {
   const slices = new SliceCounter()
-  const traits = { isRead: true, isBlocking: false }
   for (const words of commands) {
     if (words instanceof ReplyError) continue
-    const command = commandOf(server, words)
-    traits.isRead &&= onlyReads(command)
-    traits.isBlocking ||= mayBlock(command)
+    if (!onlyReads(commandOf(server, words))) return false
     if (slices.endsWith(unitsOfItem(0))) await nextTurn()
   }
-  return traits
+  return true
 }

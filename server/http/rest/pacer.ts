@@ -2,19 +2,26 @@
 // when it arrives, so requests that began together would all make their replies before the budget could delay any.
 //
 // It counts the work of a turn, and not the requests in progress. So a request that waits, for whatever reason, delays no other.
+import type { Budget } from './budget.ts'
 import { parsedBytesMax } from './limits.ts'
 
-/** A step is the beginning of a request, or a full chunk of a reply. */
+/** A step is the beginning of a request, or a full chunk of a reply while memory is tight. */
 const stepsMax = 16
 /** However many replies arrive, one request begins in this many turns. */
 const fullTurnsMax = 16
 
 export class Pacer {
   readonly #waiting: (() => void)[] = []
-  #steps = 0
+  readonly #budget: Budget
+  #begun = 0
+  #chunks = 0
   #fullTurns = 0
   #isPlanned = false
   #takesNewest = false
+
+  constructor(budget: Budget) {
+    this.#budget = budget
+  }
 
   /** A request may begin at once (undefined), or when the promise resolves. */
   begin(): Promise<void> | undefined {
@@ -23,17 +30,22 @@ export class Pacer {
     return undefined
   }
 
-  readonly received = (bytes: number): void => this.#count(bytes / parsedBytesMax)
+  readonly received = (bytes: number): void => this.#count(0, bytes / parsedBytesMax)
 
-  #count(steps: number): void {
-    this.#steps += steps
+  get #steps(): number {
+    return this.#begun + (this.#budget.isTight(this.#chunks) ? this.#chunks : 0)
+  }
+
+  #count(begun: number, chunks = 0): void {
+    this.#begun += begun
+    this.#chunks += chunks
     if (!this.#isPlanned) setImmediate(this.#nextTurn)
     this.#isPlanned = true
   }
 
   readonly #nextTurn = (): void => {
     const free = Math.max(Math.floor(stepsMax - this.#steps), ++this.#fullTurns >= fullTurnsMax ? 1 : 0)
-    this.#steps = 0
+    this.#begun = this.#chunks = 0
     this.#isPlanned = false
     if (this.#waiting.length === 0) return
     const count = Math.min(free, this.#waiting.length)

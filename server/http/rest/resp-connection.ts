@@ -35,7 +35,10 @@ export class RespConnection {
     await this.send(commands)
     const replies: ReplyValue[] = []
     while (replies.length < commands.length) {
+      const awaited = commands[replies.length] as Words
+      share.awaited.add(awaited)
       const some = await this.read(share)
+      share.awaited.delete(awaited)
       if (some.length === 0) break
       replies.push(...some)
     }

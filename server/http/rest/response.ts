@@ -7,6 +7,8 @@ import { unitsOfItem } from './limits.ts'
 
 /** A client that reads nothing for this time is disconnected, because its replies take memory that all share. */
 const stalledMs = 30_000
+/** Linux reports room only when a third of the send buffer is free, so the progress of a reader shows late. */
+const slowReaderTicks = 10
 
 export function setHead(response: ServerResponse, status: number, type = 'application/json'): void {
   response.statusCode = status
@@ -47,7 +49,7 @@ function write(response: ServerResponse, text: string, share: Share): Promise<vo
   share.moved(text.length)
   if (response.destroyed || response.write(text)) return undefined
   return new Promise((resolve) => {
-    share.delay = { cause: 'client', cut: () => response.destroy() }
+    share.delay = { cause: 'client', ticksMax: slowReaderTicks, cut: () => response.destroy() }
     const timer = setTimeout(share.delay.cut, stalledMs)
     const resume = (): void => {
       share.delay = undefined

@@ -4,6 +4,7 @@ import { request, type ServerResponse } from 'node:http'
 import { PassThrough } from 'node:stream'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { Budget, Share } from '../../../../server/http/rest/budget.ts'
+import { RespConnection } from '../../../../server/http/rest/resp-connection.ts'
 import { send } from '../../../../server/http/rest/response.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { turns } from '../../support/turns.ts'
@@ -100,6 +101,38 @@ test('blocked requests leave the limit to others, up to a total of their own', a
   expect(await Promise.all(blocked)).toContain('200 [{"result":"OK"},{"result":["list","item"]}]')
 })
 
+test('requests that wait for the server ahead of a blocking command are not cut off', async () => {
+  const { rest } = await servedRest({ limits })
+  await call(rest, '/client/pause/1000000/write')
+  const [read, enqueue] = [vi.spyOn(RespConnection.prototype, 'read'), vi.spyOn(Budget.prototype, 'enqueue')]
+  const answers = crowd(3, () => call(rest, '/pipeline', commands(`SET a ${value}`, 'WAIT 0 0')))
+  await until(() => read.mock.calls.length === 2 && enqueue.mock.calls.length === 1)
+  tick(10)
+  await call(rest, '/client/unpause')
+  expect(await answers).toEqual(Array(3).fill('200 [{"result":"OK"},{"result":0}]'))
+})
+
+test('uploaders count as connections', async () => {
+  const { rest } = await servedRest({ limits: { ...limits, connections: 4 } })
+  const enqueue = vi.spyOn(Budget.prototype, 'enqueue')
+  for (let i = 0; i < 4; i++) upload(rest, { 'content-length': value.length }).sent.write(value.slice(0, 20_000))
+  await until(() => enqueue.mock.calls.length === 2)
+  expect(await call(rest, '/ping')).toMatch(/^503 .*limits.connections/)
+  expect(await call(rest, '/livez')).toBe('200 ok\n')
+})
+
+test('a share that fits again lets another exceed the limit, and an old read goes first', () => {
+  const budget = budgetOf(1e6)
+  const [first] = [9e5, 2e5].map((bytes) => holding(budget, bytes).share)
+  const read = Object.assign(new Share(budget), { isRepeatable: true })
+  read.take(9e5)
+  void read.startOver()
+  const younger = holding(budget, 9e5).share
+  tick(3)
+  first?.release()
+  expect([budget.grantOf(read), budget.grantOf(younger)]).toEqual([1e6, 0])
+})
+
 test('only a slow client is cut off, and a wait for the server ends with a refusal', async () => {
   const budget = budgetOf(1e6)
   const [deaf, slow, steady] = [1e5, 1e5, 1e5, 6e5, 9e5].map((bytes) => holding(budget, bytes).share) as [
@@ -113,7 +146,7 @@ test('only a slow client is cut off, and a wait for the server ends with a refus
   steady.delay = { cause: 'client', cut: vi.fn() }
   const { room } = holding(budget, 9e5)
   for (let i = 0; i < 50; i++) {
-    expect(response.destroyed).toBe(i >= 3)
+    expect(response.destroyed).toBe(i >= 10)
     slow.moved(1_000)
     steady.moved(5_000)
     tick(1)
