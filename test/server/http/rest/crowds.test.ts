@@ -115,10 +115,13 @@ test('requests that wait for the server ahead of a blocking command are not cut 
 test('uploaders count as connections', async () => {
   const { rest } = await servedRest({ limits: { ...limits, connections: 4 } })
   const enqueue = vi.spyOn(Budget.prototype, 'enqueue')
-  for (let i = 0; i < 4; i++) upload(rest, { 'content-length': value.length }).sent.write(value.slice(0, 20_000))
+  const uploads = Array.from({ length: 4 }, () => upload(rest, { 'content-length': value.length }))
+  for (const { sent } of uploads) sent.write(value.slice(0, 20_000))
   await until(() => enqueue.mock.calls.length === 2)
   expect(await call(rest, '/ping')).toMatch(/^503 .*limits.connections/)
   expect(await call(rest, '/livez')).toBe('200 ok\n')
+  for (const { sent } of uploads) sent.end(value.slice(20_000))
+  expect(await Promise.all(uploads.map(({ status }) => status))).toEqual(Array(4).fill(200))
 })
 
 test('a share that fits again lets another exceed the limit, and an old read goes first', () => {
