@@ -6,6 +6,8 @@
 // 2. No body is kept before its token is accepted.
 // 3. Clients repeat a request whose HTTP connection breaks, even a write. So a failure gets a response, also if its
 //    outcome is unknown or the server stops.
+// 4. Reads whose replies find no room are dropped and repeated. If they waited in their connection, they would hold the
+//    server's memory for replies, which the requests ahead of them need to finish. Other commands have to wait there.
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type SecureContextOptions, TLSSocket } from 'node:tls'
@@ -15,10 +17,13 @@ import type { Identity } from '../../core/auth/users.ts'
 import type { Caller, ServerView } from '../../core/commands/base/caller.ts'
 import { HttpError } from '../answer.ts'
 import { connectAs } from '../clients.ts'
+import { Budget, NoRoom, Share } from './budget.ts'
+import { allOnlyRead, mayBlock } from './commands.ts'
 import { streamEvents } from './events.ts'
 import { type Encoding, outcomeJson, outcomesJson } from './json-replies.ts'
-import { type Budget, bodyBytesMax, replyBytesMax, Share } from './limits.ts'
-import { type RestRequest, readRequest, type Words } from './request.ts'
+import { bodyBytesMax, replyBytesMax } from './limits.ts'
+import { Pacer } from './pacer.ts'
+import { bodyOf, type RestRequest, readRequest, type Words } from './request.ts'
 import { RespConnection } from './resp-connection.ts'
 import { refuse, send, setHead } from './response.ts'
 import { type Ask, isError, type Runner, runnerOn } from './runner.ts'
@@ -40,6 +45,22 @@ export interface RestOptions {
   readonly hasStaleReads: boolean
 }
 
+/** A request whose token is accepted. */
+interface Call {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly bearer: Bearer
+  readonly input: Share
+  readonly output: Share
+  readonly signal: AbortSignal
+  readonly end: () => void
+  readonly hasEnded: () => boolean
+}
+
+type Commands = Exclude<RestRequest, { kind: 'events' }>
+
+/** A waiting body is refused before Node.js closes its connection, which it does after a minute. */
+const bodyWaitTicksMax = 50
 const closeMs = 1_000
 /** A request whose token is revoked has this time for its reply. It may be the one that has changed the password. */
 const revokedMs = 200
@@ -55,30 +76,38 @@ export class RestApi {
   readonly #pool: MemberPool
   readonly #input: Budget
   readonly #output: Budget
+  readonly #pacer: Pacer
   /** The number of waiting requests of each HTTP connection. */
   readonly #waiting = new WeakMap<object, number>()
   readonly #unfinished = new Set<ServerResponse>()
+  /** Calls that wait for memory have no connection to the server, but they hold sockets that probes need. */
+  #callCount = 0
 
   constructor(options: RestOptions) {
     const { limits } = options.server.view
     this.#options = options
     this.#pool = new MemberPool(() => options.server.certificates)
-    this.#input = {
-      usedBytes: 0,
+    this.#input = new Budget({
       bytesMax: () => limits.inputBytesTotalMax,
-      refusal: 'The requests over HTTP need more memory than limits.input. Send less at a time, or raise it.'
-    }
-    this.#output = {
-      usedBytes: 0,
+      refusal:
+        'The requests over HTTP need more memory than limits.input. Send less at a time, or raise it. Nothing has run.',
+      dataBytesMax: bodyBytesMax,
+      tooLong: longBody,
+      waitTicksMax: bodyWaitTicksMax
+    })
+    this.#output = new Budget({
       bytesMax: () => limits.outputBytesTotalMax,
-      refusal: `The replies over HTTP need more memory than limits.output. Read less at a time, or raise it. ${mayHaveRun}`
-    }
+      refusal: `The replies over HTTP need more memory than limits.output. Read less at a time, or raise it. ${mayHaveRun}`,
+      dataBytesMax: replyBytesMax,
+      tooLong: longReply
+    })
+    this.#pacer = new Pacer(this.#output)
   }
 
   /** Never rejects. */
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const input = new Share(this.#input, bodyBytesMax, longBody)
-    const output = new Share(this.#output, replyBytesMax, longReply)
+    const input = new Share(this.#input)
+    const output = new Share(this.#output)
     try {
       if (response.socket === null) await this.#waitForSocket(request, response)
       this.#unfinished.add(response.once('close', () => this.#unfinished.delete(response)))
@@ -99,6 +128,8 @@ export class RestApi {
   async close(): Promise<void> {
     await this.#finished()
     this.#pool.close()
+    this.#input.refuseAll()
+    this.#output.refuseAll()
     await this.#finished()
   }
 
@@ -130,32 +161,92 @@ export class RestApi {
       throw new HttpError(403, 'This server requires TLS. Use a URL that begins with https://.')
     const bearer = await tokens.bearerOf(request)
     const encoding = encodingOf(request)
+    if (this.#callCount >= this.#options.server.view.limits.connectionsMax) throw this.#turnAway(response)
     const ending = new AbortController()
     const { signal } = ending
-    // Without a reason, each call would create an exception with its stack.
-    const end = (): void => ending.abort('ended')
+    const end = (): void => {
+      // Without a reason, each call would create an exception with its stack.
+      ending.abort('ended')
+      input.stopWaiting()
+      output.stopWaiting()
+    }
     let grace: NodeJS.Timeout | undefined
     const stopWatching = tokens.onRevoked(bearer, () => (grace ??= setTimeout(end, revokedMs).unref()))
     response.once('close', end)
+    this.#callCount++
     try {
-      const read = await readRequest(request, input)
-      if (signal.aborted || grace !== undefined) throw new HttpError(401, 'The token was revoked.')
-      const connection = this.#connect(bearer, request, response)
-      signal.addEventListener('abort', () => connection.close())
-      if (read.kind === 'events') return await streamEvents(read.words, connection, response, output)
-      const reply = await run(read, this.#runnerOf(connection, bearer, output, signal))
-      end()
+      const hasEnded = (): boolean => signal.aborted || grace !== undefined
+      const call = { request, response, bearer, input, output, signal, end, hasEnded }
+      const outcome = await this.#readAndRun(call)
+      input.release()
+      if (outcome.kind === 'events') return await streamEvents(outcome.words, this.#connect(call), response, output)
+      const { kind, reply } = outcome
+      output.complete()
       setHead(response, !isError(reply) ? 200 : unavailableCodes.includes(reply.code) ? 503 : 400)
-      const isList = read.kind !== 'single' && Array.isArray(reply)
-      await send(response, isList ? outcomesJson(reply, encoding) : outcomeJson(reply, encoding), true)
+      const isList = kind !== 'single' && Array.isArray(reply)
+      await send(response, isList ? outcomesJson(reply, encoding) : outcomeJson(reply, encoding), true, output)
     } finally {
+      this.#callCount--
       stopWatching()
       clearTimeout(grace)
       end()
     }
   }
 
-  #connect({ identity }: Bearer, request: IncomingMessage, response: ServerResponse): RespConnection {
+  /** The result does not refer to the body, so a slow reader does not keep it in memory. */
+  async #readAndRun(
+    call: Call
+  ): Promise<Exclude<RestRequest, Commands> | { kind: Commands['kind']; reply: ReplyValue }> {
+    const { request, input, output } = call
+    const { view } = this.#options.server
+    const body = await bodyOf(request, input)
+    const read = await readRequest(request, body, input)
+    if (read.kind === 'events') return read
+    input.complete()
+    output.isRepeatable = await allOnlyRead(view, read.commands)
+    if (read.kind !== 'multi-exec') {
+      const applies = (): boolean => !output.isWaiting && [...output.awaited].some((words) => mayBlock(view, words))
+      input.delay = output.delay = { cause: 'blocking command', applies, cut: call.end }
+    }
+    await this.#pace(call)
+    let reply = await this.#attempt(read, call)
+    while (reply === undefined) {
+      await output.startOver()
+      reply = await this.#attempt(read, call)
+    }
+    call.end()
+    // A broken connection to another shard may still be writing from the body.
+    if (view.cluster?.shards === undefined) view.store.discard(body)
+    return { kind: read.kind, reply }
+  }
+
+  /** A complete write begins even if its client closes the connection during the wait. */
+  async #pace({ response, output, end }: Call): Promise<void> {
+    output.onTake = this.#pacer.received
+    const turn = this.#pacer.begin()
+    if (turn === undefined || output.isRepeatable) return turn
+    response.off('close', end)
+    await turn
+    if (this.#unfinished.has(response)) response.once('close', end)
+    else setImmediate(end)
+  }
+
+  /** Returns undefined if the replies were dropped for lack of room. */
+  async #attempt(read: Commands, call: Call): Promise<ReplyValue | undefined> {
+    const connection = this.#connect(call)
+    try {
+      return await run(read, this.#runnerOf(connection, call))
+    } catch (error) {
+      if (!(error instanceof NoRoom)) throw error
+      // The listener would keep the connection and its unfinished reply in memory.
+      call.signal.removeEventListener('abort', connection.close)
+      connection.close()
+      return undefined
+    }
+  }
+
+  #connect({ bearer: { identity }, request, response, signal, hasEnded }: Call): RespConnection {
+    if (hasEnded()) throw new HttpError(401, 'The token was revoked.')
     const { server, hasStaleReads } = this.#options
     let caller: Caller | undefined
     const socket = connectAs(identity, request, (serverEnd) => {
@@ -163,16 +254,22 @@ export class RestApi {
     })
     if (caller === undefined) {
       socket.destroy()
-      response.setHeader('connection', 'close')
-      const cause = server.isStopping ? 'is stopping' : 'has reached limits.connections (maxclients)'
-      throw new HttpError(503, `The server ${cause}. Nothing has run; try again.`)
+      throw this.#turnAway(response)
     }
     // Clients send this header, even if it is empty, unless their option readYourWrites is off.
     caller.readsLatest = hasStaleReads && request.headers['upstash-sync-token'] !== undefined
-    return new RespConnection(socket)
+    const connection = new RespConnection(socket)
+    signal.addEventListener('abort', connection.close)
+    return connection
   }
 
-  #runnerOf(connection: RespConnection, { credentials }: Bearer, share: Share, signal: AbortSignal): Runner {
+  #turnAway(response: ServerResponse): HttpError {
+    response.setHeader('connection', 'close')
+    const cause = this.#options.server.isStopping ? 'is stopping' : 'has reached limits.connections (maxclients)'
+    return new HttpError(503, `The server ${cause}. Nothing has run; try again.`)
+  }
+
+  #runnerOf(connection: RespConnection, { bearer: { credentials }, output: share, signal }: Call): Runner {
     const { view } = this.#options.server
     const ask: Ask = (commands) => connection.ask(commands, share)
     if (view.cluster?.shards?.map === undefined) return runnerOn(ask)
@@ -187,7 +284,7 @@ function encodingOf({ headers }: IncomingMessage): Encoding {
   return String(headers['upstash-encoding']).toLowerCase() === 'base64' ? 'base64' : 'utf8'
 }
 
-async function run({ kind, commands }: Exclude<RestRequest, { kind: 'events' }>, runner: Runner): Promise<ReplyValue> {
+async function run({ kind, commands }: Commands, runner: Runner): Promise<ReplyValue> {
   const accepted = commands.filter((command): command is Words => !isError(command))
   if (kind === 'multi-exec') return commands.find(isError) ?? runner.transaction(accepted)
   const replies = await runner.pipeline(accepted)
