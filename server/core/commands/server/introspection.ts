@@ -35,6 +35,18 @@ import { modules } from './modules.ts'
 
 const common = { flags: [], group: 'server' } as const
 
+/** The description of all commands has thousands of objects, and many clients ask for it when they connect. */
+function shared(replyOf: (command: CommandDescription) => Reply): typeof replyOf {
+  const replies = new WeakMap<CommandDescription, Reply>()
+  return (command) => {
+    if (!replies.has(command)) replies.set(command, replyOf(command))
+    return replies.get(command) as Reply
+  }
+}
+
+const sharedInfoOf = shared(infoOf)
+const sharedDocsOf = shared(docsOf)
+
 const all = ({ commands }: ServerView): readonly CommandDescription[] => [...commands.values()]
 
 const find = ({ commands }: ServerView, name: Buffer): CommandDescription | undefined =>
@@ -56,12 +68,12 @@ const info: Command = {
   summary: 'Arity, flags and keys of commands.',
   serve: (caller, names) => {
     const { server } = caller
-    if (names.length === 0) return arrayReply(all(server).map(infoOf))
+    if (names.length === 0) return arrayReply(all(server).map(sharedInfoOf))
     const encoded = new Map<CommandDescription, Buffer>()
     const itemOf = (command: CommandDescription | undefined): Reply => {
       if (command === undefined) return missing
-      if (names.length <= argumentsInSlice) return infoOf(command)
-      if (!encoded.has(command)) encoded.set(command, encodeResp([infoOf(command)], caller.version))
+      if (names.length <= argumentsInSlice) return sharedInfoOf(command)
+      if (!encoded.has(command)) encoded.set(command, encodeResp([sharedInfoOf(command)], caller.version))
       return { kind: 'encoded', bytes: encoded.get(command) as Buffer, count: 0 }
     }
     return withPauses(arrayForEach(caller, names, (name) => [itemOf(find(server, name))]))
@@ -82,7 +94,7 @@ function* docsFor(server: ServerView, names: Arguments): Pausing<Reply> {
   const found = new Set<CommandDescription | undefined>(names.length === 0 ? all(server) : [])
   yield* eachArgument(names, (name) => found.add(find(server, name)))
   const known = [...found].filter((command) => command !== undefined)
-  return { kind: 'map', pairs: known.map((command) => [textValue(displayNameOf(command)), docsOf(command)]) }
+  return { kind: 'map', pairs: known.map((command) => [textValue(displayNameOf(command)), sharedDocsOf(command)]) }
 }
 
 const list: Command = {
@@ -167,7 +179,7 @@ export const commandCommand = container(
     group: 'server',
     category: 'connection',
     summary: 'Describes the commands.',
-    serve: ({ server }) => (server.commands.size === 0 ? emptyArray : arrayReply(all(server).map(infoOf)))
+    serve: ({ server }) => (server.commands.size === 0 ? emptyArray : arrayReply(all(server).map(sharedInfoOf)))
   },
   [count, info, docs, list, getkeys, getkeysAndFlags]
 )
