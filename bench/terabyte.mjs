@@ -148,15 +148,16 @@ async function measureLines(version) {
 /**
  * @param {number} bytes
  * @param {number} memtableBytes
- * @param {boolean} isFixed whether `tableBytes` was given, so that files do not grow
+ * @param {'tiered' | 'grown' | 'fixed'} kind The last two are leveled. With 'fixed', `tableBytes` is given, so files do not grow.
  */
-function factorOf(bytes, memtableBytes, isFixed) {
+function factorOf(bytes, memtableBytes, kind) {
   const model = new Model(new LeveledPicker({ ...defaults, memtableBytes }), bytes)
-  if (isFixed) model.apply({ add: [], remove: [], options: { tableBytes: defaults.tableBytes } })
+  model.isTiered = kind === 'tiered'
+  if (kind === 'fixed') model.apply({ add: [], remove: [], options: { tableBytes: defaults.tableBytes } })
   model.fill(lastLevel, bytes / (32 * MiB), 32 * MiB)
-  const factors = writeFactorsOf(model, memtableBytes, Math.max(bytes / 4, sized(8 * GiB, 0)))
+  const factors = writeFactorsOf(model, memtableBytes, Math.max(bytes / (model.isTiered ? 2 : 4), sized(8 * GiB, 0)))
   return {
-    name: `${bytes / GiB} GiB, memtable ${memtableBytes / MiB} MiB, ${isFixed ? 'fixed' : 'grown'}`,
+    name: `${bytes / GiB} GiB, memtable ${memtableBytes / MiB} MiB, ${kind}`,
     files: filesOf(model.version.levels).length,
     factor: hundredths(factors.reduce((sum, factor) => sum + factor)),
     byLevel: factors.flatMap((factor) => (factor > 0 ? [factor.toFixed(1)] : [])).join(' + '),
@@ -180,11 +181,14 @@ export async function run({ directory }) {
   printRows(results)
   printRows(withPauses)
   const factors = sized([1.5, 20, 64], [1]).flatMap((size) =>
-    [false, true].map((isFixed) => factorOf(size * GiB, defaults.memtableBytes, isFixed))
+    /** @type {const} */ (['tiered', 'grown', 'fixed']).map((kind) =>
+      factorOf(size * GiB, defaults.memtableBytes, kind)
+    )
   )
   printRows(factors)
-  const [grown, fixed] = factors.slice(-2)
+  const [tiered, grown, fixed] = factors.slice(-3)
+  limits.push(limit('bytes written with tiered levels', hundredths(tiered.factor / grown.factor), 0.7, 'times'))
   limits.push(limit('bytes written with grown files', hundredths(grown.factor / fixed.factor), 1.1, 'times'))
-  limits.push(limit('the longest compaction reads', grown.longestMiB, 2048, 'MiB'))
+  limits.push(limit('the longest compaction reads', Math.max(grown.longestMiB, tiered.longestMiB), 2048, 'MiB'))
   return { results, withPauses, factors, limits }
 }

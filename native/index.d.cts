@@ -126,10 +126,10 @@ declare namespace native {
    */
   function waitForJob(job: number): void
   /**
-   * Makes a flush or compaction pause for `restUs` after each half millisecond of work; 0: full speed. Has no effect on
+   * Makes a flush or compaction read at most so many bytes a millisecond, without compression; 0: full speed. Has no effect on
    * other jobs.
    */
-  function throttle(job: number, restUs: number): void
+  function throttle(job: number, bytesPerMs: number): void
   /** Bytes read, bytes written, entries read. undefined: the outcome has already been delivered. */
   function progress(job: number): [number, number, number] | undefined
 

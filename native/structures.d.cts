@@ -171,6 +171,8 @@ declare namespace structures {
     outputEntriesMax?: number
     /** The last keys of the tables in the next level, where outputs should end; see CompactionJob in jobs.h. */
     cutAfter: readonly Uint8Array[]
+    /** The size from which an output ends at such a key, if that is less than half of `outputBytesMax`. */
+    cutBytesMin?: number
     table: TableOptions
     facts: MergeFacts
     /** All value files. Default: those of the engine's view. */

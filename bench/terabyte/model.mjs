@@ -29,6 +29,8 @@ export class Model {
   written = emptyVersion.levels.map(() => 0)
   /** The most that one compaction has read. */
   readBytesMax = 0
+  /** Whether the writes count as steady. */
+  isTiered = false
   #number = 0
 
   /**
@@ -125,7 +127,9 @@ export class Model {
   /** Runs the compactions that are due. */
   settle() {
     for (;;) {
-      const picked = this.picker.pick(this.version, new Set(), 0, noSnapshot)
+      const space = Number.POSITIVE_INFINITY
+      const tieredBytes = this.isTiered ? this.picker.tieredLimit(this.version, space) : 0
+      const picked = this.picker.pick(this.version, new Set(), 0, noSnapshot, space, tieredBytes)
       if (picked === undefined) return
       this.apply(this.compact(picked))
     }
@@ -149,7 +153,10 @@ export class Model {
     const [first, last] = [keyOf(Math.min(...bounds)), keyOf(Math.max(...bounds) - 1)]
     const below = compaction.outputLevel < lastLevel ? this.version.levels[compaction.outputLevel + 1] : []
     const [from, to] = overlapOf(below, first, last)
-    const cuts = new Set(below.slice(from, to).map(({ keyLast }) => numberOf(keyLast) + 1))
+    const cuts = new Set(
+      (compaction.cutAfter ?? below.slice(from, to).map(({ keyLast }) => keyLast)).map((key) => numberOf(key) + 1)
+    )
+    const cutBytesMin = Math.min(compaction.cutBytesMin ?? bytesMax, bytesMax / 2)
     const points = [...new Set([...bounds, ...cuts])]
       .filter((point) => point <= numberOf(last) + 1)
       .sort((a, b) => a - b)
@@ -173,7 +180,7 @@ export class Model {
         endAt(key)
       }
       bytes += (end - key) * perKey
-      if (at === points.length - 1 || (cuts.has(end) && bytes >= bytesMax / 2)) endAt(end)
+      if (at === points.length - 1 || (cuts.has(end) && bytes >= cutBytesMin)) endAt(end)
     }
     return outputs
   }

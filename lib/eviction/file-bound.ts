@@ -71,7 +71,7 @@ export class FileBound implements SpaceLimit {
     this.#context = context
     this.#data = data
     this.#onProgress = onProgress
-    this.#picker = new LeveledPicker(context.settings)
+    this.#picker = new LeveledPicker({ ...context.settings, mergesSingly: true })
   }
 
   get isBehind(): boolean {

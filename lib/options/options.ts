@@ -237,9 +237,11 @@ const MiB = 1024 * KiB
 export const limits = {
   frozenMax: 4,
   level0Trigger: 4,
+  level0Tiered: 8,
   level0Slow: 20,
   level0Stop: 44,
   levelFactor: 10,
+  baseMemtables: 16,
   levels: 7,
   diskReserveBytes: 64 * MiB,
   slicedOperations: 1000,

@@ -102,10 +102,10 @@ napi_value WaitForJob(napi_env env, napi_callback_info info) {
 napi_value Throttle(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   const double id = arguments.Number(0, "job");
-  const uint64_t rest_us = arguments.Integer(1, "restUs", 1'000'000);
+  const uint64_t bytes_per_ms = arguments.Integer(1, "bytesPerMs", uint64_t{1} << 50);
   if (arguments.failed()) return nullptr;
   if (Job* job = arguments.environment().FindJob(id)) {
-    job->progress.rest_us = static_cast<uint32_t>(rest_us);
+    job->progress.bytes_per_ms = bytes_per_ms;
   }
   return nullptr;
 }

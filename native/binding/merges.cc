@@ -183,6 +183,7 @@ napi_value Compact(napi_env env, napi_callback_info info) {
   if (request.Has("outputEntriesMax")) {
     work.request.output_entries_max = request.Integer("outputEntriesMax");
   }
+  if (request.Has("cutBytesMin")) work.request.cut_bytes_min = request.Integer("cutBytesMin");
   const napi_value cut_after = request.Get("cutAfter");
   if (cut_after && !ReadKeys(env, cut_after, "cutAfter", &work.request.cut_after)) request.Fail();
   work.request.facts = ReadFacts(&request);

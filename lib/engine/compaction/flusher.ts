@@ -11,6 +11,7 @@ import type { Health } from '../tree/health.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { FrozenMemtable, LsmTree } from '../tree/lsm-tree.ts'
 import { newFile, writtenTables } from '../tree/new-files.ts'
+import type { Pacing } from '../tree/pacing.ts'
 import { isValueFile, overlaps, type TableFile, valueLevel } from '../tree/version.ts'
 import type { Layout } from './layout.ts'
 
@@ -34,6 +35,7 @@ const roomyMemtables = 32
 
 export class Flusher {
   readonly #context: FlusherContext
+  readonly #pacing: Pacing
   readonly counts = { flushes: 0, flushBytes: 0 }
   #last: TableFile | undefined
   /**
@@ -42,8 +44,9 @@ export class Flusher {
    */
   #isInKeyOrder = false
 
-  constructor(context: FlusherContext) {
+  constructor(context: FlusherContext, pacing: Pacing) {
     this.#context = context
+    this.#pacing = pacing
   }
 
   run(): Promise<void> {
@@ -64,6 +67,8 @@ export class Flusher {
       const bytes = held.reduce((sum, { memtable }) => sum + native.memtableStats(memtable).bytes, 0)
       if (isFull(error)) health.noteFullDisk(error, bytes)
       throw error
+    } finally {
+      this.#pacing.setFlush(undefined)
     }
     const isBusy = tree.frozen.length > 0 || tree.memtableSize.isGrown
     const isBurst = isBusy && health.spaceBytes > roomyMemtables * tree.memtableBytes()
@@ -88,7 +93,10 @@ export class Flusher {
     const output = newFile(this.#context)
     const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
     const facts = flushFacts(snapshots())
-    const result = yield* resultOf(outcome(native.flushJob(engine, { memtables, output, table, facts, values })))
+    const job = native.flushJob(engine, { memtables, output, table, facts, values })
+    const done = outcome(job)
+    this.#pacing.setFlush(job)
+    const result = yield* resultOf(done)
     const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
     const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
     yield installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)

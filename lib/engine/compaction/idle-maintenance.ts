@@ -59,6 +59,8 @@ export interface IdleMaintenanceContext {
 const tickMs = 1_000
 /** Maintenance starts after this many seconds with hardly any writes. */
 const quietTicks = 5
+/** After this many, the writes do not count as steady. */
+const untieringTicks = 2
 /** A second counts as quiet if fewer bytes than this share of a memtable are written. */
 const quietShare = 1 / 80
 /** The shortest time between two empty records. */
@@ -140,6 +142,7 @@ export class IdleMaintenance {
     this.#still = bytes === this.#written ? this.#still + 1 : 0
     this.#written = bytes
     if (health.state === 'poisoned') return
+    if (this.#quiet >= untieringTicks) this.#context.scheduler.noteQuiet()
     if (
       this.#hasManyReads() &&
       this.#quiet > 0 &&

@@ -4,6 +4,8 @@
 // The last level has no limit. Each level above it may hold a tenth of the level below. The base level is the deepest
 // level whose size or limit is at most 16 memtables. Level 0 is merged into the base level. So a small database
 // consists of level 0 and one other level, which minimises rewriting and space.
+//
+// Under steady writes to a larger database, the limits of single levels give way to the rules of tiers.ts.
 
 import { limits } from '../../options/options.ts'
 import { garbageBacklogOf, garbageMax } from '../tree/garbage.ts'
@@ -21,19 +23,32 @@ import {
   weightOf
 } from '../tree/version.ts'
 import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn } from './file-sizes.ts'
+import { heldBy, inputBytesOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
 import { type Compaction, type OutputLimits, outputBytesOf, type Picker, type PickerOptions } from './picker.ts'
 import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
 import { pickSmallFiles } from './small-files.ts'
+import {
+  aligned,
+  gainOf,
+  intoLastLevel,
+  mergedBytesMaxOf,
+  pickMove,
+  pickRange,
+  pickRuns,
+  tieredBytesOf,
+  tieredLimitOf
+} from './tiers.ts'
 import { pickValueGc } from './value-gc.ts'
 
 const lastLevel = limits.levels - 1
 /** Tables below this share of `tableBytes` are small. */
 const smallShare = 1 / 128
-const baseMemtables = 16
 /** A merge of level 0 continues to the next level if it would fill its level so many times. */
 const overLimitFactor = 2
 /** The most that this may add from one level, as a multiple of level 0. */
 const furtherFactor = 2
+/** A merge into the last level gains about this much when the levels have their usual sizes. */
+const throughGainMin = 2 / limits.levelFactor
 /** A table is compacted even while the database is busy if at least half of its entries have expired. */
 const alwaysWorth: Garbage = { oneIn: 2, withTombstones: false, withUnknown: false }
 /** So is one whose merge drops two thirds as deleted. Tombstones are small, so they hardly fill their level. */
@@ -47,10 +62,12 @@ export interface Targets {
   readonly bytes: readonly number[]
   /** Smaller tables are merged with their neighbours. */
   readonly smallBytes: number
+  /** A larger level 0 is merged in parts if the disk has no room for all of it. */
+  readonly level0Bytes: number
 }
 
 export function targetsOf(version: Version, options: PickerOptions): Targets {
-  const baseBytes = options.memtableBytes * baseMemtables
+  const baseBytes = options.memtableBytes * limits.baseMemtables
   const bytes = new Array<number>(limits.levels).fill(Number.POSITIVE_INFINITY)
   let base = lastLevel
   let target = Math.max(
@@ -66,12 +83,12 @@ export function targetsOf(version: Version, options: PickerOptions): Targets {
   // Tables above the base level remain from a time when the database was larger. They move down first.
   const highest = keyLevelsOf(version).findIndex((tables, level) => level > 0 && tables.length > 0)
   for (let level = highest; level > 0 && level < base; level++) bytes[level] = 0
-  return { base: highest > 0 ? Math.min(base, highest) : base, bytes, smallBytes: options.tableBytes * smallShare }
-}
-
-const overlapping = (tables: readonly TableFile[], inputs: readonly TableFile[]): readonly TableFile[] => {
-  const span = spanOf(inputs)
-  return span === undefined ? [] : tables.slice(...overlapOf(tables, span.first, span.last))
+  return {
+    base: highest > 0 ? Math.min(base, highest) : base,
+    bytes,
+    smallBytes: options.tableBytes * smallShare,
+    level0Bytes: baseBytes
+  }
 }
 
 /** The tables that overlap the inputs, and the small ones directly before and after them. */
@@ -151,7 +168,7 @@ export function pickLevel0Split(version: Version, busy: ReadonlySet<number>, bas
 const fits = (picked: Compaction | undefined, spaceBytes: number): boolean =>
   picked !== undefined && outputBytesOf(picked) <= spaceBytes
 
-/** Of the ways to compact level 0, returns the one that writes least in the end and fits into the space. */
+/** Of the ways to compact level 0, returns the one that writes least in the end and fits into the space. If none fits, its older tables go first. */
 function pickLevel0Within(
   version: Version,
   busy: ReadonlySet<number>,
@@ -161,7 +178,13 @@ function pickLevel0Within(
   const picked = pickLevel0(version, busy, targets)
   if (picked === undefined) return undefined
   const ways = [mergedFurther(picked, version, busy, targets), picked, pickLevel0Split(version, busy, targets.base)]
-  return ways.find((way) => fits(way, spaceBytes))
+  const fitting = ways.find((way) => fits(way, spaceBytes))
+  const level0 = version.levels[0] ?? []
+  if (level0.length < 2 || bytesOf(level0) <= targets.level0Bytes) return fitting
+  // The estimate of the output may be far too low, so it is the last resort.
+  if (fitting !== undefined && (fitting.isMove || inputBytesOf(fitting.inputs) <= spaceBytes)) return fitting
+  const older = { ...version, levels: version.levels.with(0, level0.slice(level0.length >> 1)) }
+  return pickLevel0Within(older, busy, targets, spaceBytes) ?? fitting
 }
 
 /** Of a level with more tables, an evenly spaced sample is compared. */
@@ -171,11 +194,7 @@ const candidatesMax = 256
 function pickTable(version: Version, busy: ReadonlySet<number>, level: number): Compaction | undefined {
   const next = version.levels[level + 1] ?? []
   let best: { table: TableFile; below: readonly TableFile[]; ratio: number } | undefined
-  const tables = version.levels[level] ?? []
-  const stride = Math.ceil(tables.length / candidatesMax)
-  // The size of the level differs at each pick, so each table gets its turn.
-  for (let at = totalsOf(tables).bytes % stride; at < tables.length; at += stride) {
-    const table = tables[at] as TableFile
+  for (const table of sampleOf(version.levels[level] ?? [], candidatesMax)) {
     if (busy.has(table.number)) continue
     const below = next.slice(...overlapOf(next, table.keyFirst, table.keyLast))
     if (below.some((one) => busy.has(one.number))) continue
@@ -192,9 +211,78 @@ function pickTable(version: Version, busy: ReadonlySet<number>, level: number): 
   }
 }
 
-// References are cheap to merge, and each one that waits may hide a large value below it. So their values count several
-// times towards the limit of their level.
-const heldBy = (tables: readonly TableFile[]): number => totalsOf(tables).bytes + 3 * totalsOf(tables).referredBytes
+/**
+ * `pickTable` for a level that holds far too much, as after tiering. Its table passes several levels in one merge, if that
+ * is short: all of them if that gains enough, and otherwise those that should be empty.
+ */
+function pickThrough(
+  version: Version,
+  busy: ReadonlySet<number>,
+  level: number,
+  options: PickerOptions,
+  spaceBytes: number
+): Compaction | undefined {
+  const picked = pickTable(version, busy, level)
+  if (picked === undefined || picked.isMove || picked.outputLevel === lastLevel || options.mergesSingly) return picked
+  const all = withTablesBelow(version, level, picked.inputs[0]?.tables ?? [], lastLevel)
+  const outputLevel = targetsOf(version, options).bytes.findIndex((bytes, at) => at > level && bytes > 0)
+  const merge =
+    gainOf(all) >= throughGainMin
+      ? intoLastLevel(version, all)
+      : { ...picked, inputs: all.filter((input) => input.level <= outputLevel), outputLevel }
+  const tables = tablesOf(merge.inputs)
+  const isShort = bytesOf(tables) <= Math.min(spaceBytes, mergedBytesMaxOf(version, options))
+  return isShort && !tables.some(({ number }) => busy.has(number)) ? merge : picked
+}
+
+/** Work that is due. That with the highest score goes first. */
+interface Due {
+  readonly score: number
+  readonly pick: () => Compaction | undefined
+}
+
+function dueByLevels(version: Version, busy: ReadonlySet<number>, options: PickerOptions, spaceBytes: number): Due[] {
+  const targets = targetsOf(version, options)
+  const due: Due[] = []
+  const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
+  if (level0 >= 1) due.push({ score: level0, pick: () => pickLevel0Within(version, busy, targets, spaceBytes) })
+  for (let level = 1; level < lastLevel; level++) {
+    const held = heldBy(version.levels[level])
+    const limit = targets.bytes[level] ?? Number.POSITIVE_INFINITY
+    if (held <= limit) continue
+    // The levels that should be empty go first, from the top.
+    const score = limit === 0 ? Number.MAX_SAFE_INTEGER - level : held / limit
+    const pick = () =>
+      score > overLimitFactor ? pickThrough(version, busy, level, options, spaceBytes) : pickTable(version, busy, level)
+    due.push({ score, pick })
+  }
+  return due
+}
+
+function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number, limitBytes: number): Due[] {
+  const [level0 = [], level1 = []] = version.levels
+  const targets = { ...targetsOf(version, options), base: 1, bytes: [] }
+  const { smallBytes } = targets
+  const runBytes = limits.level0Tiered * options.memtableBytes
+  const due: Due[] = [{ score: Number.MAX_SAFE_INTEGER, pick: () => pickMove(version, smallBytes) }]
+  const pickRun = (): Compaction | undefined => {
+    const all = withTablesBelow(version, 0, level0, lastLevel)
+    const picked = pickLevel0Within(version, new Set(), targets, spaceBytes)
+    if (picked === undefined || picked.isMove) return picked
+    const isCheap =
+      bytesOf(level0) >= smallBytes && inputBytesOf(all) <= Math.min(spaceBytes, (1 + furtherFactor) * bytesOf(level0))
+    return isCheap ? { ...picked, inputs: all, outputLevel: lastLevel } : aligned(picked, version, options)
+  }
+  if (level0.length >= limits.level0Tiered) due.push({ score: level0.length / limits.level0Tiered, pick: pickRun })
+  const excess = tieredBytesOf(version) - limitBytes
+  // The limit can drop at once when the disk fills, and that must not stop the writers of a large database.
+  const excessStep = Math.max(runBytes, totalsOf(version.levels[lastLevel]).bytes / limits.levelFactor)
+  if (excess > 0) due.push({ score: 2 + excess / excessStep, pick: () => pickRange(version, options) })
+  const waiting = level1.find(({ fileBytes }) => fileBytes >= smallBytes)
+  if (waiting !== undefined)
+    due.push({ score: 1 + bytesOf(level1) / runBytes, pick: () => pickRuns(version, waiting, options) })
+  return due
+}
 
 export class LeveledPicker implements Picker {
   readonly #options: PickerOptions
@@ -208,31 +296,20 @@ export class LeveledPicker implements Picker {
     busy: ReadonlySet<number>,
     timeMs: number,
     oldestSnapshot: number,
-    spaceBytes = Number.POSITIVE_INFINITY
+    spaceBytes = Number.POSITIVE_INFINITY,
+    tieredBytes = 0
   ): Compaction | undefined {
-    const targets = targetsOf(version, this.#options)
-    const { bytes } = targets
-    const scores: { level: number; score: number }[] = []
-    const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
-    if (level0 >= 1) scores.push({ level: 0, score: level0 })
-    for (let level = 1; level < lastLevel; level++) {
-      const held = heldBy(version.levels[level] ?? [])
-      const score = held / Math.max(1, bytes[level] ?? Number.POSITIVE_INFINITY)
-      if (held > 0 && score > 1) scores.push({ level, score })
-    }
+    const due =
+      tieredBytes > 0 && busy.size === 0
+        ? dueByTiers(version, this.#options, spaceBytes, tieredBytes)
+        : dueByLevels(version, busy, this.#options, spaceBytes)
     // Merges come first, because they reveal garbage, unless the garbage already slows the writers down.
-    scores.push({
-      level: valueLevel,
-      score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow
+    due.push({
+      score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow,
+      pick: () => this.#pickValueGc(version, busy, garbageMax.busy, spaceBytes)
     })
-    scores.sort((a, b) => b.score - a.score)
-    for (const { level } of scores) {
-      const picked =
-        level === valueLevel
-          ? this.#pickValueGc(version, busy, garbageMax.busy, spaceBytes)
-          : level === 0
-            ? pickLevel0Within(version, busy, targets, spaceBytes)
-            : pickTable(version, busy, level)
+    for (const { pick } of due.sort((a, b) => b.score - a.score)) {
+      const picked = pick()
       if (fits(picked, spaceBytes)) return picked
     }
     const expired = pickGarbage(version, busy, timeMs, oldestSnapshot, alwaysWorth)
@@ -241,6 +318,15 @@ export class LeveledPicker implements Picker {
     // The tombstones may delete nothing, so there must be room for all inputs. A full disk is left to `reclaim`.
     const inputs = deleted?.inputs.flatMap(({ tables }) => tables) ?? []
     return deleted !== undefined && bytesOf(inputs) <= spaceBytes ? inShortSteps(deleted) : undefined
+  }
+
+  tieredLimit(version: Version, spaceBytes: number): number {
+    return tieredLimitOf(version, this.#options, spaceBytes)
+  }
+
+  isTiered(version: Version): boolean {
+    const { bytes } = targetsOf(version, this.#options)
+    return bytes.some((limit, level) => heldBy(version.levels[level]) > overLimitFactor * limit)
   }
 
   #pickValueGc(
@@ -259,13 +345,14 @@ export class LeveledPicker implements Picker {
   }
 
   outputLimitsOf(
-    { inputs, outputLevel, outputBytesMax }: Compaction,
+    { inputs, outputLevel, outputBytesMax, cutBytesMin }: Compaction,
     version: Version,
     spaceBytes: number
   ): OutputLimits {
     const entries = version.options?.tableBytes === undefined ? entriesMaxOf(this.#options) : Number.MAX_SAFE_INTEGER
     if (outputBytesMax !== undefined) return { bytes: outputBytesMax, entries }
-    const grown = fileBytesOn(outputLevel, version, this.#options, spaceBytes)
+    // A tiered run has at most one table over each table of the last level.
+    const grown = fileBytesOn(cutBytesMin === undefined ? outputLevel : lastLevel, version, this.#options, spaceBytes)
     const tables = filesOf(inputs.map((input) => input.tables))
     const most = tables.reduce((bytes, table) => Math.min(bytes, bytesMaxForKeysOf(table)), grown)
     return { bytes: Math.max(this.#options.tableBytes, most), entries }
@@ -307,8 +394,12 @@ export class LeveledPicker implements Picker {
     if (highest < 0 || highest === lastLevel) return undefined
     const choices =
       highest === 0
-        ? [pickLevel0(version, busy, targets), pickLevel0Split(version, busy, targets.base)]
-        : [pickTable(version, busy, highest)]
+        ? [
+            pickLevel0(version, busy, targets),
+            pickLevel0Split(version, busy, targets.base),
+            pickLevel0Within(version, busy, targets, spaceBytes)
+          ]
+        : [pickThrough(version, busy, highest, this.#options, spaceBytes)]
     const picked = choices.find((choice) => fits(choice, spaceBytes))
     return picked === undefined ? undefined : { ...picked, reason: 'garbage' }
   }

@@ -1,11 +1,13 @@
 // The compaction that a user requests: it merges the tables of a key range, and then rewrites its value files.
 
+import { startTask } from '../../disk/tasks.ts'
 import type { FileGc } from '../tree/file-gc.ts'
+import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
 import { leastBytesOn } from './file-sizes.ts'
-import { pickManual } from './leveled.ts'
-import type { PickerOptions } from './picker.ts'
+import { LeveledPicker, pickManual } from './leveled.ts'
+import { type Compaction, outputBytesOf, type PickerOptions } from './picker.ts'
 import { hasExpired } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
 import { pickWanted } from './value-gc.ts'
@@ -13,6 +15,7 @@ import { pickWanted } from './value-gc.ts'
 export interface ManualContext {
   readonly tree: LsmTree
   readonly scheduler: Scheduler
+  readonly health: Health
   readonly fileGc: FileGc
   readonly settings: PickerOptions
   readonly time: { readonly now: () => number }
@@ -42,17 +45,59 @@ export function compactSpan(context: ManualContext, span: Span, scope: 'all' | '
   return context.scheduler.withoutJoins(() => compactInSteps(context, span, scope))
 }
 
-async function compactInSteps(
-  { tree, scheduler, fileGc, settings, time }: ManualContext,
-  span: Span,
-  scope: 'all' | 'garbage'
-): Promise<void> {
+type NextPart = () => Compaction | 'unfit' | undefined
+
+/**
+ * Returns a function that picks the next part of a merge for which the disk has no room. The present entries move down
+ * table by table, and the tables of the last level that this has not rewritten follow.
+ */
+function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, { first, last }: Span): NextPart {
+  const picker = new LeveledPicker(settings)
+  const tables = whole.inputs.flatMap((input) => input.tables)
+  const numbers = new Set(tables.map(({ number }) => number))
+  const sequence = tables.reduce((most, { sequenceLast }) => Math.max(most, sequenceLast), 0)
+  const isWanted = (table: TableFile): boolean => table.sequenceFirst <= sequence && overlaps(table, first, last, true)
+  return () => {
+    const { version, busy } = tree
+    const levels = keyLevelsOf(version)
+    const level = levels.findIndex((all) => all.some(isWanted))
+    if (level < 0) return undefined
+    if (level === levels.length - 1) {
+      const table = levels[level]?.find(({ number }) => numbers.has(number))
+      return table && { reason: 'manual', inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false }
+    }
+    const deeper = { ...version, levels: version.levels.map((all, at) => (at < level ? [] : all)) }
+    const picked = picker.deepen(deeper, busy, health.spaceBytes)
+    return picked === undefined ? 'unfit' : { ...picked, reason: 'manual', isMove: false }
+  }
+}
+
+async function compactInSteps(context: ManualContext, span: Span, scope: 'all' | 'garbage'): Promise<void> {
+  const { tree, scheduler, health, fileGc, settings, time } = context
   const { first, last } = span
-  await scheduler.runExclusive(() =>
-    scope === 'all' || mayHaveGarbage(tree.version, span, time.now())
-      ? pickManual(tree.version, first, last)
-      : undefined
-  )
+  let nextPart: NextPart | undefined
+  await scheduler.runExclusive(() => {
+    if (scope === 'garbage' && !mayHaveGarbage(tree.version, span, time.now())) return undefined
+    const whole = pickManual(tree.version, first, last)
+    if (whole === undefined || outputBytesOf(whole) <= health.spaceBytes) return whole
+    nextPart = partsOf(whole, context, span)
+    return undefined
+  })
+  while (nextPart !== undefined) {
+    // The inputs of the last part have to be gone before the room for the next one is measured.
+    await fileGc.collect()
+    await startTask(health.measure())
+    const before = tree.version
+    await scheduler.runExclusive(() => {
+      const part = nextPart?.()
+      if (part !== undefined && part !== 'unfit') return part
+      nextPart = undefined
+      // Without room for any part, the whole merge is tried, and reports the cause if it fails.
+      return part && pickManual(tree.version, first, last)
+    })
+    // The database is closing.
+    if (tree.version === before) break
+  }
   // Files without garbage are rewritten for the present compression, unless they have keys outside of the span.
   const isWanted = (file: TableFile): boolean =>
     file.garbageBytes === undefined

@@ -4,7 +4,18 @@
 import { bytesOf, liveBytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
 
 export interface Compaction {
-  readonly reason: 'level0' | 'size' | 'manual' | 'kept' | 'expired' | 'tombstones' | 'garbage' | 'values' | 'small'
+  readonly reason:
+    | 'level0'
+    | 'size'
+    | 'runs'
+    | 'range'
+    | 'manual'
+    | 'kept'
+    | 'expired'
+    | 'tombstones'
+    | 'garbage'
+    | 'values'
+    | 'small'
   readonly inputs: readonly { readonly level: number; readonly tables: readonly TableFile[] }[]
   readonly outputLevel: number
   /** The tables only move to another level. This needs an edit, but no merge. */
@@ -13,6 +24,8 @@ export interface Compaction {
   readonly outputBytesMax?: number
   /** The keys after which outputs should end. Default: the last keys of the tables on the next level. */
   readonly cutAfter?: Buffer[]
+  /** The size from which an output ends at such a key. Default: half of its full size. */
+  readonly cutBytesMin?: number
   /** Writers will soon wait for it, so it is not slowed down for them. */
   readonly isUrgent?: boolean
 }
@@ -22,6 +35,8 @@ export interface PickerOptions {
   readonly tableBytes: number
   /** The memory budget, of which the writer of a file may take about an eighth. Default: no limit. */
   readonly memoryBytes?: number
+  /** A table below level 0 is merged only with the next level, which needs the least room. */
+  readonly mergesSingly?: true
 }
 
 /** The limits at which a merge starts its next output table. */
@@ -34,14 +49,20 @@ export interface Picker {
   /**
    * Returns the most urgent compaction; undefined if none is due. `oldestSnapshot`: entries that are visible only to
    * snapshots before this sequence are garbage. `spaceBytes`: the expected output must fit into this space.
+   * `tieredBytes`: the result of `tieredLimit` if the levels are to be tiered. That needs `busy` to be empty.
    */
   pick(
     version: Version,
     busy: ReadonlySet<number>,
     timeMs: number,
     oldestSnapshot: number,
-    spaceBytes?: number
+    spaceBytes?: number,
+    tieredBytes?: number
   ): Compaction | undefined
+  /** What the levels above the last one may hold under steady writes; 0 if they should not be tiered. */
+  tieredLimit(version: Version, spaceBytes: number): number
+  /** Whether the levels hold far more than they would without tiering. */
+  isTiered(version: Version): boolean
   /** Returns a compaction that removes garbage and is only worthwhile while the database is idle. */
   reclaim(
     version: Version,

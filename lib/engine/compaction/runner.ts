@@ -12,17 +12,9 @@ import type { LsmTree } from '../tree/lsm-tree.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
 import type { Pacing } from '../tree/pacing.ts'
 import { totalsOf } from '../tree/totals.ts'
-import {
-  bytesOf,
-  keyLevelsOf,
-  overlapOf,
-  referredBytesOf,
-  spanOf,
-  type TableFile,
-  type VersionEdit,
-  valueLevel
-} from '../tree/version.ts'
+import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
 import type { Layout } from './layout.ts'
+import { overlapping } from './merges.ts'
 import type { Compaction, OutputLimits } from './picker.ts'
 import { searchedBy } from './value-gc.ts'
 
@@ -141,11 +133,6 @@ function joined(file: TableFile, { inputs }: Compaction): TableFile {
   return { ...file, garbageBytes: Math.round((garbageFileBytes / bytes) * (file.valueBytes ?? 0)) }
 }
 
-function overlappedBy(inputs: readonly TableFile[], level: readonly TableFile[]): readonly TableFile[] {
-  const span = spanOf(inputs)
-  return span === undefined ? [] : level.slice(...overlapOf(level, span.first, span.last))
-}
-
 const spansMax = 512
 
 /** The bounds of the tables of a level. If they are many, neighbours share a span, which keeps a few more tombstones. */
@@ -162,7 +149,7 @@ function factsOf({ inputs, outputLevel }: Compaction, context: CompactionRunnerC
   const numbers = new Set(merged.map(({ number }) => number))
   const [own = [], ...below] = keyLevelsOf(context.tree.version)
     .slice(outputLevel)
-    .map((tables) => overlappedBy(merged, tables))
+    .map((tables) => overlapping(tables, merged))
   const deeper = [own.filter(({ number }) => !numbers.has(number)), ...below]
     .filter((tables) => tables.length > 0)
     .map((tables) => spansOf(tables).flat())
@@ -183,15 +170,17 @@ function startMerge(
   const { engine, tree, layout } = context
   const inputs = compaction.inputs.flatMap(({ tables }) => tables)
   const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
-  const most = outputsNeeded(inputs, limits.bytes, inlinesValues ? referredBytesOf(inputs) : 0, limits.entries)
+  const cutBytesMin = Math.min(compaction.cutBytesMin ?? Number.POSITIVE_INFINITY, limits.bytes / 2)
+  const most = outputsNeeded(inputs, 2 * cutBytesMin, inlinesValues ? referredBytesOf(inputs) : 0, limits.entries)
   const files = Array.from({ length: most }, () => newFile(context))
-  const below = overlappedBy(inputs, keyLevelsOf(tree.version)[compaction.outputLevel + 1] ?? [])
+  const below = overlapping(keyLevelsOf(tree.version)[compaction.outputLevel + 1], inputs)
   const job = native.compactJob(engine, {
     runs: runsOf(compaction.inputs, tree),
     outputs: files,
     outputBytesMax: limits.bytes,
     outputEntriesMax: limits.entries,
     cutAfter: compaction.cutAfter ?? spansOf(below).map(([, last]) => last),
+    cutBytesMin: Math.floor(cutBytesMin),
     table,
     facts: factsOf(compaction, context),
     inlinesValues

@@ -19,6 +19,7 @@ import { Alarm } from '../tree/alarm.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing, type Waiting } from '../tree/pacing.ts'
 import { bytesOf } from '../tree/version.ts'
+import { Workload } from '../tree/workload.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
 import { OutputEstimates } from './output-estimates.ts'
 import type { Compaction, Picker } from './picker.ts'
@@ -72,6 +73,7 @@ export class Scheduler {
   readonly #context: SchedulerContext
   readonly #flusher: Flusher
   readonly #compactions: CompactionRunner
+  readonly #workload: Workload
   readonly #pacing: Pacing
   readonly #gate: WriterGate
   readonly #wakeSignal = new WakeSignal()
@@ -102,9 +104,17 @@ export class Scheduler {
 
   constructor(context: SchedulerContext) {
     this.#context = context
-    this.#pacing = new Pacing(context.tree, () => this.#paused > 0 || this.#isDiskTight)
+    const { engine, tree, picker } = context
+    // A restart under steady writes must not undo the tiering.
+    this.#workload = new Workload(engine, tree, picker.isTiered(tree.version))
+    this.#pacing = new Pacing({
+      tree,
+      workload: this.#workload,
+      isNeededSoon: () => this.#paused > 0 || this.#pauses.isAwaited || this.#isRoomScarce,
+      isFlushAwaited: () => this.#flushWaiters.length > 0 || this.#isRoomScarce
+    })
     this.#gate = new WriterGate(context.tree)
-    this.#flusher = new Flusher(context)
+    this.#flusher = new Flusher(context, this.#pacing)
     this.#compactions = new CompactionRunner(context, this.#pacing)
   }
 
@@ -129,10 +139,10 @@ export class Scheduler {
     return this.isWorking || this.#pick(this.#context.health.spaceBytes) !== undefined
   }
 
-  /** Whether puts may soon be refused unless a compaction frees space. */
-  get #isDiskTight(): boolean {
+  /** Whether puts may soon wait or be refused unless a compaction frees space. */
+  get #isRoomScarce(): boolean {
     const { freeBytes, comfortableBytes } = this.#context.health
-    return freeBytes !== undefined && freeBytes < 2 * comfortableBytes
+    return this.spaceLimits.size > 0 || (freeBytes !== undefined && freeBytes < 2 * comfortableBytes)
   }
 
   get #failure(): Error | undefined {
@@ -145,6 +155,7 @@ export class Scheduler {
     this.#context.health.reportChange()
     if (this.#closing || this.#gaveUp || this.#failure !== undefined) return
     if (this.#flushing === undefined && this.#context.tree.frozen.length > 0) {
+      this.#workload.noteFlush()
       this.#flushing = afterwards(startTask(this.#retrying('flush', () => this.#flusher.run())), () => {
         this.#flushing = undefined
         this.#flushWaiters = []
@@ -152,7 +163,17 @@ export class Scheduler {
         this.wake()
       })
     }
+    this.#pacing.update()
     this.#wakeCompaction()
+  }
+
+  /** There have been hardly any writes for a while, so tiered levels are merged for the sake of reads. */
+  noteQuiet(): void {
+    // Writers that have to wait are quiet too.
+    if (this.#context.tree.pressure() > 0) return
+    const hadSteadyWrites = this.#workload.hasSteadyWrites
+    this.#workload.noteQuiet()
+    if (hadSteadyWrites) this.wake()
   }
 
   /** `wake` after a moment. A process that ends before then would only pay for a compaction that it cancels. */
@@ -175,13 +196,24 @@ export class Scheduler {
     })
   }
 
+  get #mayTier(): boolean {
+    const { tree, health } = this.#context
+    if (this.spaceLimits.size > 0 || tree.busy.size > 0 || health.freeBytes === undefined) return false
+    // The return to few runs can take long, and writers must not wait for it.
+    const isBehind = (tree.version.levels[0]?.length ?? 0) >= limits.level0Tiered + limits.level0Trigger
+    return this.#workload.hasSteadyWrites || isBehind
+  }
+
   #pick(spaceBytes: number, spaceLimits: Iterable<SpaceLimit> = []): Compaction | undefined {
-    const { tree, picker, expiredMs, snapshots } = this.#context
+    const { tree, picker, health, expiredMs, snapshots } = this.#context
     const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
+    const tieredBytes = this.#mayTier ? picker.tieredLimit(tree.version, health.spaceBytes) : 0
+    tree.level0Trigger = tieredBytes > 0 ? limits.level0Tiered : limits.level0Trigger
     const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, spaceBytes))
     const wished = wishes.find((wish) => wish?.isUrgent) ?? wishes.find((wish) => wish !== undefined)
     if (wished !== undefined && !this.#estimates.exceeds(wished, spaceBytes)) return wished
-    const pick = (busy: ReadonlySet<number>) => picker.pick(tree.version, busy, expiredMs(), oldest, spaceBytes)
+    const pick = (busy: ReadonlySet<number>) =>
+      picker.pick(tree.version, busy, expiredMs(), oldest, spaceBytes, tieredBytes)
     return this.#estimates.pickFitting(pick, tree.busy, spaceBytes)
   }
 
@@ -277,6 +309,7 @@ export class Scheduler {
       if (this.#failure !== undefined) throw this.#failure
       this.wake()
       const failed = new Promise<void>((_, reject) => this.#flushWaiters.push(reject))
+      this.#pacing.update()
       await this.#pauses.awaited(Promise.race([this.#flushing, failed]))
     }
   }
@@ -341,7 +374,10 @@ export class Scheduler {
   finishFlushes(frozenMax: number): void {
     this.wake()
     // The second flush takes all memtables that were frozen during the first.
-    for (let left = 2; left > 0 && this.#context.tree.frozen.length > frozenMax; left--) finish(this.#flushing)
+    for (let left = 2; left > 0 && this.#context.tree.frozen.length > frozenMax; left--) {
+      this.#pacing.hurry()
+      finish(this.#flushing)
+    }
   }
 
   // Returns whether a compaction has succeeded.
@@ -495,6 +531,10 @@ export class Scheduler {
 class RetryPauses {
   readonly #counts = { pauses: 0, calls: 0 }
   #cancelKeepAlive: Cancel | undefined
+
+  get isAwaited(): boolean {
+    return this.#counts.calls > 0
+  }
 
   paused<Result>(pause: Promise<Result>): Promise<Result> {
     return this.#counted('pauses', pause)

@@ -12,6 +12,7 @@ import native from '#native'
 import { noop } from '../../base/empty.ts'
 import { limits, type Settings } from '../../options/options.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
+import { overlapping } from '../compaction/merges.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
@@ -98,6 +99,7 @@ export async function installTables(
   const { tree, scheduler, log, health, settings } = context
   // An early flush keeps the hold short, and a compaction keeps level 0 small.
   await flush(context)
+  await freeUpperLevels(context, tables.files)
   await scheduler.runExclusive(() => {
     if (!meetsLevel0(tree.version, tables.files)) return undefined
     const picked = new LeveledPicker(settings).deepen(tree.version, tree.busy, health.spaceBytes)
@@ -110,6 +112,23 @@ export async function installTables(
     if (tables.isInstalled) scheduler.noteLoaded(bytesOf(tables.files))
   })
   if (tables.isInstalled) await log.dropAll(tree.version.flushed.index)
+}
+
+/** Tiered levels would leave only level 0 to the files, and that takes few. The tables of level 0 may need a level too. */
+async function freeUpperLevels(
+  { tree, scheduler, health, settings }: InstallContext,
+  files: readonly TableFile[]
+): Promise<void> {
+  const picker = new LeveledPicker(settings)
+  if (files.length < limits.level0Slow / 2 || !picker.isTiered(tree.version)) return
+  const isInTheWay = (): boolean => [1, 2].some((level) => overlapping(tree.version.levels[level], files).length > 0)
+  for (let left = 2 * tree.version.levels.slice(1, 3).flat().length; left > 0 && isInTheWay(); left--) {
+    await scheduler.runExclusive(() => {
+      const deeper = { ...tree.version, levels: tree.version.levels.with(0, []) }
+      const picked = picker.deepen(deeper, tree.busy, health.spaceBytes)
+      return picked && { ...picked, reason: 'size' }
+    })
+  }
 }
 
 async function flush(context: InstallContext): Promise<void> {

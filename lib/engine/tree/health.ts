@@ -27,10 +27,11 @@ import { VarveError } from '../../base/errors.ts'
 import type { Emit, HealthState } from '../../base/events.ts'
 import { type Disk, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { afterwards, finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
+import { limits } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
 import type { LsmTree } from './lsm-tree.ts'
 import { totalsOf } from './totals.ts'
-import { bytesOf, fileBytesOf, keyLevelsOf, valueFilesOf } from './version.ts'
+import { fileBytesOf, keyLevelsOf, valueFilesOf } from './version.ts'
 
 export interface HealthContext {
   readonly disk: Disk
@@ -132,10 +133,13 @@ export class Health {
 
   // The free space that is required to accept puts. It includes the full size of level 0, however much of it is
   // garbage. Without that room level 0 could not be merged, and the space of deleted entries would never be reclaimed.
+  // A far larger level 0, as after a restore, is merged in parts.
   #requiredBytes(slack: number): number {
     if (this.reserveBytes === 0) return 0
     const { tree } = this.#context
-    const level0 = bytesOf(tree.version.levels[0] ?? []) + tree.unflushedBytes()
+    const { bytes, fileBytesMax } = totalsOf(tree.version.levels[0])
+    const level0 =
+      Math.min(bytes, Math.max(fileBytesMax, limits.baseMemtables * tree.memtableSize.bytes)) + tree.unflushedBytes()
     // Likewise, a file has to be copied before its garbage is freed. The reserve suffices for tables that have not grown.
     const valueFile = totalsOf(valueFilesOf(tree.version)).copiedBytesMax
     const largest = totalsOf(keyLevelsOf(tree.version).at(-1)).fileBytesMax

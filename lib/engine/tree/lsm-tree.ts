@@ -87,6 +87,8 @@ export class LsmTree {
   readonly #pins = new Set<{ readonly viewNumber: number }>()
   /** The number of the first view of each table that an edit has added. */
   readonly #firstViews = new Map<number, number>()
+  /** The number of tables with which level 0 is merged. The scheduler sets it. */
+  level0Trigger: number = limits.level0Trigger
   #pinnedBytes = 0
   /** The levels of the engine's view; undefined if that may have other tables for them. */
   #shown: Levels | undefined
@@ -210,7 +212,7 @@ export class LsmTree {
   rotate(upTo: FlushedState): void {
     const { engine, memtableSize } = this.#options
     this.#frozen = [{ memtable: this.#memtable, upTo, fullBytes: memtableSize.bytes }, ...this.#frozen]
-    memtableSize.advance(native.memtableStats(this.#memtable).bytes, this.#version.levels[0] ?? [])
+    memtableSize.advance(native.memtableStats(this.#memtable).bytes, this.#version.levels[0] ?? [], this.level0Trigger)
     this.#memtable = native.createMemtable(engine, memtableSize.bytes)
     this.#publish()
   }
@@ -342,6 +344,11 @@ export class LsmTree {
   get backlog(): number {
     // A damaged table may keep level 0 from shrinking. Writers that waited for it would wait for ever.
     return this.aside.size > 0 ? 0 : Math.max(this.#version.levels[0]?.length ?? 0, this.#garbageBacklog)
+  }
+
+  /** The part of `backlog` beyond the point at which its compaction was due. */
+  get overdueTables(): number {
+    return this.backlog - (this.backlog === this.#garbageBacklog ? limits.level0Trigger : this.level0Trigger)
   }
 
   /** The backpressure on writers: 0 none, 1 slow them down, 2 let them wait. */

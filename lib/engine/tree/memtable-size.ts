@@ -35,11 +35,11 @@ export class MemtableSize {
    * Chooses the size of the next memtable, when the present one is frozen with `usedBytes`. The size changes by factors
    * of two, because the index of a memtable is rounded up to a power of two.
    */
-  advance(usedBytes: number, level0: readonly TableFile[]): void {
+  advance(usedBytes: number, level0: readonly TableFile[], level0Trigger: number = limits.level0Trigger): void {
     const { memtableBytes, memtableBytesMax } = this.#settings
     const most = Math.min(memtableBytesMax, (this.#freeDiskBytes() ?? 0) * diskShare)
     // Merges do not copy large values, so these gain nothing. A larger level 0 would only hide more of their garbage.
-    const isBehind = level0.length >= limits.level0Trigger && bytesOf(level0) > referredBytesOf(level0)
+    const isBehind = level0.length >= level0Trigger && bytesOf(level0) > referredBytesOf(level0)
     let bytes = isBehind && usedBytes >= this.bytes ? 2 * this.bytes : this.bytes / 2
     while (bytes > Math.max(most, memtableBytes)) bytes /= 2
     this.bytes = Math.max(bytes, memtableBytes)

@@ -1,80 +1,111 @@
-// Pacing: slows down a compaction that is not urgent while the database is being written to, by letting it rest between
-// slices of its work.
+// Pacing: while the database is being written to, limits background work to the rate that keeps up with the writes.
 //
-// If writers wait for syncs, this leaves the disk to them. Otherwise it leaves the processors to the event loop and to
-// flushes, because together with a compaction these can need more processors than there are. The host of a virtual
-// machine, or the CPU quota of a container, would then suspend the whole process for the rest of its period, which
-// blocks the event loop for 10 to 20 ms.
+// If writers wait for syncs, this leaves the disk to them, so flushes are paced too. Otherwise it leaves the processors
+// to the event loop and to flushes, because together with a compaction these can need more processors than there are.
+// The host of a virtual machine, or the CPU quota of a container, would then suspend the whole process for the rest of
+// its period, which blocks the event loop for 10 to 20 ms.
 
 import native from '#native'
-import { limits } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
 import type { LsmTree } from './lsm-tree.ts'
+import type { Workload } from './workload.ts'
+
+/** What background work yields to: writers, writers that wait for syncs, or the commits of a cluster. */
+export type Waiting = keyof typeof ranks
+const ranks = { writes: 1, syncs: 2, commits: 3 } as const
 
 /**
- * A compaction stays slow for at least this long after the last write, and for at most twice as long. A member applies
- * nothing while a sync is delayed, and a compaction that then sped up would delay the next sync too.
+ * Work stays paced for at least this long after the last write, and for at most twice as long. Nothing is written while
+ * a sync is delayed, and a compaction that then sped up would delay the next sync too.
  */
 const paceMs = { writes: 20, commits: 250 } as const
 
+/** The bytes that a job may read for each byte that is written to the database meanwhile. */
+const multiples = { flush: 3, compaction: 6 } as const
 /**
- * Microseconds of rest after each half millisecond of work. The compaction loses half of its speed, four fifths or nine
- * tenths. The members of a cluster compact at the same time, so every commit would wait for a saturated disk. Their
- * rest keeps pieces of 512 KiB below 125 MiB/s, the base speed of a cloud disk.
+ * Rates in bytes a millisecond. `synced` is the most beside syncs while compactions keep up, and lies below the 125 MiB/s
+ * of a cloud disk. `unsteady` is the least for a compaction without steady writes, because reads gain from it, and
+ * `needed` for one that a call or a full disk waits for. Without syncs, the least rates are twice as high.
  */
-const restUs = { writes: 500, syncs: 2000, commits: 4500 } as const
+const rates = { least: 24_000, unsteady: 64_000, synced: 100_000, needed: 200_000 } as const
+/** Each overdue table raises the rate of compactions by this factor. From `overdueMax` on they run at full speed. */
+const perOverdueTable = 1.5
+const overdueMax = 4
+const fullSpeed = 0
 
-/** What a compaction rests for: writers, writers that wait for syncs, or the commits of a cluster. */
-export type Waiting = keyof typeof restUs
+export interface PacingContext {
+  readonly tree: LsmTree
+  readonly workload: Workload
+  readonly isNeededSoon: () => boolean
+  readonly isFlushAwaited: () => boolean
+}
 
 export class Pacing {
-  readonly #tree: LsmTree
-  readonly #isNeededSoon: () => boolean
+  readonly #context: PacingContext
   readonly #alarm = new Alarm(() => this.#goOn())
   #job: number | undefined
+  #flushJob: number | undefined
   #isUrgent = false
-  /** The longest rest that was requested since the alarm was set, and the rest that was last applied. */
+  /** The highest rank that has waited since the alarm was set, and the one that was last applied. 0: none. */
   #asked = 0
   #granted = 0
-  /** The rest that the running job uses. */
-  #restUs = 0
+  #yieldsToSyncs = false
   /** How often a compaction was slowed down for syncs. */
   yields = 0
 
-  /** While `isNeededSoon`, a compaction rests no longer for commits than for writes. */
-  constructor(tree: LsmTree, isNeededSoon: () => boolean) {
-    this.#tree = tree
-    this.#isNeededSoon = isNeededSoon
+  constructor(context: PacingContext) {
+    this.#context = context
   }
 
   /** The database is being written to, or a writer waits for a sync. */
   yieldTo(waiting: Waiting): void {
-    const rest = restUs[waiting]
-    if (rest <= this.#asked) return
-    this.#asked = rest
+    const rank = ranks[waiting]
+    if (rank <= this.#asked) return
+    this.#asked = rank
     if (!this.#alarm.isSet) this.#goOn()
-    else if (rest > this.#granted) this.#pace(rest)
+    else if (rank > this.#granted) this.#grant(rank)
   }
 
   #goOn(): void {
-    const rest = this.#asked
+    const rank = this.#asked
     this.#asked = 0
-    this.#pace(rest)
-    if (rest > 0) this.#alarm.set(rest === restUs.commits ? paceMs.commits : paceMs.writes)
+    this.#grant(rank)
+    if (rank > 0) this.#alarm.set(rank === ranks.commits ? paceMs.commits : paceMs.writes)
   }
 
-  // A compaction speeds up as the backlog approaches the point at which writers would have to wait for it.
-  #pace(rest: number): void {
-    this.#granted = rest
-    const { frozen } = this.#tree
-    const { level0Trigger } = limits
-    const backlog = this.#tree.backlog / level0Trigger
-    const most = rest === restUs.commits && this.#isNeededSoon() ? restUs.writes : rest
-    const next = frozen.length > 1 || this.#isUrgent ? 0 : Math.round(most * Math.min(1, Math.max(0, 2 - backlog)))
-    if (this.#job === undefined || next === this.#restUs) return
-    if (next > restUs.writes && this.#restUs <= restUs.writes) this.yields++
-    this.#restUs = next
-    native.throttle(this.#job, next)
+  #grant(rank: number): void {
+    this.#granted = rank
+    this.update()
+  }
+
+  /** Sets the rates of the running jobs. */
+  update(): void {
+    if (this.#flushJob !== undefined) native.throttle(this.#flushJob, Math.round(this.#flushRate()))
+    if (this.#job === undefined) return
+    const rate = this.#compactionRate()
+    const yieldsToSyncs = rate !== fullSpeed && this.#granted >= ranks.syncs
+    if (yieldsToSyncs && !this.#yieldsToSyncs) this.yields++
+    this.#yieldsToSyncs = yieldsToSyncs
+    native.throttle(this.#job, Math.round(rate))
+  }
+
+  #flushRate(): number {
+    const { tree, workload, isFlushAwaited } = this.#context
+    if (this.#granted < ranks.syncs || tree.frozen.length > 1 || isFlushAwaited()) return fullSpeed
+    return Math.max(rates.least, multiples.flush * workload.bytesPerMs)
+  }
+
+  #compactionRate(): number {
+    const { tree, workload, isNeededSoon } = this.#context
+    const overdue = Math.max(0, tree.overdueTables)
+    if (this.#granted === 0 || this.#isUrgent || tree.frozen.length > 1 || overdue >= overdueMax) return fullSpeed
+    const keepingUp = multiples.compaction * workload.bytesPerMs
+    const least = isNeededSoon() ? rates.needed : workload.hasSteadyWrites ? rates.least : rates.unsteady
+    const rate =
+      this.#granted === ranks.writes
+        ? Math.max(keepingUp, 2 * least)
+        : Math.max(Math.min(keepingUp, rates.synced), least)
+    return rate * perOverdueTable ** overdue
   }
 
   /** Whether the job of a compaction is running, as far as the outcomes of jobs were delivered. */
@@ -82,25 +113,34 @@ export class Pacing {
     return this.#job !== undefined && native.progress(this.#job) !== undefined
   }
 
-  /** A writer waits for the compaction, so that runs at full speed. */
+  /** A writer blocks until the work is done, so that runs at full speed. */
   hurry(): void {
-    this.#pace(0)
+    this.#grant(0)
   }
 
   /** Controls this compaction until `end`. */
   begin(job: number, isUrgent = false): void {
     this.#isUrgent = isUrgent
     this.#job = job
-    this.#restUs = 0
-    this.#pace(this.#granted)
+    this.#yieldsToSyncs = false
+    this.update()
   }
 
   end(): void {
     this.#job = undefined
   }
 
+  /** Controls this flush; undefined: it has ended. */
+  setFlush(job: number | undefined): void {
+    this.#flushJob = job
+    this.update()
+  }
+
+  /** Cancels the compaction. Flushes go on at full speed. */
   close(): void {
     this.#alarm.end()
+    this.#asked = ranks.commits
+    this.hurry()
     if (this.#job !== undefined) native.cancel(this.#job)
   }
 }

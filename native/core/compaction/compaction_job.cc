@@ -41,6 +41,7 @@ Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult*
   options.bytes_max = job.output_bytes_max;
   options.entries_max = job.output_entries_max;
   options.cut_after = &job.cut_after;
+  options.cut_bytes_min = job.cut_bytes_min;
   return RunMerge(std::move(input), job.facts, options, progress, result);
 }
 

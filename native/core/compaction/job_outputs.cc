@@ -30,7 +30,8 @@ bool JobOutputs::CutsBefore(Slice key, std::string* split) {
   const uint64_t bytes =
       std::max<uint64_t>(writer_->file_bytes_estimate(), writer_->properties().value_bytes);
   const uint64_t entries = writer_->properties().entries;
-  if (passed && (bytes >= options_.bytes_max / 2 || entries >= options_.entries_max / 2)) {
+  const uint64_t bytes_min = std::min(options_.cut_bytes_min, options_.bytes_max / 2);
+  if (passed && (bytes >= bytes_min || entries >= options_.entries_max / 2)) {
     // The split is directly after the last key of a table in the next level, so that the range
     // tombstones of this output do not overlap the following table of that level either.
     *split = (*options_.cut_after)[cut_last];

@@ -19,6 +19,7 @@ struct JobOutputOptions {
   uint64_t bytes_max = ~uint64_t{0};
   uint64_t entries_max = ~uint64_t{0};
   const std::vector<std::string>* cut_after = nullptr;  // may be nullptr
+  uint64_t cut_bytes_min = ~uint64_t{0};
   const RangeTombstones* ranges = nullptr;
   Sequence ranges_kept_for = 0;  // the newest snapshot because of which some of them are kept
 };

@@ -2,6 +2,7 @@
 // progress, rests if it is throttled, ends if it is cancelled, and changes its thread if it is starved.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
 
@@ -44,16 +45,31 @@ class JobPace {
   uint64_t bytes() const { return bytes_; }
 
  private:
+  using Clock = std::chrono::steady_clock;
+
+  // Waits until the last piece has taken the time that its size allows. Time that a slow piece has
+  // lost is made up only briefly, because a burst would fill the disk's queue.
   Status Rest() {
-    VARVE_TRY(Report());
-    const uint32_t rest_us = progress_->rest_us.load(std::memory_order_relaxed);
-    if (rest_us > 0) std::this_thread::sleep_for(std::chrono::microseconds(rest_us));
-    return Status::Ok();
+    const uint64_t piece_bytes = bytes_ - bytes_reported_;
+    for (;;) {
+      VARVE_TRY(Report());
+      const uint64_t rate = progress_->bytes_per_ms.load(std::memory_order_relaxed);
+      const Clock::time_point now = Clock::now();
+      const Clock::time_point due =
+          rate == 0 ? now : piece_began_ + std::chrono::microseconds(piece_bytes * 1000 / rate);
+      if (due <= now) {
+        piece_began_ = std::max<Clock::time_point>(due, now - kMadeUpMax);
+        return Status::Ok();
+      }
+      std::this_thread::sleep_for(std::min<Clock::duration>(due - now, kSleepMax));
+    }
   }
 
+  static constexpr std::chrono::milliseconds kSleepMax{4}, kMadeUpMax{20};
   static constexpr uint64_t kPieceEntries = 1024, kPieceBytes = 512 << 10;
 
   JobProgress* const progress_;
+  Clock::time_point piece_began_ = Clock::now();
   uint64_t entries_ = 0, bytes_ = 0, bytes_reported_ = 0;
 };
 

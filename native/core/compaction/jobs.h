@@ -88,6 +88,7 @@ struct CompactionJob {
   // The last keys of the tables in the level below the output. An output that has reached half of
   // output_bytes_max ends at the next such key, so that later compactions overlap less.
   std::vector<std::string> cut_after;
+  uint64_t cut_bytes_min = ~uint64_t{0};  // takes the place of that half, if it is less
   TableOptions table;
   MergeFacts facts;
   ValueFiles values;

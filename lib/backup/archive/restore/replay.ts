@@ -7,7 +7,14 @@ import { outcome } from '../../../disk/jobs.ts'
 import { flushFacts } from '../../../engine/compaction/flusher.ts'
 import { Layout } from '../../../engine/compaction/layout.ts'
 import { type NewFile, writtenTables } from '../../../engine/tree/new-files.ts'
-import { applyEdit, isValueFile, lastNumberOf, type Version, valueLevel } from '../../../engine/tree/version.ts'
+import {
+  applyEdit,
+  fileBytesOf,
+  isValueFile,
+  lastNumberOf,
+  type Version,
+  valueLevel
+} from '../../../engine/tree/version.ts'
 import { settingsOf } from '../../../options/options.ts'
 import { settingsWith } from '../../../options/stored-options.ts'
 import type { Progress } from '../../copies/cancellation.ts'
@@ -21,6 +28,8 @@ import type { Moment, Route } from './spans.ts'
 
 /** The memtable has the size of so many default ones, which follow the memory of the container. */
 const memtables = 4
+/** Beyond one such memtable, a table is at most this share of the database, because its merge needs as much free space. */
+const tableShare = 1 / 16
 
 export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
   if (before === undefined || link.previous === before.checksum) return
@@ -104,7 +113,8 @@ class ReplayedState {
       lineage,
       dataFormat: laterFormat(this.#version.dataFormat, link.dataFormat)
     }
-    if (native.memtableStats(this.#memtable).bytes >= this.#memtableBytes) await this.flush()
+    const fullBytes = Math.max(this.#memtableBytes / memtables, fileBytesOf(this.#version.levels) * tableShare)
+    if (native.memtableStats(this.#memtable).bytes >= Math.min(fullBytes, this.#memtableBytes)) await this.flush()
     return isAtLimit || last.sequence === moment.sequence
   }
 

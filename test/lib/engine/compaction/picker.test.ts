@@ -215,6 +215,47 @@ test('if disk space is short, level 0 is split into small tables', () => {
   expect(outputBytesOf(picker.pick(versionOf([deleted]), none, 0, noSnapshot, 0) as Compaction)).toBe(0)
 })
 
+test.each([0, 1])(
+  'the oldest tables of a level 0 that does not fit go first (%i range tombstones)',
+  (rangeTombstones) => {
+    const level0 = Array.from({ length: 60 }, (_, i) =>
+      table(100 - i, 0, 900, { fileBytes: 1e7, ...(i === 0 && { rangeTombstones }) })
+    )
+    const version = versionOf([level0, [], [], [], [], [], [table(1, 0, 900, { fileBytes: 2e8 })]])
+    expect(picker.pick(version, none, 0, noSnapshot, 2e8)?.inputs).toEqual([{ level: 0, tables: level0.slice(45) }])
+  }
+)
+
+test('tiered levels take further room only where it is free', () => {
+  const version = at(6, ...Array.from({ length: 100 }, (_, i) => table(i, i, i, { fileBytes: 1e8 })))
+  const shares = [10, 1, 0.5, 0.2, 0.1].map((free) => picker.tieredLimit(version, free * 1e10) / 1e10)
+  expect(shares).toEqual([0.28, 0.2, 0.1, 0.1, 0].map((share) => expect.closeTo(share)))
+  expect(picker.tieredLimit(at(6, table(1, 0, 9, { fileBytes: 2e8 })), 1e12)).toBe(0)
+})
+
+test('merges of tiered levels leave out no table that shares keys with their inputs', () => {
+  const { below, oneOf } = drawsOf(randomOf(seedOf('merges of tiered levels')))
+  const reasons = new Set<string>()
+  for (let round = 0; round < 500; round++) {
+    let number = 0
+    const gapMax = oneOf([1, 1, 30])
+    const level = (): TableFile[] => {
+      const tables: TableFile[] = []
+      for (let key = 0, widthMax = 50 + below(200); key < 900; key += 1 + below(gapMax)) {
+        const first = key
+        key += below(widthMax)
+        tables.push(table(++number, first, key, { fileBytes: 1e6 + below(1e8) }))
+      }
+      return tables
+    }
+    const version = versionOf([[], ...Array.from({ length: 6 }, level)])
+    const picked = picker.pick(version, none, 0, noSnapshot, 1e12, oneOf([0, 1, 1e12])) as Compaction
+    reasons.add(picked.reason)
+    expect(leftBehind(version, picked)).toEqual([])
+  }
+  expect(reasons).toEqual(new Set(['size', 'runs', 'range']))
+})
+
 describe('a level 0 that is too large for the base level', () => {
   const MB = 1e6
   /** The limits of levels 4 and 5 are 40 and 400 MB. Level 0 has tables of `level0Bytes`. */
