@@ -96,8 +96,8 @@ async function recover({ shape, path }, child, written) {
   const opened = await child.call('open', { path, shape })
   await child.call('mark')
   await child.call('check', { ...written, count: Math.min(gets.latest, written.acknowledged), isLatest: true })
-  // The gets of the next process must not share the disk with compactions.
-  await child.call('drain')
+  // The gets of the next process must not share the disk with compactions, whose reads would count as theirs.
+  await child.call('rest')
   await child.call('close')
   return { openAfterKillMs: Math.round(opened.ms) }
 }

@@ -7,7 +7,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import * as varve from '../../dist/lib/index.js'
 import { each, makeRandom, scattered } from '../support/data.mjs'
 import { Dataset } from '../support/dataset.mjs'
-import { meter } from '../support/usage.mjs'
+import { sized } from '../support/trial.mjs'
+import { meter, settle } from '../support/usage.mjs'
 
 /** @typedef {{ start: number, end: number }} Span */
 
@@ -91,6 +92,12 @@ export async function drain() {
   await db.drain()
   const lastLevel = db.stats().levels.findLastIndex(({ tables }) => tables > 0)
   return { ...sinceMark(), hasRewrittenData: hasLargeValues ? collections > 0 : mergedLevels.has(lastLevel) }
+}
+
+/** Waits for idle maintenance too, which begins five seconds after the last write. */
+export async function rest() {
+  await drain()
+  await settle(sized(10_000, 10))
 }
 
 /**
