@@ -11,26 +11,15 @@
 namespace varve {
 namespace {
 
-constexpr size_t kSpansMax = 256;
 constexpr size_t kWatchesMax = 16;
-// Spans with longer keys are not recorded, which limits the memory.
-constexpr size_t kBoundBytesMax = 1024;
-// Skipping a span costs about as much as passing this many entries.
-constexpr uint64_t kEntriesMin = 32;
-// A span that was cut this often since a scan recorded it is being filled again, so it is dropped.
-constexpr int kCutsMax = 256;
-
-// Estimates the fraction of the keys between `first` and `last` that are below `key`. Assumes that
-// they are evenly distributed.
-double ShareBelow(Slice key, Slice first, Slice last) {
-  if (key <= first) return 0;
-  if (key >= last) return 1;
-  const auto differ = std::mismatch(first.begin(), first.end(), last.begin(), last.end());
-  const Slice common = first.substr(0, static_cast<size_t>(differ.first - first.begin()));
-  const auto place = [common](Slice at) { return static_cast<double>(KeyPrefix(at, common)); };
-  const double span = place(last) - place(first);
-  return span <= 0 ? 0.5 : (place(key) - place(first)) / span;
-}
+// This is enough for about 5 000 spans with short keys.
+constexpr size_t kSpansAndMarksBytesMax = 2 << 20;
+// The memory of a span and of a mark, without their keys.
+constexpr size_t kSpanBytes = 144, kMarkBytes = 112;
+// So many marks are kept in addition to two for each span.
+constexpr size_t kSpareMarksMax = 2048;
+// Runs that are too short for a mark of their own get one for so many entries together.
+constexpr uint64_t kEntriesPerMark = 1024;
 
 }  // namespace
 
@@ -49,7 +38,6 @@ bool EmptySpans::Skip(Slice place, const Reader& reader, bool reverse, std::stri
 
 bool EmptySpans::Begin(const Memtable* memtable, uint64_t generation, Watch* watch) {
   VARVE_ASSERT(!watch->is_on);
-  if (watch->start.size() > kBoundBytesMax || watch->end.size() > kBoundBytesMax) return false;
   {
     std::lock_guard<std::mutex> lock(mutex_);
     if (memtable != memtable_ || generation != this->generation()) return false;
@@ -76,38 +64,75 @@ void EmptySpans::Add(const Reader& reader, const Passed& passed, const Watch& wa
   std::string start(std::max(passed.start, Slice(watch.start)));
   Span added;
   added.end = std::min(passed.end, Slice(watch.end));
-  if (start >= added.end || start.size() > kBoundBytesMax || added.end.size() > kBoundBytesMax) {
-    return;
-  }
-  added.first = std::clamp(passed.first, Slice(start), Slice(added.end));
-  added.last = std::clamp(passed.last, Slice(start), Slice(added.end));
+  if (start >= added.end) return;
   added.sequence = reader.sequence;
   added.time_ms = passed.time_ms;
-  added.entries = passed.entries;
+  for (const std::string& mark : passed.marks) AddMark(mark);
+  if (passed.marks.empty()) unmarked_entries_ += passed.entries;
+  if (unmarked_entries_ >= kEntriesPerMark) {
+    unmarked_entries_ = 0;
+    AddMark(passed.last);
+  }
   // Merges the new span with those that it overlaps or touches.
   auto span = spans_.upper_bound(start);
   if (span != spans_.begin() && std::prev(span)->second.end >= start) --span;
   while (span != spans_.end() && span->first <= added.end) {
-    Span& other = span->second;
+    const Span& other = span->second;
     const bool is_inside = span->first >= start && other.end <= added.end;
     if (!is_inside) added.sequence = std::max(added.sequence, other.sequence);
     added.time_ms = std::max(added.time_ms, other.time_ms);
-    added.entries += other.entries;
-    added.first = std::min(added.first, other.first);
-    added.last = std::max(added.last, other.last);
     added.end = std::max(added.end, other.end);
     start = std::min(start, span->first);
-    span = spans_.erase(span);
+    Extract(span++);
   }
-  if (added.entries < kEntriesMin) return;
-  if (spans_.size() == kSpansMax) DropSmallest();
-  spans_.emplace(std::move(start), std::move(added));
+  InsertIfMarked(start, added.end, added.sequence, added.time_ms);
+  Shrink();
 }
 
-void EmptySpans::DropSmallest() {
-  spans_.erase(std::min_element(spans_.begin(), spans_.end(), [](const auto& a, const auto& b) {
-    return a.second.entries < b.second.entries;
-  }));
+EmptySpans::Spans::iterator EmptySpans::SpanOf(Slice key) {
+  auto span = spans_.upper_bound(key);
+  if (span == spans_.begin()) return spans_.end();
+  --span;
+  return key < Slice(span->second.end) ? span : spans_.end();
+}
+
+void EmptySpans::InsertIfMarked(Slice start, Slice end, Sequence sequence, uint64_t time_ms) {
+  const auto mark = marks_.lower_bound(start);
+  if (mark == marks_.end() || Slice(*mark) >= end) return;
+  spans_.emplace(start, Span{std::string(end), sequence, time_ms});
+  bytes_ += kSpanBytes + start.size() + end.size();
+}
+
+EmptySpans::Spans::node_type EmptySpans::Extract(Spans::iterator span) {
+  bytes_ -= kSpanBytes + span->first.size() + span->second.end.size();
+  return spans_.extract(span);
+}
+
+void EmptySpans::AddMark(Slice key) {
+  const auto [mark, is_new] = marks_.emplace(key);
+  if (!is_new) return;
+  marks_by_age_.push_back(mark);
+  bytes_ += kMarkBytes + key.size();
+}
+
+// Drops the oldest marks, and the spans that have no other. It spares those spans while over a
+// quarter of the marks can go without one, so that a busy queue does not displace a quiet one.
+void EmptySpans::Shrink() {
+  while (bytes_ > kSpansAndMarksBytesMax || marks_.size() > 2 * spans_.size() + kSpareMarksMax) {
+    const auto mark = marks_by_age_.front();
+    const auto span = SpanOf(*mark);
+    const bool is_only = span != spans_.end() &&
+                         (mark == marks_.begin() || *std::prev(mark) < span->first) &&
+                         (std::next(mark) == marks_.end() || *std::next(mark) >= span->second.end);
+    if (is_only && 4 * spans_.size() < 3 * marks_.size()) {
+      marks_by_age_.splice(marks_by_age_.end(), marks_by_age_, marks_by_age_.begin());
+      continue;
+    }
+    if (is_only) Extract(span);
+    bytes_ -= kMarkBytes + mark->size();
+    marks_by_age_.pop_front();
+    marks_.erase(mark);
+  }
 }
 
 void EmptySpans::NotePuts(Slice payload) {
@@ -134,28 +159,13 @@ void EmptySpans::NotePuts(Slice payload) {
 // Removes the key from the span that contains it, by splitting the span.
 void EmptySpans::Cut(Slice key) {
   VARVE_ASSERT(IsHeld(mutex_));
-  auto span = spans_.upper_bound(key);
-  if (span == spans_.begin()) return;
-  --span;
-  if (key >= Slice(span->second.end)) return;
-  Span below = std::move(span->second);
-  std::string start(span->first);
-  spans_.erase(span);
-  if (++below.cuts > kCutsMax) return;
-  const double share = ShareBelow(key, below.first, below.last);
-  Span above = below;
-  above.entries = static_cast<uint64_t>(static_cast<double>(below.entries) * (1 - share));
-  below.entries -= above.entries;
-  if (above.entries >= kEntriesMin && spans_.size() < kSpansMax) {
-    std::string after = KeyAfter(key);
-    above.first = std::max(above.first, after);
-    if (after < above.end) spans_.emplace(std::move(after), std::move(above));
-  }
-  if (below.entries >= kEntriesMin && Slice(start) < key && spans_.size() < kSpansMax) {
-    below.end = key;
-    below.last = std::min(below.last, below.end);
-    spans_.emplace(std::move(start), std::move(below));
-  }
+  const auto span = SpanOf(key);
+  if (span == spans_.end()) return;
+  const Spans::node_type node = Extract(span);
+  const Span& whole = node.mapped();
+  InsertIfMarked(node.key(), key, whole.sequence, whole.time_ms);
+  InsertIfMarked(KeyAfter(key), whole.end, whole.sequence, whole.time_ms);
+  Shrink();
 }
 
 void EmptySpans::SetMemtable(const Memtable* memtable) {
@@ -167,12 +177,15 @@ void EmptySpans::Renew() {
   std::lock_guard<std::mutex> lock(mutex_);
   generation_.fetch_add(1, std::memory_order_release);
   spans_.clear();
+  marks_by_age_.clear();
+  marks_.clear();
+  bytes_ = 0;
   UpdateCounts();
 }
 
 void EmptySpans::UpdateCounts() {
   VARVE_ASSERT(IsHeld(mutex_));
-  VARVE_ASSERT(spans_.size() <= kSpansMax && watches_.size() <= kWatchesMax);
+  VARVE_ASSERT(spans_.size() <= marks_.size() && watches_.size() <= kWatchesMax);
   spans_count_.store(spans_.size(), std::memory_order_relaxed);
   is_used_.store(!spans_.empty() || !watches_.empty(), std::memory_order_relaxed);
 }

@@ -6,8 +6,11 @@
 #pragma once
 
 #include <atomic>
+#include <list>
 #include <map>
 #include <mutex>
+#include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -23,6 +26,9 @@ class Memtable;
 //    before. Entries that are applied later cut the watched range, and only the rest of it becomes
 //    a span.
 // 3. Spans exist in memory only, and it is always correct to forget one.
+// 4. A *mark* is the key of an entry that a scan has passed after many others. Each span contains
+//    one, so a cut keeps the sides that save work, however unevenly the keys are spread. If a side
+//    without a mark does have many entries, the next scan passes them once and marks them.
 class EmptySpans {
  public:
   struct Reader {
@@ -42,9 +48,10 @@ class EmptySpans {
   // A range in which a scan found no visible entry.
   struct Passed {
     Slice start, end;      // nothing is visible in [start, end)
-    Slice first, last;     // the lowest and the highest of the passed entries
+    Slice last;            // the key that was passed last
     uint64_t entries = 0;  // how many entries were passed
     uint64_t time_ms = 0;  // the latest expiry of these entries; 0: none of them expires
+    std::span<const std::string> marks;
   };
 
   // Whether there is no span to skip.
@@ -74,17 +81,20 @@ class EmptySpans {
  private:
   struct Span {
     std::string end;
-    std::string first, last;
     Sequence sequence = 0;
     uint64_t time_ms = 0;
-    uint64_t entries = 0;  // an estimate after puts have cut the span
-    int cuts = 0;          // since a scan has recorded the span
   };
   using Spans = std::map<std::string, Span, std::less<>>;
+  using Marks = std::set<std::string, std::less<>>;
 
   void Add(const Reader& reader, const Passed& passed, const Watch& watch);
   void Cut(Slice key);
-  void DropSmallest();
+  // Returns spans_.end() if no span contains the key.
+  Spans::iterator SpanOf(Slice key);
+  void InsertIfMarked(Slice start, Slice end, Sequence sequence, uint64_t time_ms);
+  Spans::node_type Extract(Spans::iterator span);
+  void AddMark(Slice key);
+  void Shrink();
   void UpdateCounts();
   // Orders the beginning of a scan and a put: the later call sees what was written before the
   // earlier one. So either the scan finds the put, or NotePuts finds the watched range and cuts it.
@@ -93,6 +103,10 @@ class EmptySpans {
 
   mutable std::mutex mutex_;
   Spans spans_;  // by their start; they neither overlap nor touch
+  Marks marks_;
+  std::list<Marks::iterator> marks_by_age_;  // the oldest first
+  uint64_t unmarked_entries_ = 0;            // passed in short runs since one of those got a mark
+  size_t bytes_ = 0;                         // of spans and marks
   std::vector<Watch*> watches_;
   const Memtable* memtable_ = nullptr;
   std::atomic<uint64_t> generation_{0};

@@ -2,6 +2,7 @@
 #include "core/read/scan_walk.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "core/table/entry.h"
 #include "core/table/started_reads.h"
@@ -280,11 +281,16 @@ void ScanWalk::SkipBackward() {
 
 void ScanWalk::NoteSkipped() {
   run_.entries += 1;
-  if (watch_.is_on && run_.entries == 1) run_first_key_ = key_;
-  if (run_.entries % kLongRunEntries != 0) return;
-  // The run is long: skips a span that an earlier scan has recorded, or starts to record one.
+  const bool has_doubled = run_.entries > 1 && std::has_single_bit(run_.entries);
+  // After a span, the other side of a cut often follows within a few entries.
+  if (run_.entries % kLongRunEntries != 0 && !(run_.is_attached && has_doubled)) return;
+  // Skips a span that an earlier scan has recorded, or records one if the run is long.
   if (!spans_->empty() && SkipSpan(key_)) return;
-  if (!watch_.is_on && run_.entries == kLongRunEntries) Watch(run_start_);
+  if (watch_.is_on) {
+    if (has_doubled && run_.entries >= kLongRunEntries) run_marks_.push_back(key_);
+  } else if (run_.entries == kLongRunEntries) {
+    Watch(run_start_);
+  }
 }
 
 // Continues after the span that contains `place`. Returns false if there is none.
@@ -328,11 +334,12 @@ void ScanWalk::EndRun(Slice bound) {
     const bool is_worth_it = run_.entries >= kLongRunEntries || run_.is_attached;
     passed.start = options_.reverse ? bound : Slice(run_start_);
     passed.end = options_.reverse ? Slice(run_start_) : bound;
-    passed.first = options_.reverse ? key_ : run_first_key_;
-    passed.last = options_.reverse ? run_first_key_ : key_;
+    passed.last = key_;
+    passed.marks = run_marks_;
     passed.entries = run_.entries;
     passed.time_ms = expired_ms_;
     spans_->End(reader(), run_.entries > 0 && is_worth_it ? &passed : nullptr, &watch_);
+    run_marks_.clear();
   }
   run_ = Run();
   expired_ms_ = 0;

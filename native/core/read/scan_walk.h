@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "core/memtable/empty_spans.h"
 #include "core/read/scan.h"
@@ -118,9 +119,9 @@ class ScanWalk {
   Status damage_;  // a malformed value, or why a version could not be read
 
   Run run_;
-  uint64_t expired_ms_ = 0;    // the latest expiry in the run
-  std::string run_start_;      // the position at which the run began
-  std::string run_first_key_;  // the first key of a watched run
+  uint64_t expired_ms_ = 0;             // the latest expiry in the run
+  std::string run_start_;               // the position at which the run began
+  std::vector<std::string> run_marks_;  // of a watched run
   EmptySpans::Watch watch_;
 };
 

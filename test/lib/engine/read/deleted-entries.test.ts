@@ -78,6 +78,67 @@ describe.each([
   })
 })
 
+test.each([
+  { kind: 'five priorities' },
+  { kind: 'the highest priority first', reverse: true },
+  { kind: 'bursts of new jobs', burst: 1000 },
+  { kind: 'long keys', suffix: 'x'.repeat(1100), jobs: 1500 }
+])('a queue with $kind does not pass its history again', async (shape) => {
+  const { reverse = false, burst = 1, suffix = '', jobs = 4000 } = shape
+  const { below } = drawsOf(randomOf(1))
+  await using db = await opened()
+  const head = () => (reverse ? db.last() : db.first())
+  const waiting: string[] = []
+  let most = 0
+  for (let added = 0; added < jobs; ) {
+    while (waiting.length < 20 + burst) {
+      const key = `${keyOf(below(5))}:${keyOf(added++)}${suffix}`
+      waiting.push(key)
+      void db.put(key, 'v')
+    }
+    waiting.sort()
+    if (reverse) waiting.reverse()
+    const isMeasured = added > 0.8 * jobs
+    for (const key of waiting.splice(0, burst)) {
+      const [entry, scanned] = isMeasured ? await scannedBy(db, head) : [await head(), 0]
+      expect(entry?.[0]).toBe(key)
+      most = Math.max(most, scanned)
+      void db.del(key)
+    }
+  }
+  expect(most).toBeLessThan(500)
+})
+
+test('the history of each of many queues is visited once', async () => {
+  await using db = await opened()
+  const [queues, length] = [1000, 50]
+  for (let i = 1; i <= queues * length; i++) void (i % length === 0 ? db.put(keyOf(i), 'v') : db.del(keyOf(i)))
+  const readHeads = async (): Promise<void> => {
+    for (let i = 0; i < queues * length; i += length)
+      expect(await db.first({ gt: keyOf(i), lte: keyOf(i + length) })).toEqual([keyOf(i + length), 'v'])
+  }
+  await readHeads()
+  // A busy queue leaves more marks than are kept.
+  for (let i = 1; i <= 150_000; i++) {
+    void db.del(`x${keyOf(i)}`)
+    if (i % 32 === 0) await db.first({ gte: 'x', lte: `x${keyOf(i)}` })
+  }
+  const [, scanned] = await scannedBy(db, readHeads)
+  expect(scanned).toBeLessThan(5 * queues)
+})
+
+test('the oldest spans are forgotten when their memory is used up', async () => {
+  await using db = await opened()
+  const [queues, length] = [400, 40]
+  const liveKeyOf = (i: number): string => keyOf(i).padEnd(4000)
+  for (let i = 0; i <= queues * length; i++) void (i % length === 0 ? db.put(liveKeyOf(i), 'v') : db.del(keyOf(i)))
+  expect(await db.keys().all()).toHaveLength(queues + 1)
+  const costOf = async (queue: number): Promise<number> =>
+    (await scannedBy(db, () => db.first({ gt: liveKeyOf(queue * length), lt: keyOf((queue + 1) * length) })))[1]
+  expect(await costOf(queues - 1)).toBeLessThan(5)
+  expect(await costOf(0)).toBeGreaterThan(length)
+})
+
 test('expired entries are visited once', async () => {
   const clock = { nowMs: 1_700_000_000_000 }
   await using db = await opened({ clock: () => clock.nowMs })
