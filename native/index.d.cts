@@ -270,6 +270,13 @@ declare namespace native {
   function tableOffset(table: Table, key: Uint8Array, waits?: boolean): number
   /** Lane `read`. Estimates the share of the bytes of tables and value files that readers do not see. */
   function sampleGarbage(engine: Engine, nowMs: number): Job<number>
+  /** Lane `read`. Estimates what a merge of the tables with these numbers drops: see compaction/garbage_sample.h. */
+  function sampleMerge(
+    engine: Engine,
+    request: { readonly tables: readonly number[]; readonly expiredMs: number; readonly keepsTombstones: boolean }
+  ): Job<{ tableBytes: number[]; referredBytes: number; valueBytes: number }>
+  /** Lane `read`. The times at which one, two, … eighths of the memtable have expired. */
+  function sampleExpiries(engine: Engine, memtable: Memtable): Job<number[]>
   /** Lane `compact`, or `read` if it is urgent. Reads the whole table. */
   function verifyTable(table: Table, isUrgent?: boolean): Job<void>
   /**

@@ -1,5 +1,6 @@
 // IdleMaintenance: reclaims space while nothing is being written. It compacts tables with garbage, flushes memtables
-// whose entries expire or hide much garbage, advances the time of the log, and lets the log give back its space.
+// that hold or hide much garbage, advances the time of the log, and lets the log give back its space. Unless the disk
+// is full, it leaves out the merges that free too little for what they write (gains.ts).
 //
 // Writes, edits and closed snapshots wake it. It then checks once a second, and starts when there have been hardly any
 // writes for a few seconds. When nothing more is worth doing it sleeps, if necessary until more entries will have
@@ -20,8 +21,18 @@ import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
-import { fileBytesOf, filesOf, type TableFile, type Version, valueSizesOf, weightOf } from '../tree/version.ts'
+import {
+  fileBytesOf,
+  filesOf,
+  keyLevelsOf,
+  type TableFile,
+  type Version,
+  valueSizesOf,
+  weightOf
+} from '../tree/version.ts'
+import { Gains } from './gains.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
+import { pickExpiredLevel0, pickPassing } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
 
 export interface IdleMaintenanceCounts {
@@ -79,6 +90,11 @@ const level0BytesMin = 4 << 20
 export class IdleMaintenance {
   readonly #context: IdleMaintenanceContext
   readonly #worthBytes: number
+  readonly #gains: Gains
+  /** The tables whose merges have freed too little to be run in this step. */
+  readonly #passed = new Set<number>()
+  /** The date from which the memtable is worth flushing for its expired entries. */
+  #flushMs = Number.POSITIVE_INFINITY
   readonly #alarm = new Alarm(() => this.#tick())
   /** Ends the sleep. */
   readonly #woken = new WakeSignal()
@@ -109,6 +125,7 @@ export class IdleMaintenance {
 
   constructor(context: IdleMaintenanceContext) {
     this.#context = context
+    this.#gains = new Gains(context)
     this.#worthBytes = Math.min(worthBytes, context.memtableBytes / 4)
   }
 
@@ -217,7 +234,9 @@ export class IdleMaintenance {
       return
     }
     const soonestMs = this.#timePassedMs + advanceMsMin
-    const dueMs = Math.max(soonestMs, this.#waitsForTime ? 0 : picker.nextReclaimMs(tree.version, this.#steppedMs))
+    const flushMs = this.#flushMs > this.#steppedMs ? this.#flushMs : Number.POSITIVE_INFINITY
+    const expiryMs = Math.min(flushMs, picker.nextReclaimMs(tree.version, this.#steppedMs))
+    const dueMs = Math.max(soonestMs, this.#waitsForTime ? 0 : expiryMs)
     if (this.#isOver || dueMs === Number.POSITIVE_INFINITY) return
     // The `clock` of a user may stand and then jump, so no pause is longer than the whole wait.
     const readingMs = Math.min(Math.max(dueMs - this.#steppedMs, tickMs), readingMsMax)
@@ -231,16 +250,16 @@ export class IdleMaintenance {
 
   // Returns whether something was done, so that there may be more to do.
   async #step(): Promise<boolean> {
-    const { scheduler, position, pinned, now } = this.#context
+    const { scheduler, now } = this.#context
     this.#steppedMs = now()
     this.#waitsForPins = false
     this.#waitsForTime = false
     this.#makeRoom()
     await scheduler.drain(() => this.#mayGoOn())
     if (this.#isOver || !this.#mayGoOn()) return false
-    const { sequence, timeMs } = pinned()
-    if (await this.#compact(() => this.#reclaimable(Math.min(position().timeMs, timeMs), sequence))) return true
-    if (this.#isMemtableWorth()) return await this.#flush()
+    if (await this.#reclaim()) return true
+    if (await this.#isMemtableWorth()) return await this.#flush()
+    if (this.#isOver) return false
     if (this.#advanceTime()) return true
     this.#waitsForPins = this.#reclaimable(now(), Number.MAX_SAFE_INTEGER) !== undefined
     return (await this.#mergeDown()) || (await this.#shrinkLog())
@@ -259,27 +278,54 @@ export class IdleMaintenance {
 
   #reclaimable(timeMs: number, oldestSnapshot: number): Compaction | undefined {
     const { tree, picker, health } = this.#context
-    return picker.reclaim(
-      tree.version,
-      tree.busy,
-      timeMs,
-      oldestSnapshot,
-      health.spaceBytes,
-      health.refusal !== undefined
-    )
+    const passed = this.#passed
+    const pick = (version: Version): Compaction | undefined =>
+      picker.reclaim(version, tree.busy, timeMs, oldestSnapshot, health.spaceBytes, health.refusal !== undefined)
+    const picked = pickPassing(tree.version, passed, pick)
+    const upper = picked?.inputs[0]
+    const staysOnLevel0 = upper?.level === 0 && upper.tables.every(({ number }) => passed.has(number))
+    return staysOnLevel0 ? pickExpiredLevel0(tree.version, timeMs) : picked
   }
 
-  // Returns false if there is nothing to compact, or not enough space for it.
-  async #compact(pick: () => Compaction | undefined): Promise<boolean> {
-    const { scheduler, health } = this.#context
-    const fitting = (): Compaction | undefined => {
-      const picked = pick()
-      return picked !== undefined && outputBytesOf(picked) <= health.spaceBytes ? picked : undefined
+  /** The time up to which a merge drops expired entries. */
+  get #expiredMs(): number {
+    const { position, pinned } = this.#context
+    return Math.min(position().timeMs, pinned().timeMs)
+  }
+
+  #reclaim(): Promise<boolean> {
+    this.#passed.clear()
+    return this.#compact(() => this.#reclaimable(this.#expiredMs, this.#context.pinned().sequence), this.#passed)
+  }
+
+  // The picker takes the highest level that has tables. So the levels without a further merge are hidden from it.
+  #deepen(passed: ReadonlySet<number>): Compaction | undefined {
+    const { tree, picker, health } = this.#context
+    const { version } = tree
+    const highest = keyLevelsOf(version).findIndex((tables) => tables.some(({ number }) => !passed.has(number)))
+    if (highest < 0) return undefined
+    const levels = version.levels.map((tables, level) => (level < highest ? [] : tables))
+    return picker.deepen({ ...version, levels }, new Set([...tree.busy, ...passed]), health.spaceBytes)
+  }
+
+  // Runs the first compaction that frees enough, and adds the upper tables of the others to `passed`. Returns false if
+  // there is none, or not enough space for it. It returns true without a compaction if the step has to begin again.
+  async #compact(pick: () => Compaction | undefined, passed: Set<number>): Promise<boolean> {
+    const { scheduler, health, tree } = this.#context
+    const { version } = tree
+    for (let picked = pick(); picked !== undefined && outputBytesOf(picked) <= health.spaceBytes; picked = pick()) {
+      const pays = health.refusal !== undefined || (await this.#gains.pays(picked, this.#expiredMs))
+      if (this.#isOver || tree.version !== version || this.#haveWritesResumed()) return true
+      if (pays) {
+        await scheduler.runExclusive(() => (tree.version === version ? picked : undefined))
+        this.counts.reclaims++
+        return true
+      }
+      const { size } = passed
+      for (const { number } of picked.inputs[0]?.tables ?? []) passed.add(number)
+      if (passed.size === size) break
     }
-    if (fitting() === undefined) return false
-    await scheduler.runExclusive(fitting)
-    this.counts.reclaims++
-    return true
+    return false
   }
 
   async #flush(): Promise<boolean> {
@@ -289,10 +335,14 @@ export class IdleMaintenance {
     return true
   }
 
-  // Only tables record when their entries expire, so a memtable with expiring entries has to be flushed first.
-  #isMemtableWorth(): boolean {
-    const { bytes, expiring } = native.memtableStats(this.#context.tree.memtable)
-    return expiring > 0 && bytes >= this.#worthBytes
+  async #isMemtableWorth(): Promise<boolean> {
+    const { tree, health, now } = this.#context
+    const { bytes, expiring } = native.memtableStats(tree.memtable)
+    this.#flushMs = Number.POSITIVE_INFINITY
+    if (expiring === 0 || bytes < this.#worthBytes) return false
+    if (health.refusal !== undefined) return true
+    this.#flushMs = await this.#gains.flushPaysFromMs()
+    return !this.#isOver && this.#flushMs <= now()
   }
 
   // On a full disk a flush frees log segments, and brings tombstones to the entries that they delete. If a frozen
@@ -323,10 +373,11 @@ export class IdleMaintenance {
   // Overwritten entries lie on different levels, and no table knows how many of its entries are overwritten. So their
   // share of the bytes is estimated by sampling.
   async #mergeDown(): Promise<boolean> {
-    const { engine, tree, picker, position, health, now, pinned } = this.#context
+    const { engine, tree, position, now, pinned } = this.#context
     const memtable = native.memtableStats(tree.memtable)
     const inMemory = memtable.entries + memtable.rangeTombstones > 0
-    const deepen = (): Compaction | undefined => picker.deepen(tree.version, tree.busy, health.spaceBytes)
+    const passed = new Set<number>()
+    const deepen = (): Compaction | undefined => this.#deepen(passed)
     const bytes = fileBytesOf(tree.version.levels)
     if (bytes < this.#worthBytes || this.#isEstimated(bytes, memtable) || (!inMemory && deepen() === undefined))
       return false
@@ -340,7 +391,7 @@ export class IdleMaintenance {
     const known = valueSizesOf(tree.version).garbageBytes / bytes
     if ((await outcome(native.sampleGarbage(engine, Math.floor(now())))) - known >= worthMerging) {
       if (inMemory) return await this.#flush()
-      if (await this.#compact(deepen)) return true
+      if (await this.#compact(deepen, passed)) return true
     }
     this.#estimated = estimated
     return false

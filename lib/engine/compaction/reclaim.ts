@@ -9,6 +9,7 @@
 // merge: a rewrite on their level replaces them by tombstones.
 
 import { limits } from '../../options/options.ts'
+import { writtenPerFreedMax } from '../tree/garbage.ts'
 import { mayBeReclaimed, totalsOf } from '../tree/totals.ts'
 import {
   bytesOf,
@@ -45,7 +46,7 @@ export const hasExpired = ({ expiring, expiresFirstMs }: TableFile, timeMs: numb
   expiring > 0 && timeMs >= expiresFirstMs
 
 /** Such a table is rewritten once, because its output has `expiryPartsMs`. */
-const hasUnknownExpired = (table: TableFile, timeMs: number): boolean =>
+export const hasUnknownExpired = (table: TableFile, timeMs: number): boolean =>
   table.expiryPartsMs === undefined && hasExpired(table, timeMs)
 
 /** The share of the table's weight that has expired, rounded down to whole parts. */
@@ -54,6 +55,9 @@ function expiredShareOf({ expiryPartsMs }: TableFile, timeMs: number): number {
   while ((expiryPartsMs?.[parts] ?? Number.POSITIVE_INFINITY) <= timeMs) parts++
   return parts / expiryParts
 }
+
+export const expiredBytesOf = (tables: readonly TableFile[], timeMs: number): number =>
+  tables.reduce((sum, table) => sum + expiredShareOf(table, timeMs) * weightOf([table]), 0)
 
 /** The entries that count as expired: all expiring ones, from the time of the last, or of the first if nothing else is known. */
 function expiredEntriesOf(table: TableFile, timeMs: number): number {
@@ -71,13 +75,15 @@ function hasEnoughGarbage(
   tables: readonly TableFile[],
   below: readonly TableFile[],
   timeMs: number,
-  { oneIn, withTombstones }: Garbage
+  { oneIn, withTombstones, withUnknown }: Garbage
 ): boolean {
+  const bytes = expiredBytesOf(tables, timeMs)
+  // Many expired entries may be a tiny share of the bytes.
+  const hasWeight = withUnknown || bytes * writtenPerFreedMax >= bytesOf(tables) + bytesOf(below)
   let entries = 0
-  let bytes = 0
   for (const table of tables) {
-    entries += (withTombstones ? 2 * table.tombstones : 0) + expiredEntriesOf(table, timeMs)
-    bytes += expiredShareOf(table, timeMs) * weightOf([table])
+    if (withTombstones) entries += 2 * table.tombstones
+    if (hasWeight || table.expiryPartsMs === undefined) entries += expiredEntriesOf(table, timeMs)
   }
   if (entries > 0 && entries * oneIn >= entriesOf(tables) + entriesOf(below)) return true
   return bytes > 0 && bytes * oneIn >= weightOf(tables) + bytesOf(below)
@@ -165,6 +171,44 @@ export function isLevel0Worth(version: Version, timeMs: number, oldestSnapshot: 
   if (level0.length === 0 || level0.some((table) => table.sequenceLast > oldestSnapshot)) return false
   if (level0.some((table) => table.rangeTombstones > 0 || table.snapshotSequenceLast > 0)) return true
   return level0.some((table) => hasUnknownExpired(table, timeMs)) || hasEnoughGarbage(level0, [], timeMs, garbage)
+}
+
+/** Rewrites level 0 as one table, if its expired entries are worth that. The levels below stay as they are. */
+export function pickExpiredLevel0({ levels, flushed }: Version, timeMs: number): Compaction | undefined {
+  const tables = levels[0] ?? []
+  // The output has to sort after the tables of later flushes.
+  if (tables.length === 0 || tables.some(({ sequenceLast }) => sequenceLast > flushed.sequence)) return undefined
+  const isUnknown = tables.some((table) => hasUnknownExpired(table, timeMs))
+  if (!isUnknown && expiredBytesOf(tables, timeMs) * writtenPerFreedMax < bytesOf(tables)) return undefined
+  const inputs = [{ level: 0, tables }]
+  return { reason: 'expired', inputs, outputLevel: 0, isMove: false, outputBytesMax: Number.MAX_SAFE_INTEGER }
+}
+
+/**
+ * Calls `pick` with a version in which only their expired bytes speak for the `passed` tables. Unlike busy tables, they
+ * can still take part in the merges of others.
+ */
+export function pickPassing(
+  version: Version,
+  passed: ReadonlySet<number>,
+  pick: (version: Version) => Compaction | undefined
+): Compaction | undefined {
+  if (passed.size === 0) return pick(version)
+  const originals = new Map<number, TableFile>()
+  const withoutHints = (table: TableFile): TableFile => {
+    if (!passed.has(table.number)) return table
+    originals.set(table.number, table)
+    const expiresLastMs = Number.POSITIVE_INFINITY
+    return { ...table, tombstones: 0, rangeTombstones: 0, snapshotSequenceLast: 0, expiresLastMs }
+  }
+  const levels = version.levels.map((tables) =>
+    tables.some(({ number }) => passed.has(number)) ? tables.map(withoutHints) : tables
+  )
+  const picked = pick({ ...version, levels })
+  const restored = (tables: readonly TableFile[]) => tables.map((table) => originals.get(table.number) ?? table)
+  return (
+    picked && { ...picked, inputs: picked.inputs.map(({ level, tables }) => ({ level, tables: restored(tables) })) }
+  )
 }
 
 /** The first time after `timeMs` at which the expired entries of a table may make a merge worthwhile; Infinity if never. */

@@ -4,7 +4,7 @@
 // A value becomes garbage when a compaction drops its reference, and that compaction adds its size to `garbageBytes` of
 // the file. These sums only choose the files: the value GC itself looks for the reference of each value.
 
-import { garbageShareOf, shareOf } from '../tree/garbage.ts'
+import { garbageShareOf, shareOf, writtenPerFreedMax } from '../tree/garbage.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { totalsOf } from '../tree/totals.ts'
 import {
@@ -89,7 +89,9 @@ export function pickValueGc(
   const { worst, worstAt } = worstOf(files, isFree)
   if (worst >= cheapShare || (worst > 0 && garbageShareOf(collectable) > limits.garbage)) {
     const joins = (file: TableFile): boolean => isSmall(file) || (isFree(file) && shareOf(file) >= 0.8 * worst)
-    return withNeighbours(files, worstAt, outputBytes, joins, Math.min(limits.grownBytes ?? 0, limits.spaceBytes))
+    const grownBytes = Math.min(limits.grownBytes ?? 0, limits.spaceBytes)
+    const perFreedMax = Math.max(writtenPerFreedMax, 1 / limits.garbage)
+    return withNeighbours(files, worstAt, outputBytes, joins, { grownBytes, perFreedMax })
   }
   let inRow = 0
   for (let at = 0; at < files.length; at++) {
@@ -113,16 +115,19 @@ function withNeighbours(
   at: number,
   outputBytes: number,
   joins: (file: TableFile) => boolean,
-  grownBytes = outputBytes
+  { grownBytes = outputBytes, perFreedMax }: { grownBytes?: number; perFreedMax?: number } = {}
 ): Compaction {
   let start = at
   let end = at + 1
   let bytes = liveBytesOf(files[at] as TableFile)
-  let { entries } = files[at] as TableFile
+  let { entries, garbageBytes = 0 } = files[at] as TableFile
   const takes = (file: TableFile | undefined): boolean => {
     if (file === undefined || end - start >= filesMax || !joins(file)) return false
     const mayGrow = grownBytes > outputBytes && entries + file.entries <= valuesMax
     if (bytes + liveBytesOf(file) > (mayGrow ? grownBytes : outputBytes)) return false
+    const freed = garbageBytes + (file.garbageBytes ?? 0)
+    if (perFreedMax !== undefined && bytes + liveBytesOf(file) > perFreedMax * freed) return false
+    garbageBytes = freed
     bytes += liveBytesOf(file)
     entries += file.entries
     return true

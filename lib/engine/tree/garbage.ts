@@ -4,11 +4,14 @@ import { limits } from '../../options/options.ts'
 import { totalsOf } from './totals.ts'
 import { fileBytesOf, type TableFile, type Version, valueFilesOf } from './version.ts'
 
+/** Work that only reclaims space writes at most about so many bytes for each that it frees, unless the disk is full. */
+export const writtenPerFreedMax = 8
+
 /**
  * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
  * share means that more live values are copied. Values that newer ones in the upper levels hide are not counted yet.
  */
-export const garbageMax = { busy: 0.32, idle: 0.1, diskFull: 0.01 } as const
+export const garbageMax = { busy: 0.32, idle: 1 / writtenPerFreedMax, diskFull: 0.01 } as const
 
 /** In a small database, garbage beyond the limit slows writers down from the size of this many memtables on. */
 const slowFromMemtables = 12

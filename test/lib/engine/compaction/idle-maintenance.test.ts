@@ -2,6 +2,7 @@
 import { beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
+import { Gains } from '../../../../lib/engine/compaction/gains.ts'
 import { Scheduler } from '../../../../lib/engine/compaction/scheduler.ts'
 import { LsmTree } from '../../../../lib/engine/tree/lsm-tree.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
@@ -161,12 +162,13 @@ test('a few writes cause neither compactions nor frequent estimates', async () =
   await machine.run(db.close())
 })
 
-test('maintenance ends when writes resume, although each of its steps finds expiring entries', async () => {
+test('maintenance ends when writes resume, although each of its steps finds a memtable to flush', async () => {
   const one = await running({ ...options, memtableBytes: 1 << 20 })
   const { machine, db, sleep } = one
   await writeAll(one, 1, 1e9)
   const { drainFlushes } = Scheduler.prototype
   const rotate = vi.spyOn(LsmTree.prototype, 'rotate')
+  const pays = vi.spyOn(Gains.prototype, 'flushPaysFromMs').mockResolvedValue(0)
   let flushes = 0
   const spy = vi.spyOn(Scheduler.prototype, 'drainFlushes').mockImplementation(async function (this: Scheduler) {
     await drainFlushes.call(this)
@@ -180,6 +182,7 @@ test('maintenance ends when writes resume, although each of its steps finds expi
     await sleep(6_000)
     expect(flushes).toBe(2)
   } finally {
+    pays.mockRestore()
     rotate.mockRestore()
     spy.mockRestore()
   }
@@ -200,12 +203,15 @@ test('a flush of expiring entries waits for a large batch on its thread without 
     if (++calls > 1000) throw new Error('the event loop is blocked')
     return drain.call(this)
   })
+  // A sample of the memtable would wait for a thread, and the flush would not meet the batch.
+  const pays = vi.spyOn(Gains.prototype, 'flushPaysFromMs').mockResolvedValue(0)
   const written = db.batch(Array.from({ length: keys }, (_, i) => ({ type: 'del', key: `other${i}` }) as const))
   // The threads of the machine stand still meanwhile.
   const endMs = machineTime().nowMs + 10_000
   do await new Promise(setImmediate)
   while (machineTime().passToNextTimer(endMs))
   spy.mockRestore()
+  pays.mockRestore()
   await machine.run(written)
   await sleep(1000)
   expect(errors).toEqual([])
