@@ -1,7 +1,7 @@
 // A month of virtual time at a constant amount of live data (soak/site.mjs). Disk, memory, descriptors and threads must
 // stay level. One database is never closed, and another one is restarted each night, because a restart hides some leaks
-// and causes others. A third is open only for its work, so it is never idle. Descriptors and threads are counted only on
-// Linux.
+// and causes others. A third is open only for its work, so it is never idle. The restarted one is idle after each
+// hour. The bytes that each of them writes are bounded too. Descriptors and threads are counted only on Linux.
 
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,6 +16,8 @@ import { sized } from './support/trial.mjs'
 const hours = sized(24, 2)
 /** The live data grows for two days, and its garbage for another one. */
 const warmUpDays = sized(3, 0)
+/** The bytes that flushes and compactions may write for each byte of the writes. */
+const writeFactorMax = 10
 
 const countOf = (name) => (existsSync('/proc/self') ? readdirSync(`/proc/self/${name}`).length : 0)
 const megabytes = (bytes) => hundredths(bytes / 1e6)
@@ -44,9 +46,10 @@ const gaugesOf = ([kept, restarted, short]) => [
   { name: 'threads', unit: '', growthMax: 15, read: () => countOf('task') }
 ]
 
-/** Passes some seconds one by one, so that the databases notice that they are idle. */
-async function rest(time, sites) {
+/** Passes some seconds one by one, so that the databases other than `busy` notice that they are idle. */
+async function rest(time, sites, busy) {
   for (let second = 0; second < 12; second++) {
+    if (second % 3 === 0) await busy?.stayBusy()
     time.jump(1000)
     await sleep(2)
     for (const site of sites) await site.drain()
@@ -63,7 +66,7 @@ async function liveADay(time, sites, job, gauges) {
     await job.close()
     time.jump(hourMs)
     await sleep(1)
-    if (hour === hours) await rest(time, sites)
+    await rest(time, sites, hour === hours ? undefined : sites[0])
     for (const [i, { read, isNightly }] of gauges.entries())
       if (hour === hours || !isNightly) values[i] = Math.max(values[i], read())
   }
@@ -112,8 +115,14 @@ export async function run({ count: days = sized(30, 3), entries, directory, Usag
     )
   )
   console.log(`${days} days, with a bar for each, on a scale from zero:\n${curves.map(lineOf).join('\n')}`)
+  const lives = { busy: sites[0], quiet: sites[1], 'short runs': job }
   return {
     curves,
-    limits: curves.map(({ name, growth, growthMax }) => limit(`growth of ${name}`, growth, growthMax, '%'))
+    limits: [
+      ...curves.map(({ name, growth, growthMax }) => limit(`growth of ${name}`, growth, growthMax, '%')),
+      ...Object.entries(lives).map(([name, { writeFactor }]) =>
+        limit(`bytes written, ${name}`, hundredths(writeFactor), writeFactorMax, 'for each byte')
+      )
+    ]
   }
 }

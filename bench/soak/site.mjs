@@ -29,6 +29,8 @@ export class Site {
   #token = 'now'
   #errors = []
   #changes = 0
+  /** The bytes of the writes of all closed runs, and those that flushes and compactions have written. */
+  #bytes = { put: 0, written: 0 }
 
   constructor(path, clock, orders) {
     this.#path = path
@@ -37,7 +39,11 @@ export class Site {
   }
 
   async open() {
-    const events = { 'background-error': ({ error }) => this.#errors.push(error) }
+    const events = {
+      'background-error': ({ error }) => this.#errors.push(error),
+      flush: ({ bytes }) => (this.#bytes.written += bytes),
+      compaction: ({ bytesWritten }) => (this.#bytes.written += bytesWritten)
+    }
     this.#db = await open(this.#path, { ...sizes, clock: this.#clock, valueEncoding: 'buffer', events })
     const orders = this.#orderSpace()
     await orders.index('customer', 'customer').ready
@@ -62,9 +68,20 @@ export class Site {
     this.#token = this.#feed.token
     this.#feed.close()
     await this.#following
+    this.#bytes.put += this.#db.stats().writes.payloadBytes
     await this.#db.close()
     if (this.#errors.length > 0) throw this.#errors[0]
     if (this.#changes === 0) throw new Error('The feed of the orders has yielded nothing.')
+  }
+
+  /** What flushes and compactions have written for each byte of the writes. REQUIRES: the database is closed. */
+  get writeFactor() {
+    return this.#bytes.written / this.#bytes.put
+  }
+
+  /** Writes just so much that this second does not count as quiet. */
+  stayBusy() {
+    return this.#db.put('status', this.#value(sizes.memtableBytes / 64))
   }
 
   drain() {
