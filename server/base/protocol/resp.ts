@@ -86,6 +86,11 @@ export class RespCodec implements Codec {
     return this.#argsBytes + Math.max(this.#bulk, 0) + this.#inline.heldBytes
   }
 
+  /** The bytes that the unfinished argument still lacks. */
+  get missingBytes(): number {
+    return this.#bulk < 0 ? 0 : this.#bulk - this.#heldBytes
+  }
+
   /** The arguments of the unfinished request that have arrived. */
   get heldArguments(): number {
     return this.#args.length

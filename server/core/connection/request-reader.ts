@@ -161,9 +161,12 @@ export class RequestReader {
     if (segment !== undefined) return segment
     this.#chunkBytes = this.#chunkHeapBytes = 0
     const isSmall = this.#inbox.bytes > smallChunkBytes && this.#memory.lacksHeap(this.#holder)
-    const { chunkBytesMax } = this.#limits
+    let { chunkBytesMax } = this.#limits
+    if (isSmall) chunkBytesMax = Math.min(chunkBytesMax, smallChunkBytes)
+    // The rest of a long argument is only copied.
+    if (this.#announcedBytes > chunkBytesMax) chunkBytesMax = Math.max(chunkBytesMax, this.#resp.missingBytes)
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
-    const chunk = this.#inbox.next(isSmall ? Math.min(smallChunkBytes, chunkBytesMax) : chunkBytesMax, this.#isEarly)
+    const chunk = this.#inbox.next(chunkBytesMax, this.#isEarly)
     if (chunk !== undefined) return this.#decode(chunk)
     if (this.#holder.decodedBytes > 0) this.#account()
     return undefined
