@@ -15,13 +15,12 @@ import {
   expiryParts,
   fileBytesOf,
   keyLevelsOf,
-  overlapOf,
-  spanOf,
   type TableFile,
   type Version,
   valueLevel,
   valueSizesOf
 } from '../tree/version.ts'
+import { overlapping } from './merges.ts'
 import type { Compaction } from './picker.ts'
 import { expiredBytesOf, hasUnknownExpired } from './reclaim.ts'
 
@@ -44,21 +43,16 @@ const negligibleBytes = 16 << 10
 const rangeTombstoneBytes = 16
 /** This share of the sampled bytes has enough samples to tell whether most of it is garbage. */
 const stretchShare = 1 / 32
-/** The most memtables that the base level holds. */
-const baseMemtables = 16
 /** A memtable is sampled again when it has grown by this factor. */
 const growthMin = 17 / 16
 
 const isProportionate = (written: number, freed: number): boolean => written <= writtenPerFreedMax * freed
 
 /** The tables below `level` that overlap the span of `tables`. */
-function tablesBelow(version: Version, level: number, tables: readonly TableFile[]): TableFile[] {
-  const span = spanOf(tables)
-  if (span === undefined) return []
-  return keyLevelsOf(version)
+const tablesBelow = (version: Version, level: number, tables: readonly TableFile[]): TableFile[] =>
+  keyLevelsOf(version)
     .slice(level + 1)
-    .flatMap((below) => below.slice(...overlapOf(below, span.first, span.last)))
-}
+    .flatMap((below) => overlapping(below, tables))
 
 /** The garbage in those stretches of neighbours that are mostly garbage. */
 function denseGarbageOf(tables: readonly TableFile[], tableBytes: readonly number[], stretchBytes: number): number {
@@ -144,7 +138,7 @@ export class Gains {
     const { engine, tree, memtableBytes } = this.#context
     const { memtable } = tree
     const { usedBytes: bytes } = native.memtableStats(memtable)
-    const baseBytes = Math.min(fileBytesOf(keyLevelsOf(tree.version)), baseMemtables * memtableBytes)
+    const baseBytes = Math.min(fileBytesOf(keyLevelsOf(tree.version)), limits.baseMemtables * memtableBytes)
     const freedMin = (bytes + baseBytes / limits.level0Trigger) / writtenPerFreedMax
     if (freedMin > bytes) return Number.POSITIVE_INFINITY
     if (this.#expiries?.memtable !== memtable || bytes >= growthMin * this.#expiries.bytes)
