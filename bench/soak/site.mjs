@@ -28,7 +28,7 @@ export class Site {
   #following
   #token = 'now'
   #errors = []
-  #changes = 0
+  #lastChanged
   /** The bytes of the writes of all closed runs, and those that flushes and compactions have written. */
   #bytes = { put: 0, written: 0 }
 
@@ -58,20 +58,22 @@ export class Site {
   }
 
   async #follow() {
-    for await (const _ of this.#feed) this.#changes++
+    for await (const { key } of this.#feed) this.#lastChanged = key
   }
 
   /** Throws if background work or the feed has failed. */
   async close() {
-    // A change is yielded after its sync, which can take longer than the work of the first hour.
-    for (let polls = 0; this.#changes === 0 && polls < 6000; polls++) await sleep(10)
+    // A feed that lags in each short run would fall out of the history.
+    const mark = `end of hour ${this.#hour}`
+    await this.#orderSpace().del(mark, { sync: true })
+    for (let polls = 0; this.#lastChanged !== mark && polls < 60_000; polls++) await sleep(1)
     this.#token = this.#feed.token
     this.#feed.close()
     await this.#following
     this.#bytes.put += this.#db.stats().writes.payloadBytes
     await this.#db.close()
     if (this.#errors.length > 0) throw this.#errors[0]
-    if (this.#changes === 0) throw new Error('The feed of the orders has yielded nothing.')
+    if (this.#lastChanged !== mark) throw new Error('The feed of the orders has not caught up.')
   }
 
   /** What flushes and compactions have written for each byte of the writes. REQUIRES: the database is closed. */

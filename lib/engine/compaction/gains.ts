@@ -115,6 +115,9 @@ export class Gains {
   // those that are mostly garbage.
   async #paysBelow(own: Estimate, tables: TableFile[], below: TableFile[], timeMs: number): Promise<boolean> {
     const all = [...below, ...tables]
+    // In a large database the sample can miss a deleted range that is far larger than this merge.
+    const isBelowResolution = 2 * own.written <= bytesOf(all) * stretchShare
+    if (isBelowResolution && tables.some(({ rangeTombstones }) => rangeTombstones > 0)) return true
     const { written, freed, tableBytes } = await this.#estimate(all, timeMs, false)
     const dense = denseGarbageOf(below, tableBytes, bytesOf(all) * stretchShare)
     return isProportionate(own.written + written, freed) || isProportionate(own.written + dense, own.freed + dense)

@@ -31,6 +31,7 @@ import {
   weightOf
 } from '../tree/version.ts'
 import { Gains } from './gains.ts'
+import { fromLevel } from './merges.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
 import { pickExpiredLevel0, pickPassing } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -88,6 +89,8 @@ const worthBytes = 1 << 20
 const manyReads = 50_000
 /** A smaller level 0 is not worth rewriting the level below. */
 const level0BytesMin = 4 << 20
+/** Each refused merge costs a sample, which every short run would take again. */
+const closingRefusalsMax = 32
 
 export class IdleMaintenance {
   readonly #context: IdleMaintenanceContext
@@ -121,6 +124,7 @@ export class IdleMaintenance {
   /** The runs in a row that have ended with an error that may pass. */
   #failures = 0
   #isOver = false
+  #refusalsLeft = Number.POSITIVE_INFINITY
   /** Limits the work while the database is closing. */
   #mayGoOn = (): boolean => true
   readonly counts: IdleMaintenanceCounts = { reclaims: 0, estimates: 0, emptyRecords: 0 }
@@ -307,8 +311,7 @@ export class IdleMaintenance {
     const { version } = tree
     const highest = keyLevelsOf(version).findIndex((tables) => tables.some(({ number }) => !passed.has(number)))
     if (highest < 0) return undefined
-    const levels = version.levels.map((tables, level) => (level < highest ? [] : tables))
-    return picker.deepen({ ...version, levels }, new Set([...tree.busy, ...passed]), health.spaceBytes)
+    return picker.deepen(fromLevel(version, highest), new Set([...tree.busy, ...passed]), health.spaceBytes)
   }
 
   // Runs the first compaction that frees enough, and adds the upper tables of the others to `passed`. Returns false if
@@ -326,7 +329,9 @@ export class IdleMaintenance {
       }
       const { size } = passed
       for (const { number } of picked.inputs[0]?.tables ?? []) passed.add(number)
-      if (passed.size === size) break
+      if (passed.size === size || --this.#refusalsLeft <= 0) break
+      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+      if (this.#isOver || tree.version !== version) return true
     }
     return false
   }
@@ -413,6 +418,7 @@ export class IdleMaintenance {
   /** The database is closing: does at once what is worth doing, as long as `mayGoOn` passes. */
   async finish(mayGoOn: () => boolean): Promise<void> {
     this.#mayGoOn = mayGoOn
+    this.#refusalsLeft = closingRefusalsMax
     this.#alarm.end()
     await this.#running
     this.#written = this.#context.written()

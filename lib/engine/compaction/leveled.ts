@@ -393,13 +393,11 @@ export class LeveledPicker implements Picker {
     const highest = keyLevelsOf(version).findIndex((tables) => tables.length > 0)
     if (highest < 0 || highest === lastLevel) return undefined
     const choices =
-      highest === 0
-        ? [
-            pickLevel0(version, busy, targets),
-            pickLevel0Split(version, busy, targets.base),
-            pickLevel0Within(version, busy, targets, spaceBytes)
-          ]
-        : [pickThrough(version, busy, highest, this.#options, spaceBytes)]
+      highest > 0
+        ? [pickThrough(version, busy, highest, this.#options, spaceBytes)]
+        : bytesOf(version.levels[0] ?? []) > targets.level0Bytes
+          ? [pickLevel0Within(version, busy, targets, spaceBytes)]
+          : [pickLevel0(version, busy, targets), pickLevel0Split(version, busy, targets.base)]
     const picked = choices.find((choice) => fits(choice, spaceBytes))
     return picked === undefined ? undefined : { ...picked, reason: 'garbage' }
   }

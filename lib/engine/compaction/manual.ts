@@ -7,7 +7,8 @@ import type { LsmTree } from '../tree/lsm-tree.ts'
 import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
 import { leastBytesOn } from './file-sizes.ts'
 import { LeveledPicker, pickManual } from './leveled.ts'
-import { type Compaction, outputBytesOf, type PickerOptions } from './picker.ts'
+import { fromLevel, inputBytesOf } from './merges.ts'
+import type { Compaction, PickerOptions } from './picker.ts'
 import { hasExpired } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
 import { pickWanted } from './value-gc.ts'
@@ -57,18 +58,26 @@ function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, {
   const numbers = new Set(tables.map(({ number }) => number))
   const sequence = tables.reduce((most, { sequenceLast }) => Math.max(most, sequenceLast), 0)
   const isWanted = (table: TableFile): boolean => table.sequenceFirst <= sequence && overlaps(table, first, last, true)
+  let hasArrived = false
   return () => {
     const { version, busy } = tree
     const levels = keyLevelsOf(version)
     const level = levels.findIndex((all) => all.some(isWanted))
     if (level < 0) return undefined
+    const wanted = levels[level]?.filter(isWanted) ?? []
     if (level === levels.length - 1) {
-      const table = levels[level]?.find(({ number }) => numbers.has(number))
+      // Background work may have brought further tables here.
+      for (const table of hasArrived ? [] : wanted)
+        if (table.tombstones + table.rangeTombstones + (table.referredBytes ?? 0) > 0) numbers.add(table.number)
+      hasArrived = true
+      const table = wanted.find(({ number }) => numbers.has(number))
       return table && { reason: 'manual', inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false }
     }
-    const deeper = { ...version, levels: version.levels.map((all, at) => (at < level ? [] : all)) }
-    const picked = picker.deepen(deeper, busy, health.spaceBytes)
-    return picked === undefined ? 'unfit' : { ...picked, reason: 'manual', isMove: false }
+    const deepen = (from: Version): Compaction | undefined => picker.deepen(from, busy, health.spaceBytes)
+    const picked =
+      level > 0 ? deepen(fromLevel(version, level, wanted)) : (deepen(version) ?? deepen(fromLevel(version, 1)))
+    if (picked === undefined) return 'unfit'
+    return { ...picked, reason: 'manual', isMove: picked.isMove && picked.outputLevel < levels.length - 1 }
   }
 }
 
@@ -79,7 +88,7 @@ async function compactInSteps(context: ManualContext, span: Span, scope: 'all' |
   await scheduler.runExclusive(() => {
     if (scope === 'garbage' && !mayHaveGarbage(tree.version, span, time.now())) return undefined
     const whole = pickManual(tree.version, first, last)
-    if (whole === undefined || outputBytesOf(whole) <= health.spaceBytes) return whole
+    if (whole === undefined || inputBytesOf(whole.inputs) <= health.spaceBytes) return whole
     nextPart = partsOf(whole, context, span)
     return undefined
   })

@@ -56,6 +56,12 @@ export function withTablesAbove({ levels }: Version, inputs: Inputs, outputLevel
   return all
 }
 
+/** The version without the levels above `level`, and with only these tables on it. `Picker.deepen` then begins there. */
+export const fromLevel = (version: Version, level: number, tables = version.levels[level] ?? []): Version => ({
+  ...version,
+  levels: version.levels.map((all, at) => (at < level ? [] : at === level ? tables : all))
+})
+
 /** At most so many evenly spaced tables of a level. Its size differs at each pick, so each table gets its turn. */
 export function sampleOf(tables: readonly TableFile[], countMax: number): readonly TableFile[] {
   if (tables.length <= countMax) return tables

@@ -12,7 +12,7 @@ import native from '#native'
 import { noop } from '../../base/empty.ts'
 import { limits, type Settings } from '../../options/options.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
-import { overlapping } from '../compaction/merges.ts'
+import { fromLevel, overlapping } from '../compaction/merges.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
@@ -121,13 +121,14 @@ async function freeUpperLevels(
 ): Promise<void> {
   const picker = new LeveledPicker(settings)
   if (files.length < limits.level0Slow / 2 || !picker.isTiered(tree.version)) return
-  const isInTheWay = (): boolean => [1, 2].some((level) => overlapping(tree.version.levels[level], files).length > 0)
-  for (let left = 2 * tree.version.levels.slice(1, 3).flat().length; left > 0 && isInTheWay(); left--) {
-    await scheduler.runExclusive(() => {
-      const deeper = { ...tree.version, levels: tree.version.levels.with(0, []) }
-      const picked = picker.deepen(deeper, tree.busy, health.spaceBytes)
-      return picked && { ...picked, reason: 'size' }
-    })
+  for (const level of [1, 2]) {
+    const inTheWay = (): readonly TableFile[] => overlapping(tree.version.levels[level], files)
+    for (let left = inTheWay().length; left > 0 && inTheWay().length > 0; left--) {
+      await scheduler.runExclusive(() => {
+        const picked = picker.deepen(fromLevel(tree.version, level, inTheWay()), tree.busy, health.spaceBytes)
+        return picked && { ...picked, reason: 'size' }
+      })
+    }
   }
 }
 

@@ -6,7 +6,6 @@ import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { ClusterEvents } from '../../base/topology/events.ts'
 import { type ClusterView, leaderOf } from '../../base/topology/view.ts'
 import type { BackupStatus, PlainPlaces } from '../../core/backup/backups.ts'
-import { stopReason } from '../../core/store/stop-reason.ts'
 import { type ClusterFigures, exposeCluster, exposeEvents, exposeShards } from './cluster.ts'
 import { exposeEngine } from './engine.ts'
 import { Exposition } from './exposition.ts'
@@ -137,3 +136,11 @@ const damagedAlone =
 
 const leaderFault = ({ view }: ClusterFigures): string | undefined =>
   leaderOf(view) === undefined ? 'no leader is known: calls wait for one' : undefined
+
+function stopReason(refusal: Error | undefined): string {
+  if ((refusal as NodeJS.ErrnoException | undefined)?.code !== 'VARVE_IO_ERROR')
+    return 'the disk is full: puts are refused until there is space'
+  return /open files|file descriptors/.test(`${refusal?.message}`)
+    ? 'the process has no file descriptor left: writes are refused until some are free; raise the limit with ulimit -n'
+    : 'flushes or compactions keep failing: writes are refused until the disk works again; see the log'
+}

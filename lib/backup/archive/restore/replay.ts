@@ -30,6 +30,7 @@ import type { Moment, Route } from './spans.ts'
 const memtables = 4
 /** Beyond one such memtable, a table is at most this share of the database, because its merge needs as much free space. */
 const tableShare = 1 / 16
+const smallTablesMax = 12
 
 export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
   if (before === undefined || link.previous === before.checksum) return
@@ -113,7 +114,10 @@ class ReplayedState {
       lineage,
       dataFormat: laterFormat(this.#version.dataFormat, link.dataFormat)
     }
-    const fullBytes = Math.max(this.#memtableBytes / memtables, fileBytesOf(this.#version.levels) * tableShare)
+    const { levels } = this.#version
+    // Many tables would slow down the first writers.
+    const share = (levels[0]?.length ?? 0) < smallTablesMax ? tableShare : 1
+    const fullBytes = Math.max(this.#memtableBytes / memtables, fileBytesOf(levels) * share)
     if (native.memtableStats(this.#memtable).bytes >= Math.min(fullBytes, this.#memtableBytes)) await this.flush()
     return isAtLimit || last.sequence === moment.sequence
   }
