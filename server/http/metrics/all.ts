@@ -1,5 +1,6 @@
 // All metrics of a server as one text, and the checks for its readiness.
 
+import { constants } from 'node:os'
 import type { Database, Stats } from '../../../lib/index.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { CertificateFiles } from '../../base/net/certificates.ts'
@@ -140,7 +141,8 @@ const leaderFault = ({ view }: ClusterFigures): string | undefined =>
 function stopReason(refusal: Error | undefined): string {
   if ((refusal as NodeJS.ErrnoException | undefined)?.code !== 'VARVE_IO_ERROR')
     return 'the disk is full: puts are refused until there is space'
-  return /open files|file descriptors/.test(`${refusal?.message}`)
+  const errno = (refusal?.cause as NodeJS.ErrnoException | undefined)?.errno
+  return errno === constants.errno.EMFILE || errno === constants.errno.ENFILE
     ? 'the process has no file descriptor left: writes are refused until some are free; raise the limit with ulimit -n'
     : 'flushes or compactions keep failing: writes are refused until the disk works again; see the log'
 }
