@@ -55,7 +55,8 @@ export const mergedBytesMaxOf = ({ levels }: Version, { memtableBytes }: PickerO
 
 /** What a merge brings to the last level, over what it rewrites there. */
 export function gainOf(inputs: Inputs): number {
-  let [upper, last] = [0, 1]
+  let upper = 0
+  let last = 1
   for (const { level, tables } of inputs) {
     if (level === lastLevel) last += bytesOf(tables)
     else upper += heldBy(tables)
