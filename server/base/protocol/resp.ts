@@ -88,7 +88,7 @@ export class RespCodec implements Codec {
 
   /** The bytes that the unfinished argument still lacks. */
   get missingBytes(): number {
-    return this.#bulk < 0 ? 0 : this.#bulk - this.#heldBytes
+    return this.#bulk < 0 ? 0 : this.#bulk + 2 - this.#heldBytes
   }
 
   /** The arguments of the unfinished request that have arrived. */

@@ -88,7 +88,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   /** Its undecoded input waits for memory, as if it were still in the socket. */
   #isWithheld = false
   /** Ends the same wait after a close, during which the connection goes on serving to keep the order of its writes. */
-  #decodeAgain: ((_: undefined) => void) | undefined
+  #decodeAgain: (() => void) | undefined
   /** The socket is paused until the last read is decoded. */
   #isPausedEarly = false
   /** The bytes sent and the requests decoded up to the last tick. */
@@ -193,6 +193,14 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     return this.#writer.isBehind
   }
 
+  get isOpenEnded(): boolean {
+    return this.#answering.isOpenEnded
+  }
+
+  get waitsForMemory(): boolean {
+    return this.#decodeAgain !== undefined
+  }
+
   get expectsLong(): boolean {
     return this.#answering.expectsLong
   }
@@ -262,7 +270,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     const isDelayed = this.#isServing || this.#isWithheld || this.#socket.isPaused()
     if (this.isBlocked || this.isWaiting || !isDelayed) this.#reader.tick()
     if (this.isBlocked || this.#isPausedEarly) this.regulate()
-    if (this.#answering.isOpenEnded) this.stopCounting()
+    if (this.isOpenEnded) this.stopCounting()
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
@@ -332,7 +340,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     const { memory } = this.#context
     this.#isPausedEarly = false
     if (this.#writer.waitsForRoom) this.stopCounting()
-    this.#decodeAgain?.(undefined)
+    this.#decodeAgain?.()
     if (this.hasEnded) return
     if (this.#isWithheld) {
       if (this.#reader.mayDecode(false)) this.#beginServing()
@@ -448,7 +456,10 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#isWithheld = !this.isDraining
     if (this.#isWithheld) return undefined
     return new Promise((resolve) => {
-      this.#decodeAgain = resolve
+      this.#decodeAgain = () => {
+        this.#decodeAgain = undefined
+        resolve(undefined)
+      }
     })
   }
 
@@ -533,7 +544,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   #inputEnded(): void {
     if (this.#isWithheld) this.#beginServing()
     if (this.#isServing && this.hasInput) this.#context.memory.beginClosing(this)
-    this.#decodeAgain?.(undefined)
+    this.#decodeAgain?.()
   }
 
   #lost(): void {

@@ -28,6 +28,8 @@ export interface Holder {
   readonly isBlocked: boolean
   /** The last values that the client read were long. */
   readonly expectsLong: boolean
+  /** The client has chosen how long its running request may take. */
+  readonly isOpenEnded: boolean
   /** The socket is closed. */
   readonly isGone: boolean
   /** Its requests are being answered. */
@@ -200,7 +202,7 @@ export class Memory {
     if (!this.lacksHeap(holder)) return true
     for (const other of this.#closing) {
       if (other === holder) break
-      if (other.isBlocked) continue
+      if (other.isBlocked || other.isOpenEnded) continue
       this.#paused.add(holder)
       return false
     }

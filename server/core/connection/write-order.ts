@@ -13,6 +13,8 @@ export interface Ordered {
   readonly caller: Caller
   /** The server has given it up, so no request will follow the running ones. */
   readonly isCutOff: boolean
+  /** Its next request is not decoded until earlier requests of other connections have run. */
+  readonly waitsForMemory: boolean
   readonly running: readonly Unanswered[]
   /** The requests of the running or open transaction. */
   readonly queued: readonly AdmittedRequest[] | undefined
@@ -117,7 +119,7 @@ export class WriteOrder {
     if (this.#wake !== undefined || !(closed.isAwaited(phases.placed) || closed.isAwaited(phases.answered))) return
     // Other writes need the same sync or the same leader, so to drop the next requests would not help them.
     const waitsForStore = this.#placed > this.#answered || this.#connection.caller.forwardsWrites
-    if (!waitsForStore) this.#delayTicks++
+    if (!waitsForStore && !this.#connection.waitsForMemory) this.#delayTicks++
     this.#isOverdue ||= this.#delayTicks === delayTicksMax || ++this.#totalTicks === totalTicksMax
     if (this.#isOverdue) this.#connection.close()
     this.#releaseIfCutOff()

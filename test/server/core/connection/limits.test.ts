@@ -67,6 +67,7 @@ describe('memory', () => {
     decodedBytes = 0
     isBlocked = false
     isBehind = false
+    isOpenEnded = false
     isServing = false
     expectsLong = false
     isGone = false
