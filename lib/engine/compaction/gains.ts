@@ -76,6 +76,8 @@ function storedShareOf(version: Version): number {
 }
 
 export class Gains {
+  /** After so many samples that end in a refusal, merges are refused without one. */
+  refusalsLeft: number = Number.POSITIVE_INFINITY
   readonly #context: GainsContext
   /** For the first table of each refused merge, all that the refusal depends on. */
   readonly #refusals = new WeakMap<TableFile, string>()
@@ -96,7 +98,7 @@ export class Gains {
     const below = tablesBelow(this.#context.tree.version, outputLevel, tables)
     const ended = tables.filter(({ expiresLastMs }) => expiresLastMs <= timeMs).length
     const state = [outputLevel, expired, ended, ...[...tables, ...below].map(({ number }) => number)].join()
-    if (this.#refusals.get(first) === state) return false
+    if (this.#refusals.get(first) === state || this.refusalsLeft <= 0) return false
     try {
       const own = await this.#estimate(tables, timeMs, below.length > 0)
       if (isProportionate(own.written, own.freed)) return true
@@ -108,6 +110,7 @@ export class Gains {
       throw error
     }
     this.#refusals.set(first, state)
+    this.refusalsLeft--
     return false
   }
 

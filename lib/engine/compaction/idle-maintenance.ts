@@ -124,7 +124,6 @@ export class IdleMaintenance {
   /** The runs in a row that have ended with an error that may pass. */
   #failures = 0
   #isOver = false
-  #refusalsLeft = Number.POSITIVE_INFINITY
   /** Limits the work while the database is closing. */
   #mayGoOn = (): boolean => true
   readonly counts: IdleMaintenanceCounts = { reclaims: 0, estimates: 0, emptyRecords: 0 }
@@ -329,7 +328,7 @@ export class IdleMaintenance {
       }
       const { size } = passed
       for (const { number } of picked.inputs[0]?.tables ?? []) passed.add(number)
-      if (passed.size === size || --this.#refusalsLeft <= 0) break
+      if (passed.size === size) break
       await new Promise<void>((resolve) => timers.nextTurn(resolve))
       if (this.#isOver || tree.version !== version) return true
     }
@@ -418,7 +417,7 @@ export class IdleMaintenance {
   /** The database is closing: does at once what is worth doing, as long as `mayGoOn` passes. */
   async finish(mayGoOn: () => boolean): Promise<void> {
     this.#mayGoOn = mayGoOn
-    this.#refusalsLeft = closingRefusalsMax
+    this.#gains.refusalsLeft = closingRefusalsMax
     this.#alarm.end()
     await this.#running
     this.#written = this.#context.written()

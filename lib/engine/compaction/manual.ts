@@ -6,7 +6,7 @@ import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
 import { leastBytesOn } from './file-sizes.ts'
-import { LeveledPicker, pickManual } from './leveled.ts'
+import { LeveledPicker, pickLevel0Split, pickManual, targetsOf } from './leveled.ts'
 import { fromLevel, inputBytesOf } from './merges.ts'
 import type { Compaction, PickerOptions } from './picker.ts'
 import { hasExpired } from './reclaim.ts'
@@ -77,6 +77,11 @@ function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, {
     const picked =
       level > 0 ? deepen(fromLevel(version, level, wanted)) : (deepen(version) ?? deepen(fromLevel(version, 1)))
     if (picked === undefined) return 'unfit'
+    // The picker takes a merge with a range tombstone to write nothing.
+    const isDoubtful =
+      picked.inputs[0]?.level === 0 && picked.inputs.length === 2 && inputBytesOf(picked.inputs) > health.spaceBytes
+    const split = isDoubtful ? pickLevel0Split(version, busy, targetsOf(version, settings).base) : undefined
+    if (split !== undefined && inputBytesOf(split.inputs) <= health.spaceBytes) return { ...split, reason: 'manual' }
     return { ...picked, reason: 'manual', isMove: picked.isMove && picked.outputLevel < levels.length - 1 }
   }
 }

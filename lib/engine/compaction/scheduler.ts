@@ -89,6 +89,8 @@ export class Scheduler {
   #permanentFailure: Error | undefined
   /** Number of calls that keep automatic compactions from starting. */
   #paused = 0
+  /** Number of calls of `drain` that wait for a compaction. */
+  #drains = 0
   /** A compaction is due, but there is not enough disk space for it. */
   #isShort = false
   /** The kinds of work whose last attempt has failed. */
@@ -110,8 +112,9 @@ export class Scheduler {
     this.#pacing = new Pacing({
       tree,
       workload: this.#workload,
-      isNeededSoon: () => this.#paused > 0 || this.#pauses.isAwaited || this.#isRoomScarce,
-      isFlushAwaited: () => this.#flushWaiters.length > 0 || this.#isRoomScarce
+      isNeededSoon: () => this.#paused > 0 || this.#drains > 0 || this.#isDiskTight,
+      hasCache: () => this.spaceLimits.size > 0,
+      isFlushAwaited: () => this.#flushWaiters.length > 0 || this.#isDiskTight
     })
     this.#gate = new WriterGate(context.tree)
     this.#flusher = new Flusher(context, this.#pacing)
@@ -139,10 +142,10 @@ export class Scheduler {
     return this.isWorking || this.#pick(this.#context.health.spaceBytes) !== undefined
   }
 
-  /** Whether puts may soon wait or be refused unless a compaction frees space. */
-  get #isRoomScarce(): boolean {
+  /** Whether puts may soon be refused unless a compaction frees space. */
+  get #isDiskTight(): boolean {
     const { freeBytes, comfortableBytes } = this.#context.health
-    return this.spaceLimits.size > 0 || (freeBytes !== undefined && freeBytes < 2 * comfortableBytes)
+    return freeBytes !== undefined && freeBytes < 2 * comfortableBytes
   }
 
   get #failure(): Error | undefined {
@@ -320,7 +323,12 @@ export class Scheduler {
       await this.drainFlushes()
       this.#wakeCompaction()
       if (this.#compacting === undefined || mayGoOn?.() === false) return
-      await this.#compacting
+      this.#drains++
+      try {
+        await this.#compacting
+      } finally {
+        this.#drains--
+      }
     }
   }
 
@@ -531,10 +539,6 @@ export class Scheduler {
 class RetryPauses {
   readonly #counts = { pauses: 0, calls: 0 }
   #cancelKeepAlive: Cancel | undefined
-
-  get isAwaited(): boolean {
-    return this.#counts.calls > 0
-  }
 
   paused<Result>(pause: Promise<Result>): Promise<Result> {
     return this.#counted('pauses', pause)

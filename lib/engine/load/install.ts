@@ -99,12 +99,12 @@ export async function installTables(
   const { tree, scheduler, log, health, settings } = context
   // An early flush keeps the hold short, and a compaction keeps level 0 small.
   await flush(context)
-  await freeUpperLevels(context, tables.files)
   await scheduler.runExclusive(() => {
     if (!meetsLevel0(tree.version, tables.files)) return undefined
     const picked = new LeveledPicker(settings).deepen(tree.version, tree.busy, health.spaceBytes)
     return picked && { ...picked, reason: 'level0' }
   })
+  await freeUpperLevels(context, tables.files)
   await scheduler.exclusively(async () => {
     await tables.open()
     for (let left = attemptsMax; left > 0 && !tables.isInstalled && isAllowed(); left--)

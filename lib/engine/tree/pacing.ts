@@ -37,6 +37,8 @@ export interface PacingContext {
   readonly tree: LsmTree
   readonly workload: Workload
   readonly isNeededSoon: () => boolean
+  /** The files of a cache have a bound, for which writers may have to wait. */
+  readonly hasCache: () => boolean
   readonly isFlushAwaited: () => boolean
 }
 
@@ -80,31 +82,34 @@ export class Pacing {
 
   /** Sets the rates of the running jobs. */
   update(): void {
-    if (this.#flushJob !== undefined) native.throttle(this.#flushJob, Math.round(this.#flushRate()))
+    if (this.#flushJob !== undefined) native.throttle(this.#flushJob, Math.round(this.flushRate))
     if (this.#job === undefined) return
-    const rate = this.#compactionRate()
-    const yieldsToSyncs = rate !== fullSpeed && this.#granted >= ranks.syncs
+    const rate = this.compactionRate
+    const yieldsToSyncs = rate !== fullSpeed && this.#hasSyncs
     if (yieldsToSyncs && !this.#yieldsToSyncs) this.yields++
     this.#yieldsToSyncs = yieldsToSyncs
     native.throttle(this.#job, Math.round(rate))
   }
 
-  #flushRate(): number {
-    const { tree, workload, isFlushAwaited } = this.#context
-    if (this.#granted < ranks.syncs || tree.frozen.length > 1 || isFlushAwaited()) return fullSpeed
+  /** A member commits all the time, so a compaction that is needed soon does not yield to that. */
+  get #hasSyncs(): boolean {
+    return this.#granted === ranks.commits ? !this.#context.isNeededSoon() : this.#granted === ranks.syncs
+  }
+
+  get flushRate(): number {
+    const { tree, workload, isFlushAwaited, hasCache } = this.#context
+    if (this.#granted < ranks.syncs || tree.frozen.length > 1 || isFlushAwaited() || hasCache()) return fullSpeed
     return Math.max(rates.least, multiples.flush * workload.bytesPerMs)
   }
 
-  #compactionRate(): number {
-    const { tree, workload, isNeededSoon } = this.#context
+  get compactionRate(): number {
+    const { tree, workload, isNeededSoon, hasCache } = this.#context
     const overdue = Math.max(0, tree.overdueTables)
     if (this.#granted === 0 || this.#isUrgent || tree.frozen.length > 1 || overdue >= overdueMax) return fullSpeed
     const keepingUp = multiples.compaction * workload.bytesPerMs
-    const least = isNeededSoon() ? rates.needed : workload.hasSteadyWrites ? rates.least : rates.unsteady
-    const rate =
-      this.#granted === ranks.writes
-        ? Math.max(keepingUp, 2 * least)
-        : Math.max(Math.min(keepingUp, rates.synced), least)
+    const usual = workload.hasSteadyWrites ? rates.least : rates.unsteady
+    const least = isNeededSoon() ? rates.needed : hasCache() ? rates.synced : usual
+    const rate = this.#hasSyncs ? Math.max(Math.min(keepingUp, rates.synced), least) : Math.max(keepingUp, 2 * least)
     return rate * perOverdueTable ** overdue
   }
 

@@ -159,7 +159,12 @@ test.each([
   [32, 'ok'],
   [512, 'stopped']
 ])('with 900 MiB free and tables of %i MiB, the state is %s', async (tableMiB, state) => {
-  const tree = { version: modelOf(256 * GiB, tableMiB * MiB).version, unflushedBytes: () => 0, pressure: () => 0 }
+  const tree = {
+    version: modelOf(256 * GiB, tableMiB * MiB).version,
+    memtableSize: { bytes: 16 * MiB },
+    unflushedBytes: () => 0,
+    pressure: () => 0
+  }
   const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
   const listeners = { onMeasured() {}, onStop() {}, emit() {} }
   const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, isOverBudget: () => false, ...listeners }

@@ -1,6 +1,7 @@
 // A compaction that is not urgent leaves the disk to writers that wait for syncs.
 import { expect, test } from 'vitest'
 import native from '#native'
+import { Pacing, type PacingContext } from '../../../../lib/engine/tree/pacing.ts'
 import { openMemory } from '../../support/databases.ts'
 
 const value = 'v'.repeat(20)
@@ -28,3 +29,32 @@ test('the compaction rests while writers wait for syncs, and still completes', a
   expect((await db.keys().all()).length).toBe(80_001)
   await db.close()
 })
+
+test.each([
+  { waiting: 'syncs', written: 1, overdue: 0, flush: 24, merge: 24 },
+  { waiting: 'syncs', written: 10, overdue: -3, flush: 30, merge: 60 },
+  { waiting: 'commits', written: 50, overdue: 0, flush: 150, merge: 100 },
+  { waiting: 'syncs', written: 10, overdue: 2, flush: 30, merge: 135 },
+  { waiting: 'syncs', written: 10, overdue: 4, flush: 30, merge: 0 },
+  { waiting: 'writes', written: 50, overdue: 0, flush: 0, merge: 300 }
+] as const)(
+  'the rates in MB/s follow the writes and the backlog: %o',
+  ({ waiting, written, overdue, flush, merge }) => {
+    const no = () => false
+    const tree = { frozen: [{}], overdueTables: overdue }
+    const workload = { hasSteadyWrites: true, bytesPerMs: 1000 * written }
+    const pacing = new Pacing({
+      tree,
+      workload,
+      isNeededSoon: no,
+      hasCache: no,
+      isFlushAwaited: no
+    } as unknown as PacingContext)
+    const rates = () => [pacing.flushRate, pacing.compactionRate]
+    pacing.yieldTo(waiting)
+    expect(rates()).toEqual([1000 * flush, 1000 * merge])
+    pacing.hurry()
+    expect(rates()).toEqual([0, 0])
+    pacing.close()
+  }
+)
