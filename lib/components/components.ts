@@ -115,7 +115,7 @@ export class Components {
   readonly #picker: Picker
   readonly #released = new WakeSignal()
   #isReleased = false
-  /** The files whose damage the listeners have heard of, but not its end. */
+  /** The files that were reported as damaged, and not yet as readable again. */
   #damagedFiles: Set<string> | undefined
   #nextNumber: number
   #dispatcher: Dispatcher | undefined

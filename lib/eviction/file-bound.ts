@@ -7,6 +7,7 @@ import { noBytes } from '../base/empty.ts'
 import { spaceEnd, storedKey } from '../bytes/codec.ts'
 import { allSubEntries } from '../collections/structures/sub-entries.ts'
 import { LeveledPicker, pickLevel0Split } from '../engine/compaction/leveled.ts'
+import { fromLevel, tablesOf } from '../engine/compaction/merges.ts'
 import { type Compaction, outputBytesOf } from '../engine/compaction/picker.ts'
 import type { SpaceLimit } from '../engine/compaction/scheduler.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
@@ -140,7 +141,7 @@ export class FileBound implements SpaceLimit {
    */
   #deepen({ scale, upper }: Sizes, spaceBytes: number): Compaction | undefined {
     const { version, busy } = this.#context.tree
-    const deeper = { ...version, levels: version.levels.with(0, []) }
+    const deeper = fromLevel(version, 1)
     const isDue = (version.levels[0]?.length ?? 0) >= limits.level0Trigger && upper <= most.merge * scale
     const takesLevel0 = isDue || upper === bytesOf(version.levels[0] ?? [])
     return this.#picker.deepen(takesLevel0 ? version : deeper, busy, spaceBytes)
@@ -219,7 +220,7 @@ const plainBytesOf = (tables: readonly TableFile[]): number =>
 function withinBytes(picked: Compaction, { version, busy }: LsmTree, bytesMax: number): Compaction {
   const [upper, lower] = picked.inputs
   if (upper?.level !== 0 || lower === undefined) return picked
-  const tables = picked.inputs.flatMap((input) => input.tables)
+  const tables = tablesOf(picked.inputs)
   const isUnknown = tables.some(({ rangeTombstones }) => rangeTombstones > 0) && bytesOf(tables) > bytesMax
   return (isUnknown ? pickLevel0Split(version, busy, lower.level) : undefined) ?? picked
 }

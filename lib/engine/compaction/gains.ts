@@ -20,7 +20,7 @@ import {
   valueLevel,
   valueSizesOf
 } from '../tree/version.ts'
-import { overlapping } from './merges.ts'
+import { overlapping, tablesOf } from './merges.ts'
 import type { Compaction } from './picker.ts'
 import { expiredBytesOf, hasUnknownExpired } from './reclaim.ts'
 
@@ -89,7 +89,7 @@ export class Gains {
 
   /** Whether a compaction of the current version frees enough. A value GC is chosen by its exact gain. */
   async pays({ inputs, isMove, outputLevel }: Compaction, timeMs: number): Promise<boolean> {
-    const tables = inputs.flatMap((input) => input.tables)
+    const tables = tablesOf(inputs)
     const [first] = tables
     if (first === undefined || isMove || outputLevel === valueLevel || bytesOf(tables) <= negligibleBytes) return true
     const expired = expiredBytesOf(tables, timeMs)

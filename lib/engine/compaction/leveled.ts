@@ -23,7 +23,7 @@ import {
   weightOf
 } from '../tree/version.ts'
 import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn } from './file-sizes.ts'
-import { heldBy, inputBytesOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
+import { fromLevel, heldBy, inputBytesOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
 import { type Compaction, type OutputLimits, outputBytesOf, type Picker, type PickerOptions } from './picker.ts'
 import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
 import { pickSmallFiles } from './small-files.ts'
@@ -133,7 +133,7 @@ function pickLevel0(
  */
 function mergedFurther(picked: Compaction, version: Version, busy: ReadonlySet<number>, targets: Targets): Compaction {
   const { inputs, outputLevel, isMove } = picked
-  const tables = inputs.flatMap((input) => input.tables)
+  const tables = tablesOf(inputs)
   if (isMove || heldBy(tables) <= overLimitFactor * (targets.bytes[outputLevel] ?? Number.POSITIVE_INFINITY))
     return picked
   const below = overlapping(version.levels[outputLevel + 1] ?? [], tables)
@@ -183,7 +183,7 @@ function pickLevel0Within(
   if (level0.length < 2 || bytesOf(level0) <= targets.level0Bytes) return fitting
   // The estimate of the output may be far too low, so it is the last resort.
   if (fitting !== undefined && (fitting.isMove || inputBytesOf(fitting.inputs) <= spaceBytes)) return fitting
-  const older = { ...version, levels: version.levels.with(0, level0.slice(level0.length >> 1)) }
+  const older = fromLevel(version, 0, level0.slice(level0.length >> 1))
   return pickLevel0Within(older, busy, targets, spaceBytes) ?? fitting
 }
 
@@ -316,7 +316,7 @@ export class LeveledPicker implements Picker {
     if (fits(expired, spaceBytes)) return expired
     const deleted = pickGarbage(version, busy, timeMs, oldestSnapshot, mostlyDeleted)
     // The tombstones may delete nothing, so there must be room for all inputs. A full disk is left to `reclaim`.
-    const inputs = deleted?.inputs.flatMap(({ tables }) => tables) ?? []
+    const inputs = tablesOf(deleted?.inputs ?? [])
     return deleted !== undefined && bytesOf(inputs) <= spaceBytes ? inShortSteps(deleted) : undefined
   }
 

@@ -7,7 +7,7 @@ import type { LsmTree } from '../tree/lsm-tree.ts'
 import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
 import { leastBytesOn } from './file-sizes.ts'
 import { LeveledPicker, pickLevel0Split, pickManual, targetsOf } from './leveled.ts'
-import { fromLevel, inputBytesOf } from './merges.ts'
+import { fromLevel, inputBytesOf, tablesOf } from './merges.ts'
 import type { Compaction, PickerOptions } from './picker.ts'
 import { hasExpired } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -54,7 +54,7 @@ type NextPart = () => Compaction | 'unfit' | undefined
  */
 function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, { first, last }: Span): NextPart {
   const picker = new LeveledPicker(settings)
-  const tables = whole.inputs.flatMap((input) => input.tables)
+  const tables = tablesOf(whole.inputs)
   const numbers = new Set(tables.map(({ number }) => number))
   const sequence = tables.reduce((most, { sequenceLast }) => Math.max(most, sequenceLast), 0)
   const isWanted = (table: TableFile): boolean => table.sequenceFirst <= sequence && overlaps(table, first, last, true)

@@ -6,6 +6,7 @@
 
 import { timers } from '../../base/timers.ts'
 import { bytesOf, type TableFile } from '../tree/version.ts'
+import { tablesOf } from './merges.ts'
 import { type Compaction, outputBytesOf } from './picker.ts'
 
 interface Correction {
@@ -17,7 +18,6 @@ interface Correction {
 
 const correctionMs = 60_000
 
-const tablesOf = ({ inputs }: Compaction): TableFile[] => inputs.flatMap(({ tables }) => tables)
 const hasTombstones = ({ tombstones, rangeTombstones }: TableFile): boolean => tombstones + rangeTombstones > 0
 
 export class OutputEstimates {
@@ -30,7 +30,7 @@ export class OutputEstimates {
 
   /** The merge has not fitted into `spaceBytes`. It is tried again with twice as much, or with room for all inputs. */
   noteFullDisk(compaction: Compaction, spaceBytes: number): void {
-    const tables = tablesOf(compaction)
+    const tables = tablesOf(compaction.inputs)
     if (compaction.isMove || !tables.some(hasTombstones)) return
     this.#correction = {
       inputs: new Set(tables.map(({ number }) => number)),
@@ -68,7 +68,7 @@ export class OutputEstimates {
       this.#correction = undefined
       return 0
     }
-    const tables = tablesOf(compaction)
+    const tables = tablesOf(compaction.inputs)
     const further = tables.filter(({ number }) => !inputs.has(number))
     return tables.length - further.length === inputs.size && !further.some(hasTombstones) ? bytes : 0
   }

@@ -14,7 +14,7 @@ import type { Pacing } from '../tree/pacing.ts'
 import { totalsOf } from '../tree/totals.ts'
 import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
 import type { Layout } from './layout.ts'
-import { overlapping } from './merges.ts'
+import { inputBytesOf, overlapping, tablesOf } from './merges.ts'
 import type { Compaction, OutputLimits } from './picker.ts'
 import { searchedBy } from './value-gc.ts'
 
@@ -45,7 +45,7 @@ export class CompactionRunner {
 
   *run(compaction: Compaction, limits: OutputLimits): Task<void> {
     const { tree, installer } = this.#context
-    const inputs = compaction.inputs.flatMap(({ tables }) => tables)
+    const inputs = tablesOf(compaction.inputs)
     for (const table of inputs) tree.busy.add(table.number)
     try {
       if (compaction.isMove) {
@@ -78,7 +78,7 @@ export class CompactionRunner {
     )
     const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
     const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
-    const bytesRead = isValueGc ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
+    const bytesRead = isValueGc ? bytesIn : inputBytesOf(compaction.inputs)
     const bytesWritten = bytesOf(tables)
     yield this.#context.installer.install(edit, tables, [])
     this.counts.compactions++
@@ -101,7 +101,7 @@ export class CompactionRunner {
     if (tree.aside.size === 0) return undefined
     const searched =
       compaction.outputLevel === valueLevel && !keepsValues(compaction) ? searchedBy(compaction, tree) : []
-    const tables = [...compaction.inputs, ...searched].flatMap((input) => input.tables)
+    const tables = tablesOf([...compaction.inputs, ...searched])
     return tables.map(({ number }) => tree.aside.get(number)).find((error) => error !== undefined)
   }
 }
@@ -110,7 +110,7 @@ const removals = (compaction: Compaction): VersionEdit['remove'] =>
   compaction.inputs.flatMap(({ level, tables }) => tables.map(({ number }) => ({ level, number })))
 
 function moveEdit(compaction: Compaction): VersionEdit {
-  const moved = compaction.inputs.flatMap(({ tables }) => tables)
+  const moved = tablesOf(compaction.inputs)
   return { add: moved.map((table) => ({ level: compaction.outputLevel, table })), remove: removals(compaction) }
 }
 
@@ -145,7 +145,7 @@ function spansOf(tables: readonly TableFile[]): [first: Buffer, last: Buffer][] 
 }
 
 function factsOf({ inputs, outputLevel }: Compaction, context: CompactionRunnerContext): native.MergeFacts {
-  const merged = inputs.flatMap(({ tables }) => tables)
+  const merged = tablesOf(inputs)
   const numbers = new Set(merged.map(({ number }) => number))
   const [own = [], ...below] = keyLevelsOf(context.tree.version)
     .slice(outputLevel)
@@ -168,7 +168,7 @@ function startMerge(
   context: CompactionRunnerContext
 ): Started {
   const { engine, tree, layout } = context
-  const inputs = compaction.inputs.flatMap(({ tables }) => tables)
+  const inputs = tablesOf(compaction.inputs)
   const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
   const cutBytesMin = Math.min(compaction.cutBytesMin ?? Number.POSITIVE_INFINITY, limits.bytes / 2)
   const most = outputsNeeded(inputs, 2 * cutBytesMin, inlinesValues ? referredBytesOf(inputs) : 0, limits.entries)

@@ -21,6 +21,7 @@ import { Pacing, type Waiting } from '../tree/pacing.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Workload } from '../tree/workload.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
+import { inputBytesOf } from './merges.ts'
 import { OutputEstimates } from './output-estimates.ts'
 import type { Compaction, Picker } from './picker.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
@@ -280,7 +281,7 @@ export class Scheduler {
       this.#estimates.noteFullDisk(compaction, health.spaceBytes)
       // Puts need not wait for the room of a compaction that the picker will leave out.
       const isRepeated = this.#estimates.bytesOf(compaction) <= health.spaceBytes
-      health.noteFullDisk(error, isRepeated ? bytesOf(compaction.inputs.flatMap(({ tables }) => tables)) : 0)
+      health.noteFullDisk(error, isRepeated ? inputBytesOf(compaction.inputs) : 0)
       throw error
     }
   }

@@ -18,6 +18,7 @@ import {
   valueLevel
 } from '../tree/version.ts'
 import { valuesMax } from './file-sizes.ts'
+import { tablesOf } from './merges.ts'
 import type { Compaction } from './picker.ts'
 
 /** A file with this share of garbage is so cheap to collect that the other files do not matter. */
@@ -46,7 +47,7 @@ export const mayReferTo = (table: TableFile, file: TableFile): boolean =>
 
 /** The tables in which a value GC searches for references: all but the damaged ones that cannot have any. */
 export function searchedBy({ inputs }: Compaction, { version, aside }: LsmTree): Compaction['inputs'] {
-  const files = inputs.flatMap(({ tables }) => tables)
+  const files = tablesOf(inputs)
   const isSearched = (table: TableFile): boolean =>
     !aside.has(table.number) || files.some((file) => mayReferTo(table, file))
   return keyLevelsOf(version).map((tables, level) => ({ level, tables: tables.filter(isSearched) }))
