@@ -179,7 +179,7 @@ function print(results) {
 }
 
 export async function run(options) {
-  const { memoryMiB = 256, seconds = 300, directory, save, UsageError } = options
+  const { memoryMiB = 256, seconds = 900, directory, save, UsageError } = options
   if (!(seconds > 0)) throw new UsageError('--seconds takes a positive number.')
   const [results, limits, start] = [[], [], performance.now()]
   for (const { name, shape, readsMax, shares } of partsOf(options)) {
