@@ -237,7 +237,7 @@ const MiB = 1024 * KiB
 export const limits = {
   frozenMax: 4,
   level0Trigger: 4,
-  level0Tiered: 8,
+  level0Tiered: { least: 8, most: 12 },
   level0Slow: 20,
   level0Stop: 44,
   levelFactor: 10,

@@ -35,8 +35,10 @@ import {
   pickMove,
   pickRange,
   pickRuns,
+  runTablesOf,
   tieredBytesOf,
-  tieredLimitOf
+  tieredLimitOf,
+  wideLevelOf
 } from './tiers.ts'
 import { pickValueGc } from './value-gc.ts'
 
@@ -263,17 +265,22 @@ function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number
   const [level0 = [], level1 = []] = version.levels
   const targets = { ...targetsOf(version, options), base: 1, bytes: [] }
   const { smallBytes } = targets
-  const runBytes = limits.level0Tiered * options.memtableBytes
+  const runTables = runTablesOf(version)
+  const runBytes = runTables * options.memtableBytes
   const due: Due[] = [{ score: Number.MAX_SAFE_INTEGER, pick: () => pickMove(version, smallBytes) }]
   const pickRun = (): Compaction | undefined => {
     const all = withTablesBelow(version, 0, level0, lastLevel)
     const picked = pickLevel0Within(version, new Set(), targets, spaceBytes)
     if (picked === undefined || picked.isMove) return picked
-    const isCheap =
-      bytesOf(level0) >= smallBytes && inputBytesOf(all) <= Math.min(spaceBytes, (1 + furtherFactor) * bytesOf(level0))
-    return isCheap ? { ...picked, inputs: all, outputLevel: lastLevel } : aligned(picked, version, options)
+    const cheapBytes = bytesOf(level0) < smallBytes ? 0 : Math.min(spaceBytes, (1 + furtherFactor) * bytesOf(level0))
+    const cheap = all.filter((_, at) => inputBytesOf(all.slice(0, at + 1)) <= cheapBytes)
+    if (cheap.length === all.length) return { ...picked, inputs: all, outputLevel: lastLevel }
+    const outputLevel = wideLevelOf(version, cheap)
+    if (outputLevel === undefined) return aligned(picked, version, options)
+    const inputs = cheap.filter(({ level }) => level <= outputLevel)
+    return aligned({ ...picked, inputs, outputLevel }, version, options)
   }
-  if (level0.length >= limits.level0Tiered) due.push({ score: level0.length / limits.level0Tiered, pick: pickRun })
+  if (level0.length >= runTables) due.push({ score: level0.length / runTables, pick: pickRun })
   const excess = tieredBytesOf(version) - limitBytes
   // The limit can drop at once when the disk fills, and that must not stop the writers of a large database.
   const excessStep = Math.max(runBytes, totalsOf(version.levels[lastLevel]).bytes / limits.levelFactor)

@@ -26,6 +26,7 @@ import { OutputEstimates } from './output-estimates.ts'
 import type { Compaction, Picker } from './picker.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
 import { joinCreditAfter } from './small-files.ts'
+import { runTablesOf } from './tiers.ts'
 
 export interface SchedulerContext extends CompactionRunnerContext, FlusherContext {
   readonly picker: Picker
@@ -204,7 +205,7 @@ export class Scheduler {
     const { tree, health } = this.#context
     if (this.spaceLimits.size > 0 || tree.busy.size > 0 || health.freeBytes === undefined) return false
     // The return to few runs can take long, and writers must not wait for it.
-    const isBehind = (tree.version.levels[0]?.length ?? 0) >= limits.level0Tiered + limits.level0Trigger
+    const isBehind = (tree.version.levels[0]?.length ?? 0) >= limits.level0Tiered.most
     return this.#workload.hasSteadyWrites || isBehind
   }
 
@@ -212,7 +213,7 @@ export class Scheduler {
     const { tree, picker, health, expiredMs, snapshots } = this.#context
     const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
     const tieredBytes = this.#mayTier ? picker.tieredLimit(tree.version, health.spaceBytes) : 0
-    tree.level0Trigger = tieredBytes > 0 ? limits.level0Tiered : limits.level0Trigger
+    tree.level0Trigger = tieredBytes > 0 ? runTablesOf(tree.version) : limits.level0Trigger
     const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, spaceBytes))
     const wished = wishes.find((wish) => wish?.isUrgent) ?? wishes.find((wish) => wish !== undefined)
     if (wished !== undefined && !this.#estimates.exceeds(wished, spaceBytes)) return wished

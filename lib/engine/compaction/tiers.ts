@@ -23,6 +23,8 @@ const share = { least: 0.1, most: 0.28 } as const
 const spaceShare = 1 / 5
 /** Tiering needs this share of the last level as free space. */
 const freeShareMin = 0.15
+/** Level 0 waits for further tables while it is smaller than this share of the last level. Its merge needs as much again. */
+const level0Share = 0.09
 /** A merge should read at most so many memtables, or so many tables of the last level, because level 0 waits for it. */
 const mergedMax = { memtables: 32, tables: 3 } as const
 /** A run is cut into at most so many tables by one merge, unless they reach their full size. */
@@ -50,6 +52,14 @@ export function tieredLimitOf(version: Version, options: PickerOptions, spaceByt
   return Math.max(share.least * weight, Math.min(share.most * weight, roomBytes))
 }
 
+/** The number of tables at which level 0 becomes a run. Larger runs are merged less often. */
+export function runTablesOf({ levels }: Version): number {
+  const [level0 = []] = levels
+  const { least, most } = limits.level0Tiered
+  const tableBytes = Math.max(1, heldBy(level0)) / Math.max(1, level0.length)
+  return Math.min(most, Math.max(least, Math.ceil((level0Share * heldBy(levels[lastLevel])) / tableBytes)))
+}
+
 export const mergedBytesMaxOf = ({ levels }: Version, { memtableBytes }: PickerOptions): number =>
   Math.max(mergedMax.memtables * memtableBytes, mergedMax.tables * totalsOf(levels[lastLevel]).fileBytesMax)
 
@@ -62,6 +72,17 @@ export function gainOf(inputs: Inputs): number {
     else upper += heldBy(tables)
   }
   return upper / last
+}
+
+/**
+ * The deepest of these levels with a table that spans much of the last level, as leveled compaction leaves them.
+ * The runs above such a table cannot be merged in narrower ranges.
+ */
+export function wideLevelOf({ levels }: Version, runs: Inputs): number | undefined {
+  const { bytes, fileBytesMax } = totalsOf(levels[lastLevel])
+  const bytesMax = Math.max(level0Share * bytes, mergedMax.tables * fileBytesMax)
+  const isWide = (table: TableFile): boolean => bytesOf(overlapping(levels[lastLevel], [table])) > bytesMax
+  return runs.findLast(({ level, tables }) => level > 0 && tables.some(isWide))?.level
 }
 
 /** Moves tables to the deepest level that they reach without a merge. Small ones stay, so that they are joined. */

@@ -7,6 +7,7 @@ import { tableName } from '../../../lib/disk/files.ts'
 import type { OpenOptions } from '../../../lib/index.ts'
 import { meetsRareEvents, report, seedCountOf, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
+import { loggedBy } from '../support/loads.ts'
 import { directory, Machine, useMachineTime } from '../support/machine.ts'
 
 beforeAll(useMachineTime)
@@ -106,7 +107,7 @@ test('steady writes cost fewer bytes where the disk has room, and still fit on a
 
 test('a restart keeps the runs, and reads or a pause of the writes merge them', async () => {
   await using world = await World.loaded(1)
-  await world.overwrite(0.2)
+  while (world.runs < 5) await world.overwrite(0.05)
   await world.machine.run(world.db.close())
   await world.open()
   await world.machine.run(world.db.drain())
@@ -125,6 +126,18 @@ test('compact() merges in parts if the disk has no room for a copy of the data',
   await world.overwrite(0.1)
   await world.machine.run(world.db.compact())
   expect([world.runs, world.db.stats().levels[0]?.tables]).toEqual([1, 0])
+})
+
+test('a bulk load onto tiered levels bypasses the log', async () => {
+  await using world = await World.loaded(1)
+  while (world.runs < 5) await world.overwrite(0.05)
+  const logged = loggedBy(world.db)
+  const entries = [...world.model.keys()].filter((_, i) => i % 2).map((key) => [key, key.padEnd(valueBytes)] as const)
+  await world.machine.run(world.db.load(entries))
+  for (const [key, value] of entries) world.model.set(key, value)
+  expect(loggedBy(world.db)).toBe(logged)
+  await world.check()
+  await world.overwrite(0.1)
 })
 
 /** Random, clustered or appended keys, with some deletes, large values and deleted ranges. */

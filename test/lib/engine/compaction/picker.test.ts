@@ -233,6 +233,25 @@ test('tiered levels take further room only where it is free', () => {
   expect(picker.tieredLimit(at(6, table(1, 0, 9, { fileBytes: 2e8 })), 1e12)).toBe(0)
 })
 
+describe('a new run', () => {
+  const last = Array.from({ length: 100 }, (_, i) => table(100 + i, 10 * i, 10 * i + 9, { fileBytes: 15e6 }))
+  const pick = (count: number, fileBytes: number, level5: TableFile[] = []) => {
+    const level0 = Array.from({ length: count }, (_, i) => table(50 - i, 0, 999, { fileBytes }))
+    return picker.pick(versionOf([level0, [], [], [], [], level5, last]), none, 0, noSnapshot, 1e12, 1e12)
+  }
+
+  test('waits for more tables if they are small beside the last level', () => {
+    const dueAt = (fileBytes: number) => [7, 8, 9, 10, 11, 12].find((count) => pick(count, fileBytes))
+    expect([40e6, 14e6, 1e6].map(dueAt)).toEqual([8, 10, 12])
+  })
+
+  test('takes in a small table that spans much of the last level, so that later merges stay short', () => {
+    const picked = pick(12, 15e6, [table(1, 0, 499, { fileBytes: 7e6 })])
+    expect([picked?.outputLevel, picked?.cutAfter?.length]).toEqual([5, 100])
+    expect(pick(12, 15e6, [table(1, 0, 29, { fileBytes: 7e6 })])?.outputLevel).toBe(1)
+  })
+})
+
 test('merges of tiered levels leave out no table that shares keys with their inputs', () => {
   const { below, oneOf } = drawsOf(randomOf(seedOf('merges of tiered levels')))
   const reasons = new Set<string>()
