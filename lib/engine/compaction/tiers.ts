@@ -18,7 +18,7 @@ import type { Compaction, PickerOptions } from './picker.ts'
 
 const lastLevel = limits.levels - 1
 /** The size of the tiered levels over that of the last one. The least is about what they hold without tiering. */
-const share = { least: 0.1, most: 0.28 } as const
+const share = { least: 0.1, most: 0.3 } as const
 /** Beyond the least, the tiered levels take this share of the disk space that the other files leave. */
 const spaceShare = 1 / 5
 /** Tiering needs this share of the last level as free space. */

@@ -229,7 +229,7 @@ test.each([0, 1])(
 test('tiered levels take further room only where it is free', () => {
   const version = at(6, ...Array.from({ length: 100 }, (_, i) => table(i, i, i, { fileBytes: 1e8 })))
   const shares = [10, 1, 0.5, 0.2, 0.1].map((free) => picker.tieredLimit(version, free * 1e10) / 1e10)
-  expect(shares).toEqual([0.28, 0.2, 0.1, 0.1, 0].map((share) => expect.closeTo(share)))
+  expect(shares).toEqual([0.3, 0.2, 0.1, 0.1, 0].map((share) => expect.closeTo(share)))
   expect(picker.tieredLimit(at(6, table(1, 0, 9, { fileBytes: 2e8 })), 1e12)).toBe(0)
 })
 
