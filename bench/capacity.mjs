@@ -11,9 +11,9 @@ import { bytesIn } from './support/usage.mjs'
 /**
  * `readsMax` limits the disk reads of a get: a filter, an index and a block, and one more for a large value.
  *
- * `shares` has the share of the entries that each round overwrites. The first round brings the database into its steady
- * state: it replaces the contents of the upper levels, which hold over a quarter of the data, or makes enough garbage
- * that value files are rewritten. A second round measures the write factor, which would take too long for small entries.
+ * `shares` has the share of the entries that each round overwrites. The first round fills the upper levels, or makes
+ * enough garbage that value files are rewritten. A second round measures the write factor, which would take too long for
+ * small entries.
  */
 const shapes = {
   '1kb': { entries: 20_000_000, keyBytes: 16, valueBytes: 1000, readsMax: 3, shares: [1 / 2, 1 / 8] },
