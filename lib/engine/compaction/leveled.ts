@@ -280,7 +280,7 @@ function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number
     const inputs = cheap.filter(({ level }) => level <= outputLevel)
     return aligned({ ...picked, inputs, outputLevel }, version, options)
   }
-  if (level0.length >= runTables) due.push({ score: level0.length / runTables, pick: pickRun })
+  if (level0.length >= runTables) due.push({ score: level0.length / limits.level0Tiered.least, pick: pickRun })
   const excess = tieredBytesOf(version) - limitBytes
   // The limit can drop at once when the disk fills, and that must not stop the writers of a large database.
   const excessStep = Math.max(runBytes, totalsOf(version.levels[lastLevel]).bytes / limits.levelFactor)

@@ -75,14 +75,14 @@ export function gainOf(inputs: Inputs): number {
 }
 
 /**
- * The deepest of these levels with a table that spans much of the last level, as leveled compaction leaves them.
- * The runs above such a table cannot be merged in narrower ranges.
+ * The deepest of these levels whose bytes are mostly in tables that span much of the last level, as leveled compaction
+ * leaves them. The runs above such a table cannot be merged in narrower ranges. Skewed writes leave a few in every run.
  */
 export function wideLevelOf({ levels }: Version, runs: Inputs): number | undefined {
   const { bytes, fileBytesMax } = totalsOf(levels[lastLevel])
   const bytesMax = Math.max(level0Share * bytes, mergedMax.tables * fileBytesMax)
   const isWide = (table: TableFile): boolean => bytesOf(overlapping(levels[lastLevel], [table])) > bytesMax
-  return runs.findLast(({ level, tables }) => level > 0 && tables.some(isWide))?.level
+  return runs.findLast(({ level, tables }) => level > 0 && 2 * bytesOf(tables.filter(isWide)) > bytesOf(tables))?.level
 }
 
 /** Moves tables to the deepest level that they reach without a merge. Small ones stay, so that they are joined. */

@@ -235,9 +235,9 @@ test('tiered levels take further room only where it is free', () => {
 
 describe('a new run', () => {
   const last = Array.from({ length: 100 }, (_, i) => table(100 + i, 10 * i, 10 * i + 9, { fileBytes: 15e6 }))
-  const pick = (count: number, fileBytes: number, level5: TableFile[] = []) => {
+  const pick = (count: number, fileBytes: number, level5: TableFile[] = [], limitBytes = 1e12) => {
     const level0 = Array.from({ length: count }, (_, i) => table(50 - i, 0, 999, { fileBytes }))
-    return picker.pick(versionOf([level0, [], [], [], [], level5, last]), none, 0, noSnapshot, 1e12, 1e12)
+    return picker.pick(versionOf([level0, [], [], [], [], level5, last]), none, 0, noSnapshot, 1e12, limitBytes)
   }
 
   test('waits for more tables if they are small beside the last level', () => {
@@ -249,6 +249,17 @@ describe('a new run', () => {
     const picked = pick(12, 15e6, [table(1, 0, 499, { fileBytes: 7e6 })])
     expect([picked?.outputLevel, picked?.cutAfter?.length]).toEqual([5, 100])
     expect(pick(12, 15e6, [table(1, 0, 29, { fileBytes: 7e6 })])?.outputLevel).toBe(1)
+  })
+
+  test('leaves a run alone whose wide tables have only the rare keys of skewed writes', () => {
+    const run = [table(1, 0, 29, { fileBytes: 3e7 }), table(2, 30, 999, { fileBytes: 3e6 })]
+    expect(pick(12, 15e6, run)?.outputLevel).toBe(1)
+  })
+
+  test('is made before writers are slowed, and before they stop if the limit of the runs has dropped', () => {
+    const run = last.map((one, i) => ({ ...one, number: 200 + i, fileBytes: 4.5e6 }))
+    expect(pick(levelLimits.level0Slow - 1, 1e6, run, 4.4e8)?.reason).toBe('level0')
+    expect(pick(levelLimits.level0Stop - 1, 1e6, run, 1.5e8)?.reason).toBe('level0')
   })
 })
 
