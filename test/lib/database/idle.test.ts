@@ -64,6 +64,10 @@ function virtualTime() {
   }
 }
 
+const settlerOf = (machine: Machine) => async (): Promise<void> => {
+  while ((await machine.advance()) || (await machine.advance()));
+}
+
 type Opened = ReturnType<typeof virtualTime>['opened']
 
 async function waitOn(db: Database): Promise<void> {
@@ -208,9 +212,7 @@ test.each([
 ])('after a rest, entries and fields expire when the clock %s', async (_, jumpMs) => {
   const { time, pass } = virtualTime()
   const machine = new Machine(1)
-  const settle = async (): Promise<void> => {
-    while ((await machine.advance()) || (await machine.advance()));
-  }
+  const settle = settlerOf(machine)
   let offMs = 0
   const db = await machine.run(machine.open({ ...logging, clock: () => Date.now() + offMs }))
   await pass(minuteMs, settle)
@@ -235,9 +237,7 @@ test.each([
 test('an entry that has expired before the logger reads its put is logged', async () => {
   const { pass } = virtualTime()
   const machine = new Machine(1)
-  const settle = async (): Promise<void> => {
-    while ((await machine.advance()) || (await machine.advance()));
-  }
+  const settle = settlerOf(machine)
   const db = await machine.run(machine.open({ ...logging, clock: () => Date.now() }))
   await settle()
   // The logger is in its first pause.
@@ -253,9 +253,7 @@ test('an entry that has expired before the logger reads its put is logged', asyn
 test.each(['its end', 'close'])('compact waits without a timer in a pause of the orphan GC, until %s', async (end) => {
   const { pass } = virtualTime()
   const machine = new Machine(1)
-  const settle = async (): Promise<void> => {
-    while ((await machine.advance()) || (await machine.advance()));
-  }
+  const settle = settlerOf(machine)
   const db = await machine.run(machine.open({}))
   await machine.run(db.hash('h').set('a', '1'))
   const resume = db.pauseOrphanGc()
@@ -271,19 +269,23 @@ test.each(['its end', 'close'])('compact waits without a timer in a pause of the
   await machine.run(db.close())
 })
 
-test('a clock that stands just before an expiry is read only once a second', async () => {
-  const { opened, pass } = virtualTime()
-  const db = await opened(scratch(), { clock: () => 1_000 })
-  await db.hash('h').set('a', '1', { ttl: 1 })
-  expect(await pass(minuteMs)).toBeLessThan(160)
+test('each kind of background work reads a clock that stands just before an expiry only once a second', async () => {
+  const { pass, pauses } = virtualTime()
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open({ clock: () => 1_000 }))
+  await machine.run(db.hash('h').set('a', '1', { ttl: 1 }))
+  await pass(minuteMs, settlerOf(machine))
+  expect(pauses.splice(0).filter((ms) => ms < 1_000).length).toBeLessThan(20)
+  await pass(10_000, settlerOf(machine))
+  // The removal of expired fields, the orphan GC and idle maintenance wait for it.
+  expect(pauses).toEqual(new Array(3 * 10).fill(1_000))
+  await machine.run(db.close())
 })
 
 test('entries that expire soon are reclaimed soon after a standing clock has moved', async () => {
   const { pass } = virtualTime()
   const machine = new Machine(1)
-  const settle = async (): Promise<void> => {
-    while ((await machine.advance()) || (await machine.advance()));
-  }
+  const settle = settlerOf(machine)
   let nowMs = 1_700_000_000_000
   const db = await machine.run(machine.open({ clock: () => nowMs, memtableBytes: 1 << 16, compression: 'none' }))
   for (let i = 0; i < 40; i++) await machine.run(db.put(`k${i}`, 'v'.repeat(1_000), { ttl: 2_000 }))
