@@ -23,7 +23,7 @@ const share = { least: 0.1, most: 0.3 } as const
 const spaceShare = 1 / 5
 /** Tiering needs this share of the last level as free space. */
 const freeShareMin = 0.15
-/** Level 0 waits for further tables while it is smaller than this share of the last level. Its merge needs as much again. */
+/** Level 0 waits for further tables while it is smaller than this share of the last level. Its merge needs that much free space. */
 const level0Share = 0.09
 /** A merge should read at most so many memtables, or so many tables of the last level, because level 0 waits for it. */
 const mergedMax = { memtables: 32, tables: 3 } as const
@@ -75,8 +75,8 @@ export function gainOf(inputs: Inputs): number {
 }
 
 /**
- * The deepest of these levels whose bytes are mostly in tables that span much of the last level, as leveled compaction
- * leaves them. The runs above such a table cannot be merged in narrower ranges. Skewed writes leave a few in every run.
+ * Returns the deepest of these levels that has most of its bytes in wide tables. A table is wide if it overlaps much of
+ * the last level, so that a merge of its key range is long. A few do not count, because skewed writes put some in each run.
  */
 export function wideLevelOf({ levels }: Version, runs: Inputs): number | undefined {
   const { bytes, fileBytesMax } = totalsOf(levels[lastLevel])
