@@ -280,7 +280,9 @@ function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number
     const inputs = cheap.filter(({ level }) => level <= outputLevel)
     return aligned({ ...picked, inputs, outputLevel }, version, options)
   }
-  if (level0.length >= runTables) due.push({ score: level0.length / limits.level0Tiered.least, pick: pickRun })
+  // A new run first waits until level 1 is free. It goes ahead of a range before writers are slowed.
+  const lateness = (level0.length - runTables) / (limits.level0Slow - runTables)
+  if (lateness >= 0) due.push({ score: 1 + 1.5 * lateness, pick: pickRun })
   const excess = tieredBytesOf(version) - limitBytes
   // The limit can drop at once when the disk fills, and that must not stop the writers of a large database.
   const excessStep = Math.max(runBytes, totalsOf(version.levels[lastLevel]).bytes / limits.levelFactor)

@@ -256,6 +256,12 @@ describe('a new run', () => {
     expect(pick(12, 15e6, run)?.outputLevel).toBe(1)
   })
 
+  test('that has just become due waits until level 1 is free', () => {
+    const level0 = Array.from({ length: 12 }, (_, i) => table(50 - i, 0, 999, { fileBytes: 1e6 }))
+    const runs = [1, 2, 3, 4, 5].map((number) => [table(number, 0, 29, { fileBytes: 16e6 })])
+    expect(picker.pick(versionOf([level0, ...runs, last]), none, 0, noSnapshot, 1e12, 1e12)?.reason).toBe('runs')
+  })
+
   test('is made before writers are slowed, and before they stop if the limit of the runs has dropped', () => {
     const run = last.map((one, i) => ({ ...one, number: 200 + i, fileBytes: 4.5e6 }))
     expect(pick(levelLimits.level0Slow - 1, 1e6, run, 4.4e8)?.reason).toBe('level0')
