@@ -277,8 +277,8 @@ declare namespace native {
   ): Job<{ tableBytes: number[]; referredBytes: number; valueBytes: number }>
   /** Lane `read`. The times at which one, two, … eighths of the memtable have expired. */
   function sampleExpiries(engine: Engine, memtable: Memtable): Job<number[]>
-  /** Lane `compact`, or `read` if it is urgent. Reads the whole table. */
-  function verifyTable(table: Table, isUrgent?: boolean): Job<void>
+  /** Lane `compact`, or `read` if it is urgent. Reads the whole table, or a stretch of it (core/table/verify.h). */
+  function verifyTable(table: Table, isUrgent?: boolean, from?: number, to?: number): Job<void>
   /**
    * Sets the memtables and tables that reads and writes use. `frozen` and level 0 are sorted from newest to oldest.
    * The value files are a further level. With a new `memtable`, blocks until all earlier writeJobs have ended.

@@ -7,6 +7,7 @@
 #include "binding/object_reader.h"
 #include "core/compaction/garbage_sample.h"
 #include "core/file/reopenable.h"
+#include "core/table/verify.h"
 
 namespace varve::binding {
 
@@ -222,20 +223,26 @@ napi_value TableOffset(napi_env env, napi_callback_info info) {
 
 struct VerifyTableWork {
   std::shared_ptr<TableReader> reader;
+  uint64_t from;
+  uint64_t to;
   Status Run(JobProgress* progress) {
-    return reader->Verify(&progress->cancelled, &progress->bytes_read);
+    return VerifyStretch(*reader, from, to, &progress->cancelled, &progress->bytes_read);
   }
   napi_value Result(Environment* environment) { return Undefined(environment); }
 };
 
 napi_value VerifyTable(napi_env env, napi_callback_info info) {
-  Arguments<2> arguments(env, info);
+  constexpr uint64_t kOffsetMax = uint64_t{1} << 50;
+  Arguments<4> arguments(env, info);
   TableHandle* table = arguments.Handle<TableHandle>(0, "table");
   const bool is_urgent = !arguments.IsUndefined(1) && arguments.Boolean(1, "isUrgent");
+  const uint64_t from = arguments.IsUndefined(2) ? 0 : arguments.Integer(2, "from", kOffsetMax);
+  const uint64_t to =
+      arguments.IsUndefined(3) ? kOffsetMax : arguments.Integer(3, "to", kOffsetMax);
   if (arguments.failed()) return nullptr;
   const Lane lane = is_urgent ? Lane::kRead : Lane::kCompact;
   return StartJob(&arguments.environment(), table->engine->executor(), lane,
-                  VerifyTableWork{table->reader});
+                  VerifyTableWork{table->reader, from, to});
 }
 
 struct SampleGarbageWork {

@@ -1,4 +1,6 @@
 // TableReader::Verify: reads and checks the whole file, from its first byte to its last.
+#include "core/table/verify.h"
+
 #include <algorithm>
 #include <utility>
 
@@ -24,6 +26,30 @@ class TableVerifier {
     return CheckProperties().InFile(table_.path());
   }
 
+  Status RunStretch(uint64_t from, uint64_t to) {
+    VARVE_TRY(table_.Load(ReadTier::kMayBlock));
+    const bool is_last = to >= table_.layout_.file_bytes;
+    if (from == 0 && is_last) return Run();
+    IndexPins pins;
+    uint32_t first = 0, end = 0;
+    VARVE_TRY(FindBlockFrom(from, &pins, &first));
+    VARVE_TRY(FindBlockFrom(to, &pins, &end));
+    while (first < end) {
+      VARVE_TRY(table_.parts_.Enter(first, ReadTier::kMayBlock, CacheFill::kNever, &pins));
+      const IndexPart& index = *pins.part;
+      uint32_t batch_end = first;
+      VARVE_TRY(ReadBatch(index, first, &batch_end));
+      for (; first < batch_end; ++first) {
+        Block block;
+        VARVE_TRY(AdoptBlock(index, first, &block).At(table_.path(), index.block_offset(first)));
+      }
+    }
+    if (!is_last) return Status::Ok();
+    VARVE_TRY(CheckOuter());
+    VARVE_TRY(CheckSections());
+    return table_.parts_.Verify([](const IndexPart&) { return Status::Ok(); });
+  }
+
  private:
   static constexpr uint64_t kBatchBytes = 256 << 10;
 
@@ -32,6 +58,21 @@ class TableVerifier {
   }
   void Done(uint64_t bytes) {
     if (bytes_done_ != nullptr) bytes_done_->fetch_add(bytes, std::memory_order_relaxed);
+  }
+
+  // Sets *block to the first block that begins at or after the offset, or to the number of blocks.
+  Status FindBlockFrom(uint64_t offset, IndexPins* pins, uint32_t* block) const {
+    *block = 0;
+    for (uint32_t end = table_.parts_.blocks(); *block < end;) {
+      const uint32_t middle = *block + (end - *block) / 2;
+      VARVE_TRY(table_.parts_.Enter(middle, ReadTier::kMayBlock, CacheFill::kNever, pins));
+      if (pins->part->block_offset(middle) < offset) {
+        *block = middle + 1;
+      } else {
+        end = middle;
+      }
+    }
+    return Status::Ok();
   }
 
   Status CheckOuter() {
@@ -66,6 +107,9 @@ class TableVerifier {
 
   Status CheckPart(const IndexPart& index) {
     for (uint32_t first = index.first(); first < index.end();) {
+      const uint64_t offset = index.block_offset(first);
+      ahead_.Cover(*table_.file_, offset,
+                   std::min(offset + ReadAhead::kDistanceMax, table_.layout_.data_end()));
       uint32_t end = first;
       VARVE_TRY(ReadBatch(index, first, &end));
       for (; first < end; ++first) {
@@ -89,14 +133,12 @@ class TableVerifier {
       batch_ = AllocateBlock(size, BlockLife::kShort);
       capacity_ = size;
     }
-    ahead_.Cover(*table_.file_, batch_offset_,
-                 std::min(batch_offset_ + ReadAhead::kDistanceMax, table_.layout_.data_end()));
     VARVE_TRY(table_.ReadRange(batch_offset_, size, ReadTier::kMayBlock, batch_.get()));
     Done(size);
     return Status::Ok();
   }
 
-  Status CheckBlock(const IndexPart& index, uint32_t number) {
+  Status AdoptBlock(const IndexPart& index, uint32_t number, Block* block) {
     const size_t size = index.block_bytes(number);
     const uint64_t offset = index.block_offset(number);
     const Slice bytes(batch_.get() + (offset - batch_offset_), size);
@@ -107,9 +149,13 @@ class TableVerifier {
       capacity_ = 0;
       owner = std::move(batch_);
     }
+    return table_.AdoptBlock(offset, bytes, std::move(owner), ReadTier::kMayBlock,
+                             CacheFill::kNever, block);
+  }
+
+  Status CheckBlock(const IndexPart& index, uint32_t number) {
     Block block;
-    VARVE_TRY(table_.AdoptBlock(offset, bytes, std::move(owner), ReadTier::kMayBlock,
-                                CacheFill::kNever, &block));
+    VARVE_TRY(AdoptBlock(index, number, &block));
     BlockWalker walker;
     walker.Attach(&block);
     bool first = true;
@@ -122,7 +168,7 @@ class TableVerifier {
       VARVE_TRY(CheckEntry(walker));
       VARVE_TRY(CheckHashIndex(block, walker));
     }
-    if (walker.damaged() || first) return table_.DamagedBlock(offset);
+    if (walker.damaged() || first) return table_.DamagedBlock(index.block_offset(number));
     const int order = CompareEntries(last_key_, last_trailer_, index.separator_key(number),
                                      index.separator_trailer(number));
     if (order > 0) return Status::Corruption("a block's last entry is above its separator");
@@ -219,6 +265,11 @@ Status TableReader::Verify(const std::atomic<bool>* cancelled,
                            std::atomic<uint64_t>* bytes_done) const {
   VARVE_TRY(Load(ReadTier::kMayBlock));
   return TableVerifier(*this, cancelled, bytes_done).Run();
+}
+
+Status VerifyStretch(const TableReader& table, uint64_t from, uint64_t to,
+                     const std::atomic<bool>* cancelled, std::atomic<uint64_t>* bytes_done) {
+  return TableVerifier(table, cancelled, bytes_done).RunStretch(from, to);
 }
 
 }  // namespace varve
