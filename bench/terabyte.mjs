@@ -111,7 +111,7 @@ async function measureSteps(model, directory) {
   for (const edit of made) {
     times.install.push(msOf(() => tree.install({ ...edit, add: [...edit.add] }, [])))
     times.stats.push(msOf(() => [tree.levelSizes(), valueSizesOf(tree.version), tree.pinnedBytes()]))
-    times.pin.push(msOf(() => tree.pin().unpin()))
+    times.pin.push(msOf(() => tree.pins.pin().unpin()))
   }
   // A merge of references can find garbage in every value file.
   const garbage = Object.fromEntries(tree.version.levels[valueLevel].map(({ number }) => [number, 1]))

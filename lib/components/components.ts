@@ -178,6 +178,7 @@ export class Components {
       onRefreshed: () => void this.fileGc.collect()
     })
     this.fileGc = new FileGc(recovered.disk, directory, this.tree, recovered.lock)
+    this.tree.pins.onRelease = () => void this.fileGc.collect().then(() => this.health.check())
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer, this)
@@ -239,6 +240,7 @@ export class Components {
         await this.log.resumeAfterFullDisk()
         await this.installer.resumeAfterFullDisk()
       },
+      collectFiles: () => this.fileGc.collect(),
       onLost: this.#onPoison,
       onMeasured: () => this.scheduler.noteSpace(),
       onStop: (isStopped) => {

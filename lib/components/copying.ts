@@ -1,21 +1,25 @@
 // Runs the checkpoints and backups of an open database.
 
+import native from '#native'
 import type { CopySource } from '../backup/copies/source.ts'
 import { Disk } from '../disk/fs.ts'
 import type { Components } from './components.ts'
 
 export function copySourceOf(components: Components): CopySource {
-  const { directory, recovered, engine, tree, environment, settings, fileGc, closing } = components
+  const { directory, recovered, engine, tree, environment, settings, closing } = components
   return {
     directory,
     disk: recovered.disk,
     outside: new Disk(environment.fs, environment.executor),
     engine,
-    tree,
+    pin: () => tree.pins.pinForCopy(),
     random: environment.random,
     clock: settings.clock,
     flush: () => flushVisible(components),
-    collectFiles: () => void fileGc.collect(),
+    requestCount: () => {
+      const { filterChecks, entriesScanned } = native.engineStats(engine)
+      return components.now().sequence + filterChecks + entriesScanned
+    },
     closing: closing.signal
   }
 }

@@ -31,7 +31,7 @@ export async function withCopiesOf<Result>(
       ...copySourceOf(components),
       isTemporary: true,
       flush: async () => {},
-      collectFiles: () => {}
+      requestCount: undefined
     }
     return await use({
       backup: (dest, options) => backup(source, dest, options),

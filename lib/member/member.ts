@@ -32,7 +32,6 @@ import { memberPatience, Retry, withRetries } from '../disk/retries.ts'
 import { inTurns } from '../disk/steps.ts'
 import { bodyOf, type EntryBody } from '../engine/log/entry.ts'
 import { EntryLog } from '../engine/log/entry-log.ts'
-import type { PinnedVersion } from '../engine/tree/lsm-tree.ts'
 import { encodeStateSteps, manifestSteps } from '../engine/tree/manifest.ts'
 import {
   type FlushedState,
@@ -41,6 +40,7 @@ import {
   type TableFile,
   type Version
 } from '../engine/tree/version.ts'
+import type { PinnedVersion } from '../engine/tree/version-pins.ts'
 import type { Applicable, Applier } from '../engine/write/applier.ts'
 import { formatOfRecords } from '../indexes/model/logged-format.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings } from '../options/options.ts'
@@ -402,7 +402,7 @@ export class Member {
    * unpins them.
    */
   pin(): PinnedVersion {
-    return this.#components.tree.pin()
+    return this.#components.tree.pins.pin()
   }
 
   /** Reads a part of a table. This call and the next two use plain bytes and offsets, with or without a key. */

@@ -74,7 +74,7 @@ async function remove(
   const first = (await chain.firstNumber()) ?? firstKept
   for (const one of gone) await repository.remove(one)
   const log = await removeLogObjects(chain, first, isFenced ? 0 : firstKept - 1)
-  const { tables, bytes } = await repository.collect()
+  const { tables, bytes } = await repository.collect(gone)
   return { removed: gone.map(({ id }) => id), tables, chunks: log.chunks, bytes: bytes + log.bytes }
 }
 

@@ -15,7 +15,16 @@ import { S3Client } from './aws/s3-client.ts'
 import { S3Store } from './aws/s3-store.ts'
 import { type Chunks, gather, joined, sizeOf } from './chunks.ts'
 import { coldError, isColdClass } from './cold.ts'
-import { decrypt, decryptedSize, encrypt, encryptedSize, refuseEncrypted, saltBytes } from './encryption.ts'
+import {
+  decrypt,
+  decryptedSize,
+  encrypt,
+  encryptedSize,
+  headerBytes,
+  refuseEncrypted,
+  saltBytes,
+  saltOf
+} from './encryption.ts'
 import { FileStore } from './file-store.ts'
 import {
   bucketError,
@@ -138,6 +147,20 @@ export class Bucket {
     const { store, key } = this.#root
     const storedSize = key === undefined ? size : encryptedSize(size)
     return this.#run(options, (call) => store.write(this.#prefix + name, storedSize, this.#encode(name, content), call))
+  }
+
+  /** Whether the store confirms, without a download, that an object has this content. False proves nothing. */
+  hasDigestOf(name: string, size: number, content: Chunks, options: CallOptions = {}): Promise<boolean> {
+    const { store, key } = this.#root
+    const path = this.#prefix + name
+    return this.#run(options, async (call) => {
+      const start = await store.read(path, 0, call, headerBytes)
+      if (start === undefined || store.digestOf === undefined) return false
+      if (key === undefined) return start.tag.includes(await store.digestOf(size, content))
+      // The salt may be used again, because these bytes never leave the process.
+      const stored = encrypt(key, saltOf(start.chunks), path, content)
+      return start.tag.includes(await store.digestOf(encryptedSize(size), stored))
+    })
   }
 
   /**

@@ -67,14 +67,6 @@ export const readBytes = 1 << 20
 /** Each append syncs the file. */
 const appendBytes = 4 << 20
 
-export async function* readChunks(disk: Disk, path: string): AsyncGenerator<Buffer> {
-  for (let offset = 0; ; offset += readBytes) {
-    const chunk = await disk.readRange(path, offset, readBytes)
-    yield chunk
-    if (chunk.length < readBytes) return
-  }
-}
-
 /** Creates a file. Resolves when its content is on disk. */
 export async function writeChunks(disk: Pick<Disk, 'append'>, path: string, content: Chunks): Promise<void> {
   let exists = false

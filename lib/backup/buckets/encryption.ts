@@ -18,7 +18,7 @@ const magic = Buffer.from('varvenc1')
 export const saltBytes = 32
 const checkOffset = magic.length + saltBytes
 const crcOffset = checkOffset + 16
-const headerBytes = crcOffset + 4
+export const headerBytes = crcOffset + 4
 const segmentBytes = 64 << 10
 const tagBytes = 16
 
@@ -39,6 +39,9 @@ function nonceOf(index: number, isLast: boolean): Buffer {
   nonce[11] = isLast ? 1 : 0
   return nonce
 }
+
+/** `start` is the beginning of an encrypted object. */
+export const saltOf = (start: readonly Uint8Array[]): Buffer => Buffer.concat(start, checkOffset).subarray(magic.length)
 
 const hasMagic = (bytes: Buffer): boolean => magic.equals(bytes.subarray(0, magic.length))
 const crcOf = (header: Buffer): number =>

@@ -51,6 +51,8 @@ export interface ObjectStore {
   read(name: string, offset: number, call: Call, bytesMax?: number): Promise<Range | undefined>
   /** Creates or replaces an object. Stores nothing if `chunks` throws. */
   write(name: string, size: number, chunks: Chunks, call: Call): Promise<void>
+  /** What the tag of an object contains if `write` has stored this content. A store may also make its tags otherwise. */
+  digestOf?(size: number, chunks: Chunks): Promise<string>
   create(name: string, chunks: readonly Uint8Array[], call: Call): Promise<Creation>
   /** The direct children, in ascending order. `folder` is empty or ends with "/". */
   list(folder: string, filter: NameFilter, call: Call): Promise<Page>

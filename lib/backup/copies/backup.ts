@@ -1,20 +1,22 @@
 // Makes a backup: a copy of the database in a directory or a bucket (repository/repository.ts). Tables that an earlier
-// backup has stored there are not copied again.
+// backup has stored there are not copied again, even if that backup was interrupted.
 //
 // The memtable is flushed first, so only tables have to be copied. Every copied table is verified before the catalogue
 // is written. The backup exists as soon as its catalogue does.
 
 import { invalid, VarveError } from '../../base/errors.ts'
 import { readIdentity } from '../../disk/identity.ts'
-import { bytesOf, fileBytesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
-import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
+import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
+import { transfersAtOnce } from './parallel.ts'
 import { refusePlainCopy } from './plain-copies.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
-import { type CopySource, locationOf, withPinned } from './source.ts'
+import { type CopySource, locationOf } from './source.ts'
 import { storedTable } from './tables.ts'
 import { versionOfCopy } from './target.ts'
+import { type TableSink, transferTables } from './transfer.ts'
 
 /** Options of `backup`. */
 export interface BackupOptions extends CopyOptions, BucketOptions {
@@ -39,8 +41,14 @@ export interface Backup {
   readonly sequence: number
 }
 
-/** The tables of all earlier backups by their identity. */
-type Known = ReadonlyMap<string, CataloguedTable>
+/** A table of the version that is being copied. */
+interface Planned {
+  readonly stored: TableFile
+  /** The checksum in an earlier catalogue. */
+  readonly known: number | undefined
+  /** Whether the repository has a file of that name and size. */
+  readonly isStored: boolean
+}
 
 /** What an archive decides about a base backup. @internal */
 export interface BaseOptions extends Pick<Catalogue, 'timeline'> {
@@ -76,9 +84,7 @@ export async function backup(
             `${repository.place} holds an archive, which makes its own backups. Use another prefix or directory.`
           )
         }
-        return withPinned(source, cancellation, ({ version }) =>
-          new BackupRun(source, repository, options, cancellation).run(version, base)
-        )
+        return new BackupRun(source, repository, options, base ?? {}).run(cancellation)
       }
     )
   } catch (error) {
@@ -86,39 +92,34 @@ export async function backup(
   }
 }
 
-class BackupRun {
+class BackupRun implements TableSink {
+  readonly tablesAtOnce: number
   readonly #source: CopySource
   readonly #repository: BackupRepository
   readonly #options: BackupOptions
-  readonly #cancellation: Cancellation
-  /** Tables that this run has stored and that no catalogue names yet. */
-  readonly #made: TableFile[] = []
-  #tablesCopied = 0
-  #bytesCopied = 0
+  readonly #base: BaseOptions
+  readonly #planned = new Map<TableFile, Planned>()
+  /** The tables that are in the repository, by the identities of their files. */
+  readonly #done = new Map<string, { readonly checksum: number; readonly isCopied: boolean }>()
+  #id = 0
 
-  constructor(source: CopySource, repository: BackupRepository, options: BackupOptions, cancellation: Cancellation) {
+  constructor(source: CopySource, repository: BackupRepository, options: BackupOptions, base: BaseOptions) {
     this.#source = source
     this.#repository = repository
     this.#options = options
-    this.#cancellation = cancellation
+    this.#base = base
+    this.tablesAtOnce = repository.isLocal ? 1 : transfersAtOnce()
   }
 
-  async run(version: Version, base: BaseOptions = {}): Promise<Backup> {
-    await this.#repository.collect()
-    const listed = await this.#repository.list()
-    // The log of an archive is newer than its bases, so the uploader decides there.
-    if (base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.sealed)
-      await refusePlainCopy(this.#source, this.#repository.place)
-    const known: Known = new Map(
-      listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
-    )
-    let id = base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
+  async run(cancellation: Cancellation): Promise<Backup> {
+    const base = this.#base
     const { clock, disk, directory } = this.#source
     try {
-      const tables = await this.#copyTables(version, known)
+      const version = await transferTables(this.#source, this, this.#options, cancellation)
+      const tables = version.levels.flatMap((files, level) => files.map((table) => this.#catalogued(level, table)))
       await base.beforeCatalogue?.(version)
       const database = await readIdentity(disk, directory)
-      this.#cancellation.check()
+      cancellation.check()
       const { flushed, options, lineage, dataFormat } = versionOfCopy(version)
       const described = {
         createdMs: clock(),
@@ -131,51 +132,68 @@ class BackupRun {
         dataKey: disk.key
       }
       const location = this.#source.isTemporary ? undefined : locationOf(this.#source)
-      for (; !(await this.#repository.add({ id, location, timeline: base.timeline, ...described })); id++) {
+      while (!(await this.#repository.add({ id: this.#id, location, timeline: base.timeline, ...described }))) {
         if (base.id !== undefined)
-          throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${id} already.`)
+          throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${base.id} already.`)
+        this.#id++
       }
-      const bytes = bytesOf(tables.map(storedOf))
-      const { sequence } = version.flushed
-      const copied = { tablesCopied: this.#tablesCopied, bytesCopied: this.#bytesCopied }
-      return { id, tables: tables.length, bytes, ...copied, sequence }
+      const files = tables.map(storedOf)
+      const copied = files.filter((stored) => this.#isCopied(stored))
+      const counts = { tablesCopied: copied.length, bytesCopied: bytesOf(copied) }
+      return { id: this.#id, tables: tables.length, bytes: bytesOf(files), ...counts, sequence: flushed.sequence }
     } catch (error) {
-      // Files that are not removed here are removed by a later backup.
-      await this.#repository.discard(id, this.#made).catch(() => undefined)
+      const made = [...this.#planned.values()]
+        .filter(({ stored, known, isStored }) => known === undefined && !isStored && this.#isCopied(stored))
+        .map(({ stored }) => stored)
+      // Files that are not removed here are used or removed by a later backup.
+      if (made.length > 0) await this.#repository.discard(this.#id, made).catch(() => undefined)
       throw error
     }
   }
 
-  async #copyTables(version: Version, known: Known): Promise<CataloguedTable[]> {
-    const progress = new Progress(fileBytesOf(version.levels), this.#options)
-    const faultOf = await this.#repository.tableFaults()
-    const catalogued: CataloguedTable[] = []
-    for (const [level, tables] of version.levels.entries()) {
-      for (const table of tables) {
-        this.#cancellation.check()
-        const stored = await storedTable(this.#source, table)
-        const isStored = (await faultOf(stored)) === undefined
-        const checksum = await this.#checksumOf(table, stored, known.get(idText(stored.id)), isStored)
-        catalogued.push({ level, table, checksum, stored })
-        progress.add(table.fileBytes)
-      }
+  async prepare(version: Version): Promise<readonly TableFile[]> {
+    const repository = this.#repository
+    const files = new Map<TableFile, TableFile>()
+    for (const table of filesOf(version.levels)) files.set(table, await storedTable(this.#source, table))
+    await repository.collectBefore([...files.values()])
+    const listed = await repository.list()
+    // The log of an archive is newer than its bases, so the uploader decides there.
+    if (this.#base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.sealed)
+      await refusePlainCopy(this.#source, repository.place)
+    this.#id = this.#base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
+    const catalogued = new Map(
+      listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
+    )
+    const faultOf = await repository.tableFaults()
+    const missing: TableFile[] = []
+    this.#planned.clear()
+    for (const [table, stored] of files) {
+      const id = idText(stored.id)
+      const known = catalogued.get(id)
+      const isStored = (await faultOf(stored)) === undefined
+      this.#planned.set(table, { stored, known: known?.checksum, isStored })
+      if (isStored && this.#done.has(id)) continue
+      if (isStored && known?.table.fileBytes === stored.fileBytes && this.#options.incremental !== false)
+        this.#done.set(id, { checksum: known.checksum, isCopied: false })
+      else missing.push(table)
     }
-    return catalogued
+    return missing
   }
 
-  // Makes sure that the table is in the repository, and returns the checksum of its file.
-  async #checksumOf(
-    table: TableFile,
-    stored: TableFile,
-    known: CataloguedTable | undefined,
-    isStored: boolean
-  ): Promise<number> {
-    if (isStored && known?.table.fileBytes === stored.fileBytes && this.#options.incremental !== false)
-      return known.checksum
-    const checksum = await this.#repository.addTable(this.#source, table, known?.checksum, stored)
-    if (known === undefined && !isStored) this.#made.push(stored)
-    this.#tablesCopied++
-    this.#bytesCopied += stored.fileBytes
-    return checksum
+  async add(table: TableFile): Promise<void> {
+    const { stored, known, isStored } = this.#planned.get(table) as Planned
+    const isLeftOver = isStored && known === undefined && this.#options.incremental !== false
+    const found = isLeftOver ? await this.#repository.compareTable(this.#source, table, stored) : undefined
+    const checksum = found ?? (await this.#repository.addTable(this.#source, table, known, stored))
+    this.#done.set(idText(stored.id), { checksum, isCopied: found === undefined })
+  }
+
+  #isCopied({ id }: TableFile): boolean {
+    return this.#done.get(idText(id))?.isCopied === true
+  }
+
+  #catalogued(level: number, table: TableFile): CataloguedTable {
+    const { stored } = this.#planned.get(table) as Planned
+    return { level, table, checksum: this.#done.get(idText(stored.id))?.checksum as number, stored }
   }
 }

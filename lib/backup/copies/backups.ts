@@ -101,7 +101,7 @@ export async function pruneBackupsIn(
     const listed = await repository.list()
     const gone = toPrune(repository.place, listed, options)
     for (const one of gone) await repository.remove(one)
-    return { removed: gone.map(({ id }) => id), ...(await repository.collect()) }
+    return { removed: gone.map(({ id }) => id), ...(await repository.collect(gone)) }
   }
   return withDisk((disk) => withRepository(disk, dest, 'remove', options, prune), environmentOf)
 }

@@ -15,11 +15,11 @@ export interface CopyOptions {
 /** @internal */
 export class Cancellation {
   readonly signal: AbortSignal
-  readonly #what: string
+  readonly what: string
 
   /** `what` begins the error message, for example "The backup". */
   constructor(what: string, ...signals: readonly (AbortSignal | undefined)[]) {
-    this.#what = what
+    this.what = what
     this.signal = AbortSignal.any(signals.filter((signal) => signal !== undefined))
   }
 
@@ -33,7 +33,7 @@ export class Cancellation {
    * background then.
    */
   race<Result>(work: Promise<Result>): Promise<Result> {
-    return unlessAborted(this.#what, this.signal, work).catch((error) => Promise.reject(this.reason(error)))
+    return unlessAborted(this.what, this.signal, work).catch((error) => Promise.reject(this.reason(error)))
   }
 
   /** Returns the error to report for a failed copy: VARVE_ABORTED if it was cancelled, else the given error. */
@@ -43,7 +43,7 @@ export class Cancellation {
 
   #error(): VarveError {
     const { reason } = this.signal
-    return reason instanceof VarveError ? reason : abortedError(this.#what, this.signal)
+    return reason instanceof VarveError ? reason : abortedError(this.what, this.signal)
   }
 }
 

@@ -7,11 +7,13 @@
 import { timers } from '../../base/timers.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join, tableName } from '../../disk/files.ts'
-import { bytesOf } from '../../engine/tree/version.ts'
-import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
-import { type CopySource, withPinned } from './source.ts'
+import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
+import { idText } from './catalogue.ts'
+import type { CopySource } from './source.ts'
 import { copyTable, linkFile } from './tables.ts'
 import { Target } from './target.ts'
+import { type TableSink, transferTables } from './transfer.ts'
 
 /** The result of `checkpoint`. */
 export interface Checkpoint {
@@ -37,32 +39,71 @@ export async function checkpoint(
   const path = source.outside.absolute(directory)
   const cancellation = new Cancellation('The checkpoint', source.closing, options.signal)
   cancellation.check()
+  const startMs = timers.monotonicMs()
+  const sink = new CheckpointSink(source, path, cancellation)
   try {
-    return await withPinned(source, cancellation, async ({ version }, flushMs) => {
-      const start = timers.monotonicMs()
-      const tables = version.levels.flat()
-      const bytes = bytesOf(tables)
-      const progress = new Progress(bytes, options)
-      const target = await Target.make(source.outside, path, 'checkpoint', source.disk.key)
-      try {
-        for (const table of tables) {
-          cancellation.check()
-          const to = target.pathOf(table)
-          const from = join(source.directory, tableName(table.number))
-          const isLinked = await linkFile(source.disk, from, target.disk, to)
-          if (!isLinked) await copyTable(source, table, target.disk, to, cancellation)
-          progress.add(table.fileBytes)
-        }
-        cancellation.check()
-        await target.finish(version, source.random(16))
-      } catch (error) {
-        await target.discard()
-        throw error
-      }
-      const linkMs = Math.round(timers.monotonicMs() - start)
-      return { tables: tables.length, bytes, flushMs, linkMs, sequence: version.flushed.sequence }
-    })
+    const version = await transferTables(source, sink, options, cancellation)
+    cancellation.check()
+    await sink.target?.finish(version, source.random(16))
+    const tables = filesOf(version.levels)
+    const flushMs = Math.round(sink.begunMs - startMs)
+    const linkMs = Math.round(timers.monotonicMs() - sink.begunMs)
+    return { tables: tables.length, bytes: bytesOf(tables), flushMs, linkMs, sequence: version.flushed.sequence }
   } catch (error) {
+    await sink.target?.discard()
     throw cancellation.reason(error)
   }
 }
+
+class CheckpointSink implements TableSink {
+  readonly tablesAtOnce = 1
+  /** These two are set when the first version is pinned. */
+  target: Target | undefined
+  begunMs = 0
+  readonly #source: CopySource
+  readonly #path: string
+  readonly #cancellation: Cancellation
+  /** The files that were begun, by the identities of their tables. */
+  readonly #files = new Map<string, { readonly path: string; isComplete: boolean }>()
+
+  constructor(source: CopySource, path: string, cancellation: Cancellation) {
+    this.#source = source
+    this.#path = path
+    this.#cancellation = cancellation
+  }
+
+  async prepare({ levels }: Version): Promise<readonly TableFile[]> {
+    const tables = filesOf(levels)
+    if (this.target === undefined) {
+      this.begunMs = timers.monotonicMs()
+      this.target = await Target.make(this.#source.outside, this.#path, 'checkpoint', this.#source.disk.key)
+      return tables
+    }
+    const { disk } = this.target
+    const needed = new Set(tables.map(keyOf))
+    for (const [key, { path, isComplete }] of this.#files) {
+      if (isComplete && needed.has(key)) continue
+      if ((await disk.statIfThere(path)) !== undefined) await disk.unlink(path)
+      this.#files.delete(key)
+    }
+    return tables.filter((table) => !this.#files.has(keyOf(table)))
+  }
+
+  async add(table: TableFile): Promise<void> {
+    const source = this.#source
+    const target = this.target as Target
+    const file = { path: target.pathOf(table), isComplete: false }
+    this.#files.set(keyOf(table), file)
+    const isLinked = await linkFile(
+      source.disk,
+      join(source.directory, tableName(table.number)),
+      target.disk,
+      file.path
+    )
+    if (!isLinked) await copyTable(source, table, target.disk, file.path, this.#cancellation)
+    file.isComplete = true
+  }
+}
+
+// A member that installs a snapshot may get the same table under another number.
+const keyOf = ({ number, id }: TableFile): string => `${number} ${idText(id)}`

@@ -3,10 +3,13 @@
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
 import type native from '#native'
-import { timers } from '../../base/timers.ts'
 import type { Disk } from '../../disk/fs.ts'
-import type { LsmTree, PinnedVersion } from '../../engine/tree/lsm-tree.ts'
-import type { Cancellation } from './cancellation.ts'
+import type { CopyPin, CopyPinState } from '../../engine/tree/version-pins.ts'
+
+/** A pin that another process may hold. */
+export interface SourcePin extends Omit<CopyPin, 'state'> {
+  readonly state: () => CopyPinState | Promise<CopyPinState>
+}
 
 export interface CopySource {
   readonly directory: string
@@ -17,14 +20,15 @@ export interface CopySource {
   /** The disk for all other paths. */
   readonly outside: Disk
   readonly engine: native.Engine
-  readonly tree: Pick<LsmTree, 'pin'>
+  /** Pins the newest version. */
+  readonly pin: () => SourcePin | Promise<SourcePin>
   readonly random: (bytes: number) => Uint8Array
   /** Milliseconds since 1970. */
   readonly clock: () => number
   /** Resolves when everything that is visible at the call is in tables. */
   readonly flush: () => Promise<void>
-  /** Removes table files that are no longer needed. */
-  readonly collectFiles: () => void
+  /** Grows with the reads and writes of the database. Undefined if another process serves them. */
+  readonly requestCount: (() => number) | undefined
   /** Aborted when the database is closed. */
   readonly closing: AbortSignal
 }
@@ -38,23 +42,3 @@ export const locationOf = ({ directory }: CopySource, addresses?: readonly strin
     .update(String(addresses?.toSorted() ?? [hostname(), directory]))
     .digest('base64url')
     .slice(0, 12)
-
-/**
- * Flushes, and runs `use` on a pinned version that contains everything that was visible at the call. The files of the
- * version are kept until `use` ends. `flushMs` is the duration of the flush.
- */
-export async function withPinned<Result>(
-  source: CopySource,
-  cancellation: Cancellation,
-  use: (pinned: PinnedVersion, flushMs: number) => Promise<Result>
-): Promise<Result> {
-  const start = timers.monotonicMs()
-  await cancellation.race(source.flush())
-  const pinned = source.tree.pin()
-  try {
-    return await use(pinned, Math.round(timers.monotonicMs() - start))
-  } finally {
-    pinned.unpin()
-    source.collectFiles()
-  }
-}

@@ -12,6 +12,12 @@ interface Cancellable {
   readonly signal?: AbortSignal | undefined
 }
 
+interface VerifyOptions extends Cancellable {
+  readonly isUrgent?: boolean
+  /** Only these offsets. Stretches that cover the table verify all of its checksums. */
+  readonly stretch?: { readonly from: number; readonly to: number }
+}
+
 /**
  * Creates a hard link on `target`. Returns false if the file system does not support it, or if the paths are on
  * different file systems.
@@ -70,7 +76,7 @@ export function checkTableSize(file: string, fileBytes: number, bytes: number): 
 }
 
 /** Verifies every byte of a table file, with an engine of its own. */
-export async function verifyTableOn(disk: Disk, path: string, table: TableFile, options: Cancellable): Promise<void> {
+export async function verifyTableOn(disk: Disk, path: string, table: TableFile, options: VerifyOptions): Promise<void> {
   const reader = native.createEngine(disk.executor, disk.fs, 0)
   try {
     await verifyTableFile(reader, path, table, options)
@@ -89,11 +95,11 @@ export async function verifyTableFile(
   engine: native.Engine,
   path: string,
   { number, id }: Pick<TableFile, 'number' | 'id'>,
-  { signal, isUrgent }: Cancellable & { readonly isUrgent?: boolean }
+  { signal, isUrgent, stretch }: VerifyOptions
 ): Promise<native.TableProperties> {
   const { table, properties } = await outcome(native.openTable(engine, path, number, id), signal)
   try {
-    await outcome(native.verifyTable(table, isUrgent), signal)
+    await outcome(native.verifyTable(table, isUrgent, stretch?.from, stretch?.to), signal)
     return properties
   } catch (error) {
     throw toVarveError(error)

@@ -259,6 +259,7 @@ export class Scheduler {
     this.#isShort = true
     if (tree.pressure() === 0) return
     const bytes = Math.ceil(this.#estimates.bytesOf(picked))
+    if (health.takeFromCopies(bytes - health.spaceBytes)) return
     const error = new VarveError('VARVE_DISK_FULL', `a compaction that is due needs ${bytes} bytes`)
     health.noteFullDisk(error, bytes)
     this.#gate.release()
@@ -278,7 +279,9 @@ export class Scheduler {
       if (!this.#mayCompact) return
       if (!isFull(error)) throw error
       const { health } = this.#context
+      const hasGainedRoom = health.takeFromCopies(Number.POSITIVE_INFINITY)
       yield* health.measure()
+      if (hasGainedRoom) return
       this.#estimates.noteFullDisk(compaction, health.spaceBytes)
       // Puts need not wait for the room of a compaction that the picker will leave out.
       const isRepeated = this.#estimates.bytesOf(compaction) <= health.spaceBytes

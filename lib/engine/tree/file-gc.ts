@@ -27,10 +27,9 @@ export class FileGc {
 
   *#collectOnce(): Task<void> {
     for (const [number, table] of this.#tree.obsolete) {
-      const { opened } = table
-      if (this.#tree.isPinned(table) || native.tableUses(opened.handle) > 0) continue
+      if (this.#tree.pins.has(number, table) || native.tableUses(table.handle) > 0) continue
       this.#tree.obsolete.delete(number)
-      native.release(opened.handle)
+      native.release(table.handle)
       yield* this.remove(number)
     }
   }

@@ -18,6 +18,8 @@
 //   - the size of level 0 after these memtables are flushed, so that level 0 can be merged; or the room to rewrite the
 //     largest files, if that is more.
 //
+// Before puts are refused, backups and snapshots give up the replaced tables that they keep (version-pins.ts).
+//
 // While puts are refused, the space is checked again after growing delays. Puts are accepted again when there is
 // somewhat more than the required space, and the log and the manifest can be written.
 
@@ -52,6 +54,8 @@ export interface HealthContext {
   readonly isOverBudget: () => boolean
   /** Makes the log and the manifest writable again after a full disk. Rejects if there is still no space. */
   readonly resumeAfterFullDisk: () => Promise<void>
+  /** Removes the files of unused tables. */
+  readonly collectFiles: () => Promise<void>
   /** The directory was removed, or another process has taken it. */
   readonly onLost: (error: Error) => void
   /** The free space was measured. */
@@ -88,6 +92,8 @@ export class Health {
   #checkingLock: Promise<void> | undefined
   #reported: HealthState = 'ok'
   #isClosed = false
+  /** A copy has given way, and its files are not removed yet. */
+  #isFreeing = false
   readonly counts = { stops: 0 }
   /** The error for all writes while background work cannot make room. A plain field, because each write reads it. */
   writeRefusal: VarveError | undefined = undefined
@@ -176,7 +182,7 @@ export class Health {
     this.#checkingLock ??= afterwards(startTask(this.#checkLock()), () => {
       this.#checkingLock = undefined
     })
-    if (this.#reserveBytes === 0 && this.#stop === undefined) return
+    if (this.#reserveBytes === 0 && this.#stop === undefined && !this.#isFreeing) return
     this.#measuring ??= afterwards(startTask(this.#measure(slackShare)), () => {
       this.#measuring = undefined
     })
@@ -213,6 +219,12 @@ export class Health {
     if (this.#isClosed) return
     this.#freeBytes = free
     if (free !== undefined) this.#reserveBytes ??= this.#reserveOf(free)
+    if (free !== undefined) this.#takeFromCopiesIfShort(free, slack)
+    if (this.#isFreeing) {
+      yield this.#context.collectFiles()
+      this.#isFreeing = false
+      return yield* this.#measure(slack)
+    }
     this.#context.onMeasured()
     if (this.#stop === undefined) {
       if (free !== undefined && free < this.#requiredBytes(0)) this.#stopPuts(reserveError(free, this.reserveBytes), 0)
@@ -232,6 +244,23 @@ export class Health {
     }
   }
 
+  // A disk that is full anyway can still be backed up, unless the copy takes the room that deletes and compactions need.
+  #takeFromCopiesIfShort(free: number, slack: number): void {
+    const stop = this.#stop
+    const lacking = Math.max(this.#requiredBytes(stop === undefined ? 0 : slack), stop?.neededBytes ?? 0) - free
+    if (lacking <= 0) return
+    const { pins } = this.#context.tree
+    if (pins.keptForCopiesBytes > Math.min(lacking, this.spaceBytes) && pins.giveWay(lacking)) this.#isFreeing = true
+  }
+
+  /** Lets copies give way for work that lacks so many bytes. Returns whether space is being freed. */
+  takeFromCopies(bytes: number): boolean {
+    if (!this.#context.tree.pins.giveWay(bytes)) return this.#isFreeing
+    this.#isFreeing = true
+    void startTask(this.measure())
+    return true
+  }
+
   // The basis is the space that is used by the database or free. So the reserve is the same at each open, however full
   // the database is.
   #reserveOf(free: number): number {
@@ -244,6 +273,7 @@ export class Health {
     if (this.#isClosed || this.#poison !== undefined) return
     if (this.#stop === undefined) this.#stopPuts(fullError(error), neededBytes)
     else this.#stop.neededBytes = Math.max(this.#stop.neededBytes, neededBytes)
+    this.takeFromCopies(Number.POSITIVE_INFINITY)
   }
 
   /** A flush or compaction will not succeed soon. Writes are refused if they would have to wait for it. */

@@ -32,6 +32,7 @@ import {
   type VersionEdit,
   valueFilesOf
 } from './version.ts'
+import { type ObsoleteTable, VersionPins } from './version-pins.ts'
 
 export interface FrozenMemtable {
   readonly memtable: native.Memtable
@@ -44,19 +45,6 @@ export interface FrozenMemtable {
 export interface OpenedTable {
   readonly handle: native.Table
   readonly pinnedBytes: number
-}
-
-interface ObsoleteTable {
-  readonly opened: OpenedTable
-  /** The numbers of the first view that has the table, and of the first later one that lacks it. */
-  readonly views: readonly [start: number, end: number]
-}
-
-/** A version whose table files are kept, even if newer versions are installed. */
-export interface PinnedVersion {
-  readonly version: Version
-  /** Releases the version. Further calls have no effect. */
-  readonly unpin: () => void
 }
 
 export interface LsmTreeOptions {
@@ -84,7 +72,7 @@ export class LsmTree {
   readonly busy = new Set<number>()
   /** Tables that a compaction could not read, with the error (damage.ts). They also stay in `busy`. */
   readonly aside = new Map<number, VarveError>()
-  readonly #pins = new Set<{ readonly viewNumber: number }>()
+  readonly pins: VersionPins = new VersionPins(this)
   /** The number of the first view of each table that an edit has added. */
   readonly #firstViews = new Map<number, number>()
   /** The number of tables with which level 0 is merged. The scheduler sets it. */
@@ -168,19 +156,6 @@ export class LsmTree {
     return this.aside.size === 0 ? files : files.filter(({ number }) => this.#tables.has(number))
   }
 
-  /** Pins the current version. The files of its tables are kept until it is unpinned. */
-  pin(): PinnedVersion {
-    const pin = { viewNumber: this.#viewNumber }
-    this.#pins.add(pin)
-    return { version: this.#version, unpin: () => void this.#pins.delete(pin) }
-  }
-
-  /** Whether a pinned version has the table. */
-  isPinned({ views: [start, end] }: ObsoleteTable): boolean {
-    for (const { viewNumber } of this.#pins) if (viewNumber >= start && viewNumber < end) return true
-    return false
-  }
-
   /** Opens a new table in advance, so that `install` is synchronous. */
   open(file: TableFile): Promise<void> {
     return startTask(this.#open(file))
@@ -241,7 +216,7 @@ export class LsmTree {
       const opened = this.#tables.get(number)
       // The next open removes the file of a damaged table that was never open.
       if (opened !== undefined)
-        this.obsolete.set(number, { opened, views: [this.#firstViews.get(number) ?? 0, viewNumber] })
+        this.obsolete.set(number, { handle: opened.handle, views: [this.#firstViews.get(number) ?? 0, viewNumber] })
       else assert(this.aside.has(number), `table ${number} is not open`)
       this.#setTable(number, undefined)
       this.#firstViews.delete(number)
@@ -359,7 +334,7 @@ export class LsmTree {
   }
 
   close(): void {
-    for (const { opened } of this.obsolete.values()) native.release(opened.handle)
+    for (const { handle } of this.obsolete.values()) native.release(handle)
     // A read that ends later still calls the file GC. The next open removes these files.
     this.obsolete.clear()
     for (const { handle } of this.#tables.values()) native.release(handle)

@@ -51,7 +51,10 @@ export type Task =
   | { readonly type: 'backupToArchive'; readonly incremental: boolean }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }
-  | { readonly type: 'pin' | 'unpin'; readonly copy: number }
+  /** Versions up to 0.6.0 neither send nor read `givesWay`, and their pins never give way. */
+  | { readonly type: 'pin' | 'unpin'; readonly copy: number; readonly givesWay?: boolean }
+  /** Releases tables of a pin, and answers with its state. Versions up to 0.6.0 answer with nothing. */
+  | { readonly type: 'release'; readonly copy: number; readonly tables: readonly number[] }
   | { readonly type: 'declare' | 'build'; readonly index: SentIndex }
   | { readonly type: 'dropIndex'; readonly space: string; readonly name: string }
 

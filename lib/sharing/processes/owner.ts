@@ -14,8 +14,8 @@ import { currentName, positionName, socketName } from '../../disk/files.ts'
 import { inTurns } from '../../disk/steps.ts'
 import { afterChange } from '../../disk/watch.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
-import type { PinnedVersion } from '../../engine/tree/lsm-tree.ts'
 import { encodeStateSteps } from '../../engine/tree/manifest.ts'
+import type { CopyPin, PinnedVersion } from '../../engine/tree/version-pins.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Durability } from '../../options/options.ts'
 import { type Question, type Requests, type SentWait, sentError } from '../rpc/messages.ts'
@@ -41,7 +41,7 @@ interface Peer extends Declarer {
   readonly wire: Wire
   readonly isLocal: boolean
   /** The versions of its running checkpoints and backups. */
-  readonly pinned: Map<number, Promise<PinnedVersion>>
+  readonly pinned: Map<number, Promise<PinnedVersion & Partial<CopyPin>>>
   functions: readonly SentIndex[]
   durability: Durability
   rank: number
@@ -268,7 +268,7 @@ export class Owner {
     if (task?.type === 'declare' || task?.type === 'dropIndex') this.#hold(peer, running)
     const [outcome] = await Promise.allSettled([running])
     if (peer.isGone) return
-    if (!['takeTurn', 'endTurn', 'cacheReads'].includes(task?.type)) this.#sendStats(peer)
+    if (!['takeTurn', 'endTurn', 'cacheReads', 'release'].includes(task?.type)) this.#sendStats(peer)
     if (outcome.status === 'rejected') send(peer, { question, error: sentError(outcome.reason) })
     else send(peer, { question }, outcome.value instanceof Buffer ? outcome.value : noBytes)
   }
@@ -300,10 +300,13 @@ export class Owner {
       case 'cacheReads':
         return runCacheCall(components, task)
       case 'pin': {
-        const pinning = flushVisible(components).then(() => components.tree.pin())
+        const { pins } = components.tree
+        const pinning = flushVisible(components).then(() => (task.givesWay ? pins.pinForCopy() : pins.pin()))
         peer.pinned.set(task.copy, pinning)
         return inTurns(encodeStateSteps((await pinning).version, components.nextNumber()))
       }
+      case 'release':
+        return this.#releaseTables(peer, task)
       case 'unpin':
         return this.#unpin(peer, task.copy)
       case 'declare':
@@ -323,11 +326,17 @@ export class Owner {
     await this.components.writer.drain()
   }
 
+  async #releaseTables({ pinned }: Peer, { copy, tables }: Extract<Task, { type: 'release' }>): Promise<Buffer> {
+    const pin = await pinned.get(copy)
+    for (const number of tables) pin?.release?.(number)
+    // An unknown pin has ended with an earlier owner or connection.
+    return Buffer.from(JSON.stringify(pin?.state?.() ?? { replaced: [], hasGivenWay: true }))
+  }
+
   async #unpin({ pinned }: Peer, copy: number): Promise<void> {
     const pinning = pinned.get(copy)
     pinned.delete(copy)
     await pinning?.then(({ unpin }) => unpin(), noop)
-    if (!this.components.isClosed) await this.components.fileGc.collect()
   }
 
   #forget(peer: Peer): void {

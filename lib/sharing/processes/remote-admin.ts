@@ -2,7 +2,7 @@
 
 import type native from '#native'
 import type { Backup } from '../../backup/copies/backup.ts'
-import type { CopySource } from '../../backup/copies/source.ts'
+import type { CopySource, SourcePin } from '../../backup/copies/source.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { HealthState, Ownership } from '../../base/events.ts'
@@ -11,9 +11,8 @@ import type { Components } from '../../components/components.ts'
 import { LocalAdmin } from '../../components/local-admin.ts'
 import type { Admin, CompactedSpan } from '../../components/open-mode.ts'
 import type { Stats } from '../../components/stats.ts'
-import { isNotFound } from '../../disk/fs.ts'
 import { readManifest } from '../../engine/tree/manifest.ts'
-import { emptyVersion } from '../../engine/tree/version.ts'
+import type { CopyPinState } from '../../engine/tree/version-pins.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { CompressionName } from '../../options/options.ts'
 import type { Task } from './messages.ts'
@@ -97,23 +96,26 @@ export class RemoteAdmin implements Admin {
 
   /** Runs a checkpoint or backup in this process, with its rights and credentials. The owner keeps the tables. */
   async copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
+    // The owner flushes before it pins.
+    const remote = { flush: async () => {}, pin: () => this.#pin(), requestCount: undefined }
+    return await this.#local.copy((source) => work({ ...source, ...remote }))
+  }
+
+  async #pin(): Promise<SourcePin> {
     const copy = this.#nextCopy++
-    const ownership = this.#process.ownership
-    let version = emptyVersion
-    const flush = async (): Promise<void> => {
-      version = readManifest(this.#directory, await this.#askAfterWrites({ type: 'pin', copy })).version
+    const manifest = await this.#askAfterWrites({ type: 'pin', copy, givesWay: true })
+    const { ownership } = this.#process
+    const released: number[] = []
+    const state = async (): Promise<CopyPinState> => {
+      const answer = await this.#process.ask({ type: 'release', copy, tables: released.splice(0) })
+      if (answer.length > 0) return JSON.parse(answer.toString())
+      return { replaced: [], hasGivenWay: ownership !== this.#process.ownership }
     }
-    const tree = { pin: () => ({ version, unpin: noop }) }
-    try {
-      return await this.#local.copy((source) => work({ ...source, flush, tree }))
-    } catch (error) {
-      // The pin has ended with its owner, and a table was removed.
-      if (isNotFound(error) && (ownership !== this.#process.ownership || !this.#process.outbox.isOpen))
-        return this.copy(work)
-      throw error
-    } finally {
-      this.#process.ask({ type: 'unpin', copy }).catch(noop)
+    const release = (number: number): void => {
+      if (released.push(number) === 1) queueMicrotask(() => void state().catch(noop))
     }
+    const unpin = (): void => void this.#process.ask({ type: 'unpin', copy }).catch(noop)
+    return { version: readManifest(this.#directory, manifest).version, release, state, unpin }
   }
 
   get health(): HealthState {

@@ -104,7 +104,11 @@ export class S3Client {
   }
 
   async request<Result>(given: S3Request<Result>, { signal, attempts }: Call): Promise<Result> {
-    const headers = { ...given.headers, ...(given.body && { 'content-md5': await md5Of(this.#disk, given.body) }) }
+    // Some servers do not check x-amz-content-sha256, but all that were tried check the MD5.
+    const headers = {
+      ...given.headers,
+      ...(given.body && { 'content-md5': (await this.md5Of(given.body)).toString('base64') })
+    }
     for (let failures = 0, corrections = 0; ; ) {
       const outcome = await this.#attempt({ ...given, headers }, signal, failures > 0)
       if (outcome.kind === 'done') return outcome.result
@@ -114,6 +118,10 @@ export class S3Client {
       await sleep(keepAliveTimers, backoffMs(failures, backoff, 1 - byte / 256), signal)
       checkSignal('The request', signal)
     }
+  }
+
+  md5Of(body: readonly Uint8Array[]): Promise<Buffer> {
+    return outcomeOfJob(native.md5(this.#disk.executor, body))
   }
 
   async #attempt<Result>(
@@ -175,9 +183,4 @@ function adviceFor(status: number, code: string | undefined): string {
   if ((status >= 300 && status < 400) || code?.startsWith('IllegalLocation'))
     return ' Check the region and the endpoint.'
   return code === undefined && status < 500 ? ' That is not a reply of S3: check the endpoint.' : ''
-}
-
-// Some servers do not check x-amz-content-sha256, but all that were tried check this.
-async function md5Of({ executor }: Disk, body: readonly Uint8Array[]): Promise<string> {
-  return (await outcomeOfJob(native.md5(executor, body))).toString('base64')
 }

@@ -75,6 +75,12 @@ export class S3Store implements ObjectStore {
     }
   }
 
+  async digestOf(size: number, content: Chunks): Promise<string> {
+    const digests: Buffer[] = []
+    for await (const { chunks } of inParts(content, partSizeFor(size))) digests.push(await this.#client.md5Of(chunks))
+    return (digests.length > 1 ? await this.#client.md5Of(digests) : Buffer.concat(digests)).toString('hex')
+  }
+
   list(folder: string, { after = '', startsWith = '' }: NameFilter, call: Call): Promise<Page> {
     const prefix = this.#prefix + folder
     const pageAt = async (token: string | undefined, pageCall: Call): Promise<Page> => {

@@ -7,18 +7,19 @@ import { assert } from '../../../base/assert.ts'
 import { sleep } from '../../../base/clock.ts'
 import { VarveError } from '../../../base/errors.ts'
 import { keepAliveTimers } from '../../../base/timers.ts'
-import { join, tableName } from '../../../disk/files.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
-import { type Chunks, readChunks, writeChunks } from '../../buckets/chunks.ts'
+import { type Chunks, writeChunks } from '../../buckets/chunks.ts'
+import { inParallel } from '../parallel.ts'
 import type { CopySource } from '../source.ts'
-import { checkTableSize, verifyTableOn } from '../tables.ts'
+import { TableReads } from '../table-reads.ts'
 import type { Access, RepositoryFiles, StoredFile } from './files.ts'
 import { abandonedMs, Lease } from './lease.ts'
 
 /** A backup waits for a removal of tables with these pauses. */
 const pausesMs = [100, 400, 1500, 3000, 5000]
+const deletesAtOnce = 8
 
 export class BucketFiles implements RepositoryFiles {
   readonly place: string
@@ -26,6 +27,8 @@ export class BucketFiles implements RepositoryFiles {
   readonly #bucket: Bucket
   readonly #options: { readonly signal: AbortSignal | undefined }
   #lease: Lease | undefined
+  #leasing: Promise<void> | undefined
+  #reads: TableReads | undefined
   /** A catalogue whose upload has failed may still arrive. */
   #isCatalogueUnderWay = false
 
@@ -39,19 +42,34 @@ export class BucketFiles implements RepositoryFiles {
     const files = new BucketFiles(bucket, signal)
     if (access !== 'add') return files
     await bucket.checkConditionalWrites({ signal })
-    files.#lease = await Lease.take(bucket, 'add', signal)
+    await files.protectTables()
+    return files
+  }
+
+  async protectTables(): Promise<void> {
+    if (this.#lease?.hasRunOut === false) return
+    this.#leasing ??= this.#takeLease().finally(() => {
+      this.#leasing = undefined
+    })
+    await this.#leasing
+  }
+
+  async #takeLease(): Promise<void> {
+    const { signal } = this.#options
+    await this.#lease?.release()
+    const lease = await Lease.take(this.#bucket, 'add', signal)
     try {
-      for (let round = 0; await files.#lease.isHeld('remove'); round++) {
+      for (let round = 0; await lease.isHeld('remove'); round++) {
         const pauseMs = pausesMs[round]
-        if (pauseMs === undefined) throw locked(bucket.url)
+        if (pauseMs === undefined) throw locked(this.place)
         await sleep(keepAliveTimers, pauseMs, signal)
         checkSignal('The request', signal)
       }
-      return files
     } catch (error) {
-      await files.close()
+      await lease.release()
       throw error
     }
+    this.#lease = lease
   }
 
   async close(): Promise<void> {
@@ -64,8 +82,8 @@ export class BucketFiles implements RepositoryFiles {
   }
 
   async *list(folder: string, after?: string): AsyncGenerator<StoredFile> {
-    for await (const { name, bytes, storageClass } of this.#bucket.list(folder, { ...this.#options, after }))
-      yield { name: `${folder}/${name}`, bytes, storageClass }
+    for await (const object of this.#bucket.list(folder, { ...this.#options, after }))
+      yield { ...object, name: `${folder}/${object.name}` }
   }
 
   refuseCold({ name, storageClass }: StoredFile): Promise<void> {
@@ -91,17 +109,28 @@ export class BucketFiles implements RepositoryFiles {
 
   // The copy is not read back: the server compares each part with its MD5.
   async addTable(name: string, source: CopySource, table: TableFile, check: (crc: number) => void): Promise<number> {
-    const path = join(source.directory, tableName(table.number))
-    await verifyTableOn(source.disk, path, table, this.#options)
-    const fileBytes = source.disk.storedBytes(table.fileBytes)
-    const sum = { bytes: 0, crc: 0 }
+    await this.protectTables()
+    const { size, sum, chunks } = this.#contentOf(source, table)
     async function* checked(): AsyncGenerator<Uint8Array> {
-      yield* summing(readChunks(source.disk.stored, path), sum)
-      checkTableSize(path, fileBytes, sum.bytes)
+      yield* chunks
       check(sum.crc)
     }
-    await this.#adding().whileValid((options) => this.#bucket.upload(name, fileBytes, checked(), options))
+    await this.#bucket.upload(name, size, checked(), this.#options)
     return sum.crc
+  }
+
+  async compareTable(name: string, source: CopySource, table: TableFile): Promise<number | undefined> {
+    const { size, sum, chunks } = this.#contentOf(source, table)
+    if (await this.#bucket.hasDigestOf(name, size, chunks, this.#options)) return sum.crc
+    for await (const _ of chunks);
+    return (await this.checksum(name))?.crc === sum.crc ? sum.crc : undefined
+  }
+
+  /** `sum` is complete when the chunks have ended. */
+  #contentOf(source: CopySource, table: TableFile): { size: number; sum: native.FileSum; chunks: Chunks } {
+    this.#reads ??= new TableReads(source, this.#options.signal)
+    const sum = { bytes: 0, crc: 0 }
+    return { size: source.disk.storedBytes(table.fileBytes), sum, chunks: summing(this.#reads.chunksOf(table), sum) }
   }
 
   async addCatalogue(name: string, bytes: Buffer): Promise<boolean> {
@@ -121,7 +150,9 @@ export class BucketFiles implements RepositoryFiles {
     try {
       if (await lease.isHeld('add', this.#lease)) return []
       const unused = await find()
-      for (const { name } of unused) await lease.whileValid((options) => this.#bucket.delete(name, options))
+      await inParallel(unused.values(), deletesAtOnce, ({ name }) =>
+        lease.whileValid((options) => this.#bucket.delete(name, options))
+      )
       return unused
     } finally {
       await lease.release()

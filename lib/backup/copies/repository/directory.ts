@@ -4,7 +4,7 @@
 import native from '#native'
 import { invalid } from '../../../base/errors.ts'
 import { lockDirectory, makeDirectories } from '../../../disk/directory.ts'
-import { join, parseName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
+import { join, parseName, tableName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
 import { type Disk, isNotFound } from '../../../disk/fs.ts'
 import { otherStoreAt, otherStoreError } from '../../../disk/other-stores.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
@@ -63,7 +63,7 @@ export class DirectoryFiles implements RepositoryFiles {
     for (const name of await this.#disk.list(path)) {
       if (name <= after) continue
       const stat = await this.#disk.statIfThere(join(path, name))
-      if (stat !== undefined) yield { name: `${folder}/${name}`, bytes: stat.size }
+      if (stat !== undefined) yield { name: `${folder}/${name}`, bytes: stat.size, modifiedMs: stat.modifiedMs }
     }
   }
 
@@ -96,6 +96,12 @@ export class DirectoryFiles implements RepositoryFiles {
       await disk.unlink(temporary).catch(() => undefined)
       throw error
     }
+  }
+
+  // A file gets its name only after it was verified.
+  async compareTable(name: string, { disk, directory }: CopySource, table: TableFile): Promise<number | undefined> {
+    const { crc } = await disk.stored.checksumFile(join(directory, tableName(table.number)), this.#signal)
+    return (await this.checksum(name))?.crc === crc ? crc : undefined
   }
 
   async addCatalogue(name: string, bytes: Buffer): Promise<boolean> {

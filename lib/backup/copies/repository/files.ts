@@ -13,6 +13,8 @@ export type Access = 'list' | 'read' | 'add' | 'remove'
 export interface StoredFile {
   readonly name: string
   readonly bytes: number
+  /** By the clock of the store. */
+  readonly modifiedMs?: number
   readonly storageClass?: string | undefined
 }
 
@@ -32,6 +34,10 @@ export interface RepositoryFiles {
   checksum(name: string, copy?: { readonly disk: Disk; readonly path: string }): Promise<native.FileSum | undefined>
   /** Stores a verified table, and returns its checksum. Stores nothing if `check` throws for that. */
   addTable(name: string, source: CopySource, table: TableFile, check: (crc: number) => void): Promise<number>
+  /** Returns the checksum of a stored file if it has the bytes of the table. May reject if the file is unreadable. */
+  compareTable(name: string, source: CopySource, table: TableFile): Promise<number | undefined>
+  /** Keeps other writers from removing tables from here on, even if an outage has let them do so before. */
+  protectTables?(): Promise<void>
   /** Makes all added tables durable, and then the catalogue. Returns false if another writer has taken the name. */
   addCatalogue(name: string, bytes: Buffer): Promise<boolean>
   removeCatalogue(name: string): Promise<void>

@@ -91,8 +91,12 @@ export class Lease {
     this.#cancelTimer?.()
   }
 
+  get hasRunOut(): boolean {
+    return timers.monotonicMs() >= this.#endMs
+  }
+
   #check(): void {
-    if (timers.monotonicMs() < this.#endMs) return
+    if (!this.hasRunOut) return
     this.leave()
     throw bucketError(`The lease in ${this.#locks.url} could not be renewed for ${validMs / 1000} s. Try again.`)
   }

@@ -5,8 +5,8 @@
 //
 // Invariants
 //  1. A table and its name are durable before a catalogue refers to it. A table file never changes afterwards.
-//  2. Files that no catalogue refers to are left over from an interrupted call. They are never used, and a later call
-//     that writes removes them. While a catalogue is damaged nothing is removed, because it may refer to any table.
+//  2. Files that no catalogue refers to are left over from an interrupted call. A backup uses one only after comparing it
+//     with its own table. While a catalogue is damaged nothing is removed, because it may refer to any table.
 
 import { pathToFileURL } from 'node:url'
 import { noop } from '../../../base/empty.ts'
@@ -18,6 +18,7 @@ import { join, loadName, parentOf } from '../../../disk/files.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import { type BucketOptions, parseLocation } from '../../../options/bucket.ts'
+import { systemClock } from '../../../options/options.ts'
 import { Bucket, openBucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
@@ -50,6 +51,8 @@ export const storedName = ({ id }: TableFile): string => `tables/${idText(id)}.s
 export const catalogueName = (id: number): string => `backups/${String(id).padStart(6, '0')}.catalogue`
 /** Other files may belong to another program that uses the same prefix. */
 const removablePattern = /^tables\/[\da-f]{32}\.sst(\.tmp)?$|^backups\/\d+\.catalogue\.tmp$/
+/** An interrupted backup that has stored no table for this long is abandoned. */
+const resumableMs = 2 * 86_400_000
 const unreadableCodes = ['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'VARVE_TOO_LARGE', 'VARVE_ENCRYPTION_KEY']
 
 /** Whether the fault is that of one stored file. Other errors prove nothing about the file. */
@@ -96,6 +99,9 @@ function resolve(outside: Disk, dest: string, options: BucketOptions): Destinati
 
 const damaged = (what: string, file: string, offset = 0): VarveError =>
   new VarveError('VARVE_CORRUPTION', `${what} (${file} at ${offset}).`, { file, offset })
+
+const newestMsOf = (files: readonly StoredFile[]): number =>
+  files.reduce((newest, { modifiedMs = 0 }) => Math.max(newest, modifiedMs), 0)
 
 export class BackupRepository {
   /** The path or URL. */
@@ -169,8 +175,16 @@ export class BackupRepository {
     })
   }
 
+  /** Returns the checksum of a table that an interrupted backup has stored, or undefined if its file is not intact. */
+  compareTable(source: CopySource, table: TableFile, stored: TableFile): Promise<number | undefined> {
+    return this.#files
+      .compareTable(storedName(stored), source, table)
+      .catch((error) => (isUnreadable(error) ? undefined : Promise.reject(error)))
+  }
+
   /** Adds a backup, and resolves when it is durable. Returns false if another writer has taken its id. */
   async add(catalogue: Catalogue): Promise<boolean> {
+    await this.#files.protectTables?.()
     // A lease does not stop the lifecycle rules of a bucket, and runs out unnoticed on a suspended machine.
     const faultOf = await this.tableFaults()
     for (const table of catalogue.tables.map(storedOf)) {
@@ -187,14 +201,35 @@ export class BackupRepository {
     return this.#files.removeCatalogue(name)
   }
 
-  /** Removes all files that no backup needs. Returns the number and size of the removed tables. */
-  async collect(): Promise<{ tables: number; bytes: number }> {
+  /**
+   * Removes the files that no backup needs, after the backups `gone` were removed. It spares the tables with which an
+   * interrupted backup can continue, unless all backups were removed. Returns the number and size of the removed tables.
+   */
+  collect(gone: readonly StoredFile[]): Promise<{ tables: number; bytes: number }> {
+    return this.#collect((unused, listed) => {
+      const isAbandoned = Math.abs(systemClock() - newestMsOf(unused)) > resumableMs
+      if (isAbandoned || (listed.length === 0 && gone.length > 0)) return unused
+      const completeMs = newestMsOf([...listed, ...gone])
+      return unused.filter(({ name, modifiedMs = 0 }) => modifiedMs <= completeMs || !name.endsWith('.sst'))
+    })
+  }
+
+  /** Removes the files that neither the backups need, nor a new one with these tables. */
+  async collectBefore(tables: readonly TableFile[]): Promise<void> {
+    const names = new Set(tables.map(storedName))
+    await this.#collect((unused) => unused.filter(({ name }) => !names.has(name)))
+  }
+
+  async #collect(
+    choose: (unused: StoredFile[], listed: readonly Listed[]) => StoredFile[]
+  ): Promise<{ tables: number; bytes: number }> {
     const removed = await this.#files.removeUnused(async () => {
       const listed = await this.list()
       if (listed.some(({ error }) => error !== undefined)) return []
       const needed = new Set(listed.flatMap(({ catalogue }) => catalogue?.tables.map(({ table }) => storedName(table))))
       const files = [...(await gather(this.#files.list('tables'))), ...(await gather(this.#files.list('backups')))]
-      return files.filter(({ name }) => removablePattern.test(name) && !needed.has(name))
+      const unused = files.filter(({ name }) => removablePattern.test(name) && !needed.has(name))
+      return choose(unused, listed)
     })
     const tables = removed.filter(({ name }) => name.endsWith('.sst')).length
     return { tables, bytes: removed.reduce((sum, { bytes }) => sum + bytes, 0) }

@@ -187,8 +187,13 @@ test('no backup begins while tables are being removed', async () => {
   expect([code, keysIn('locks')]).toEqual(['VARVE_LOCKED', []])
 })
 
-test('a backup whose lease has run out, or whose table has vanished, writes no catalogue', async () => {
-  await expect(db.backup(url, { ...s3.options, onProgress: () => time.advance(180_000) })).rejects.toThrow('lease')
+test('a backup writes no catalogue if its table has vanished, or may be vanishing since its lease has run out', async () => {
+  const onProgress = () => {
+    time.advance(180_000)
+    s3.objects.set(`app/locks/remove-${'0'.repeat(24)}`, { bytes: Buffer.alloc(0), modifiedMs: Date.now() })
+  }
+  await expect(db.backup(url, { ...s3.options, onProgress })).rejects.toMatchObject({ code: 'VARVE_LOCKED' })
+  s3.objects.clear()
   await expect(db.backup(url, { ...s3.options, onProgress: () => s3.objects.clear() })).rejects.toThrow('was removed')
   expect(keysIn('backups')).toEqual([])
 })

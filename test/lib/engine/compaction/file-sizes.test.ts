@@ -163,6 +163,7 @@ test.each([
     version: modelOf(256 * GiB, tableMiB * MiB).version,
     memtableSize: { bytes: 16 * MiB },
     unflushedBytes: () => 0,
+    pins: { keptForCopiesBytes: 0 },
     pressure: () => 0
   }
   const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }

@@ -105,16 +105,16 @@ test('a new view gets only the tables that have changed, and a pin keeps only th
   const { tree, close } = await treeOf(scratch(), first, added)
   const lookUps = vi.spyOn(tree, 'table')
   try {
-    const { unpin } = tree.pin()
+    const { unpin } = tree.pins.pin()
     for (const edit of edits) tree.install(edit, [])
     expect(lookUps.mock.calls.length).toBe(added.length)
     for (const { number } of tree.openFiles()) expect(native.tableUses(tree.table(number).handle)).toBe(1)
     const pinned = new Set(first.levels.flat().map(({ number }) => number))
     expect([...tree.obsolete.keys()].some((number) => pinned.has(number))).toBe(true)
     for (const [number, table] of tree.obsolete)
-      expect([native.tableUses(table.opened.handle), tree.isPinned(table)]).toEqual([0, pinned.has(number)])
+      expect([native.tableUses(table.handle), tree.pins.has(number, table)]).toEqual([0, pinned.has(number)])
     unpin()
-    expect([...tree.obsolete.values()].some((table) => tree.isPinned(table))).toBe(false)
+    expect([...tree.obsolete].some(([number, table]) => tree.pins.has(number, table))).toBe(false)
   } finally {
     close()
   }

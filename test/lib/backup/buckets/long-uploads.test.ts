@@ -1,0 +1,128 @@
+// Uploads that are interrupted, that are verified in stretches, and that share the disk.
+import { randomBytes } from 'node:crypto'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, expect, test } from 'vitest'
+import { ReadRate } from '../../../../lib/backup/copies/table-reads.ts'
+import { type Database, open, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
+import { encryptionKey } from '../../../support/buckets/contract.ts'
+import { errorReply, type MockObject, type MockS3, startMockS3 } from '../../../support/buckets/mock-s3.ts'
+import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
+import { atEnd } from '../../../support/cleanup.ts'
+import { scratch } from '../../../support/directory.ts'
+
+const url = 's3://bucket/app'
+let s3: MockS3
+let time: HeldTime
+
+beforeEach(async () => {
+  time = holdTime()
+  s3 = await startMockS3()
+  atEnd(s3.close)
+})
+
+/** A database with a table of each of these sizes, in kilobytes. */
+async function databaseWith(sizes: number[], options = {}) {
+  const db = await open(scratch(), { compression: 'none', memtableBytes: 32 << 20, ...options })
+  atEnd(() => db.close())
+  for (const length of sizes) {
+    const value = randomBytes(500).toString('hex')
+    await db.batch(Array.from({ length }, (_, i) => ({ type: 'put', key: `${length} ${i}`, value })))
+    await db.flush()
+  }
+  return db
+}
+
+const storedTables = () => [...s3.objects].filter(([key]) => key.includes('tables/')).map(([, object]) => object)
+
+async function interruptBackup(db: Database, options = {}) {
+  s3.fault = ({ key }) => (key.endsWith('.catalogue') && !s3.objects.has(key) ? errorReply(403, 'Denied') : undefined)
+  await expect(db.backup(url, { ...s3.options, ...options })).rejects.toMatchObject({ code: 'VARVE_BUCKET' })
+  s3.fault = undefined
+  s3.requests.length = 0
+}
+
+test.each([{}, { encryptionKey }])('a backup continues without a transfer of the stored tables: %j', async (key) => {
+  const db = await databaseWith([1, 9000])
+  await interruptBackup(db, key)
+  expect(await db.backup(url, { ...s3.options, ...key })).toMatchObject({ tables: 2, tablesCopied: 0 })
+  const requests = s3.requests.filter((request) => request.key.includes('tables/'))
+  expect(requests.map(({ headers }) => headers.range)).toEqual(['bytes=0-59', 'bytes=0-59'])
+  expect((await verifyBackup(url, { ...s3.options, ...key })).ok).toBe(true)
+})
+
+test('a stored table with another tag is compared, and replaced if it differs', async () => {
+  const db = await databaseWith([1, 2, 3])
+  await interruptBackup(db)
+  for (const object of storedTables()) object.etag = '"opaque"'
+  const [damaged] = storedTables() as [MockObject]
+  damaged.bytes.fill(7, 100, 120)
+  expect(await db.backup(url, s3.options)).toMatchObject({ tables: 3, tablesCopied: 1 })
+  expect((await verifyBackup(url, s3.options)).ok).toBe(true)
+})
+
+test('tables that were stored with another key of the bucket are replaced', async () => {
+  const db = await databaseWith([1])
+  await interruptBackup(db, { encryptionKey: randomBytes(32) })
+  expect(await db.backup(url, { ...s3.options, encryptionKey })).toMatchObject({ tablesCopied: 1 })
+})
+
+test('pruning spares the tables of an interrupted backup until it is abandoned', async () => {
+  const db = await databaseWith([1])
+  await db.backup(url, s3.options)
+  time.advance(2000)
+  await db.put('later', 'value')
+  await interruptBackup(db)
+  const removed = []
+  for (const days of [1, 1.1]) {
+    time.advance(days * 86_400_000)
+    removed.push((await pruneBackups(url, { ...s3.options, keep: 1 })).tables)
+  }
+  expect(removed).toEqual([0, 1])
+})
+
+test('a backup whose lease has run out takes another one', async () => {
+  const db = await databaseWith([1])
+  expect(await db.backup(url, { ...s3.options, onProgress: () => time.advance(240_000) })).toMatchObject({ id: 1 })
+  expect([...s3.objects.keys()].filter((key) => key.includes('locks'))).toEqual([])
+})
+
+test('tables are uploaded side by side', async () => {
+  const db = await databaseWith([1, 2, 3])
+  const waiting: ((fault: undefined) => void)[] = []
+  const meet = (resolve: (fault: undefined) => void) => {
+    if (waiting.push(resolve) === 3) for (const one of waiting) one(undefined)
+  }
+  s3.fault = ({ key }) => (key.includes('tables/') ? new Promise(meet) : undefined)
+  expect(await db.backup(url, s3.options)).toMatchObject({ tablesCopied: 3 })
+})
+
+test.each([{}, { encryptionKey }])('a flipped bit in any stretch of a table is not uploaded: %j', async (key) => {
+  const db = await databaseWith([9000], key)
+  const file = join(db.path, readdirSync(db.path).find((name) => name.endsWith('.sst')) as string)
+  const bytes = readFileSync(file)
+  const fromEnd = [1, 200, 3000, 10_000, 30_000, 60_000, 200_000].map((back) => bytes.length - back)
+  for (const at of [10, 1000, (4 << 20) - 1, 4 << 20, (4 << 20) + 5000, 6 << 20, 8 << 20, ...fromEnd]) {
+    writeFileSync(file, bytes.with(at, bytes.readUInt8(at) ^ 1), { flag: 'r+' })
+    await expect(db.backup(url, s3.options), `at ${at}`).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
+  }
+  expect(storedTables()).toEqual([])
+})
+
+test.each([
+  { hasRequests: false, least: 0.99, most: 1.01 },
+  { hasRequests: true, least: 0.5, most: 0.8 }
+])('reads take their share of a disk with a limit of throughput: %j', ({ hasRequests, least, most }) => {
+  const rate = new ReadRate(() => hasRequests)
+  const reads = 10_000
+  let nowMs = 0
+  let freeMs = 0
+  for (let read = 0; read < reads; read++) {
+    // The disk allows a read every 8 ms, and bursts of 100 ms.
+    freeMs = Math.max(freeMs, nowMs - 100) + 8
+    const endMs = Math.max(nowMs + 1, freeMs)
+    nowMs = endMs + rate.noteRead(1 << 20, nowMs, endMs)
+  }
+  expect((8 * reads) / nowMs).toBeGreaterThan(least)
+  expect((8 * reads) / nowMs).toBeLessThan(most)
+})
