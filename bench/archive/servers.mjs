@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import { createServer, request as httpRequest } from 'node:http'
+import { PassThrough, pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createBucket, launch, program } from '../../scripts/support/seaweed.mjs'
 
@@ -76,8 +77,11 @@ export function startSink() {
   })
 }
 
-/** Passes requests on to a store. `faultOf` sees each, and returns 'down', 'slow', '503' or undefined. */
-export function startProxy(store, faultOf, slowMs) {
+/**
+ * Passes requests on to a store. `faultOf` sees each, and returns 'down', 'slow', '503' or undefined. The bodies of a request
+ * and of its reply each pass through a stream that `carrierOf` makes for the request.
+ */
+export function startProxy(store, faultOf, slowMs, carrierOf = () => new PassThrough()) {
   return serve(store.url, async (request, response) => {
     const fault = faultOf(request)
     if (fault === 'down') return response.destroy()
@@ -85,10 +89,9 @@ export function startProxy(store, faultOf, slowMs) {
     if (fault === 'slow') await sleep(slowMs)
     const { method, headers, url } = request
     const passed = httpRequest(store.options.endpoint + url, { method, headers })
-    const [reply] = await once(
-      request.pipe(passed).on('error', () => response.destroy()),
-      'response'
-    )
-    return reply.pipe(response.writeHead(reply.statusCode, reply.headers))
+    const endOn = (error) => error && response.destroy()
+    pipeline(request, carrierOf(request), passed, endOn)
+    const [reply] = await once(passed.on('error', endOn), 'response')
+    return pipeline(reply, carrierOf(request), response.writeHead(reply.statusCode, reply.headers), endOn)
   })
 }

@@ -32,6 +32,7 @@ export const suites = {
   soak: { file: './soak.mjs', names: ['soak'], entries: 5_000 },
   copies: { file: './copies.mjs', names: ['copies'], entries: 1_000_000 },
   archive: { file: './archive.mjs', names: ['archive'], entries: 2_000_000 },
+  long_copy: { file: './long-copy.mjs', names: ['long_copy'], entries: 10_000_000 },
   gaps: { file: './gaps.mjs', names: ['gaps'], entries: 500_000 },
   calls: { file: './calls.mjs', names: ['calls'], entries: 2_000_000 },
   turns: { file: './turns.mjs', names: ['turns'] },
