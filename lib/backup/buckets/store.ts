@@ -21,6 +21,8 @@ export interface ListedObject {
   readonly modifiedMs: number
   /** Undefined for the standard class. */
   readonly storageClass?: string | undefined
+  /** The ETag in S3, whose times are too coarse to show that an object was replaced. */
+  readonly tag?: string | undefined
 }
 
 /** Narrows a listing. In a versioned bucket, it takes time for each deleted object among the selected names. */

@@ -48,7 +48,7 @@ function objectTests(fresh: () => Bucket): void {
       const bytes = noise(size)
       await bucket.upload('f/o', size, [bytes.subarray(0, 7), bytes.subarray(7)])
       expect((await bucket.get('f/o'))?.equals(bytes), `${size} bytes`).toBe(true)
-      expect(await gather(bucket.list('f'))).toEqual([{ name: 'o', bytes: size, modifiedMs: expect.any(Number) }])
+      expect(await gather(bucket.list('f'))).toMatchObject([{ name: 'o', bytes: size, modifiedMs: expect.any(Number) }])
     }
     await bucket.delete('f/o')
     await bucket.delete('f/o')

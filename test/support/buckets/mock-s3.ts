@@ -178,9 +178,9 @@ class Store {
     const page = left.slice(0, this.pageSize)
     const entries = page.map((name) => {
       if (folderEnd(name) > 0) return `<CommonPrefixes>${field('Prefix', name)}</CommonPrefixes>`
-      const { bytes, modifiedMs = 0, storageClass = 'STANDARD' } = this.objects.get(name) as MockObject
+      const { bytes, etag = '', modifiedMs = 0, storageClass = 'STANDARD' } = this.objects.get(name) as MockObject
       const modified = field('LastModified', new Date(modifiedMs).toISOString())
-      return `<Contents>${field('Key', name)}${modified}${field('Size', bytes.length)}${field('StorageClass', storageClass)}</Contents>`
+      return `<Contents>${field('Key', name)}${modified}${field('ETag', etag)}${field('Size', bytes.length)}${field('StorageClass', storageClass)}</Contents>`
     })
     const isTruncated = page.length < left.length
     const isPassed = (marker: string): boolean => {

@@ -160,6 +160,7 @@ function listingOf(reply: HttpReply, prefix: string, token: string | undefined):
     name: fieldOf(one, 'Key') ?? '',
     bytes: Number(fieldOf(one, 'Size')),
     modifiedMs: Date.parse(fieldOf(one, 'LastModified') ?? ''),
+    tag: fieldOf(one, 'ETag'),
     ...storageClassOf(one)
   }))
   const folders = elementsOf(xml, 'CommonPrefixes').map((one) => fieldOf(one, 'Prefix') ?? '')

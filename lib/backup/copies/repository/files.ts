@@ -16,6 +16,7 @@ export interface StoredFile {
   /** By the clock of the store. */
   readonly modifiedMs?: number
   readonly storageClass?: string | undefined
+  readonly tag?: string | undefined
 }
 
 export interface RepositoryFiles {
