@@ -2,7 +2,6 @@
 // interruption leaves no base without its log, and the next call removes the rest.
 
 import { invalid } from '../../base/errors.ts'
-import { gather } from '../buckets/chunks.ts'
 import { type Pruned, type PruneOptions, toPrune } from '../copies/backups.ts'
 import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
@@ -25,26 +24,32 @@ export interface Present {
 
 /** Keeps every moment of the last `keepMs`. A base has to be old by both clocks, because one of them may be wrong. */
 export async function pruneOlder(archive: Archive, keepMs: number, present: Present): Promise<void> {
-  const { bucket, signal } = archive.chain
+  const { chain, repository } = archive
   const { storeMs, writerMs } = present
-  const listed = await archive.repository.list()
-  const objects = await gather(bucket.list('backups', { signal }))
-  const received = new Map(objects.map(({ name, modifiedMs }) => [`backups/${name}`, modifiedMs]))
+  const { listed } = await repository.inventory()
   // The times of files usually come from the writer's clock, and jump with it.
-  const jumps = present.jumps.filter((jump) => bucket.url.startsWith('file:') && Math.abs(sizeOf(jump)) >= largeJumpMs)
-  const needed = listed.findLast(({ id, name, catalogue }) => {
+  const jumps = present.jumps.filter(
+    (jump) => chain.bucket.url.startsWith('file:') && Math.abs(sizeOf(jump)) >= largeJumpMs
+  )
+  const old = listed.filter(({ id, modifiedMs = storeMs, catalogue }) => {
     if (catalogue === undefined) return false
     const skippedMs = jumps.reduce((sum, jump) => sum + (jump.number > id ? sizeOf(jump) : 0), 0)
     const ageMs = writerMs - catalogue.createdMs - Math.max(0, skippedMs)
-    return Math.max(0, Math.min(ageMs, storeMs - (received.get(name) ?? storeMs))) >= keepMs
+    return Math.max(0, Math.min(ageMs, storeMs - modifiedMs)) >= keepMs
   })
-  if (needed !== undefined) await remove(archive, listed.slice(0, listed.indexOf(needed)), needed.id, storeMs)
+  for (const needed of old.reverse()) {
+    const gone = listed.slice(0, listed.indexOf(needed))
+    // The oldest moments will depend on this base alone, and a listing does not show all damage.
+    if (gone.length > 0 && (await repository.read(needed))?.catalogue === undefined) continue
+    await remove(archive, gone, needed.id, storeMs)
+    return
+  }
 }
 
 /** `pruneBackups` for an archive. */
 export async function pruneArchive(archive: Archive, options: PruneOptions): Promise<Pruned> {
   const { chain, repository } = archive
-  const listed = await repository.list()
+  const { listed } = await repository.inventory()
   const gone = toPrune(repository.place, listed, options)
   if (gone.includes(listed.findLast(({ error }) => error === undefined) as Listed)) {
     throw invalid(

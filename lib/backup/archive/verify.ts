@@ -4,7 +4,7 @@ import type native from '#native'
 import { type VerifiedBackup, type VerifyBackupOptions, verifyListed } from '../copies/backups.ts'
 import { type Cancellation, Progress } from '../copies/cancellation.ts'
 import type { KeyCheck } from '../copies/key-check.ts'
-import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
+import { type CatalogueFile, isUnreadable } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
 import { bytesOfObjects, type Chain, logObjectName } from './log/chain.ts'
 import type { Link } from './log/log-object.ts'
@@ -18,7 +18,7 @@ export async function verifyArchive(
   { onProgress }: VerifyBackupOptions,
   cancellation: Cancellation
 ): Promise<VerifiedBackup> {
-  const bases = await repository.list()
+  const bases = await repository.catalogueFiles()
   const first = await firstNeeded(chain, bases)
   const listed = await chain.listExpected(first, (await chain.findEnd()).number)
   const logBytes = bytesOfObjects(listed)
@@ -51,13 +51,13 @@ export async function verifyArchive(
     progress.add(bytes)
   }
   if (files.every((file) => file.ok)) return { ok: true, files }
-  const firstKept = await firstNeeded(chain, await repository.list())
+  const firstKept = await firstNeeded(chain, await repository.catalogueFiles())
   const pruned = new Set(listed.filter(({ number }) => number < firstKept).map(({ number }) => logObjectName(number)))
   const kept = files.filter(({ name }) => !pruned.has(name))
   return { ok: kept.every((file) => file.ok), files: kept }
 }
 
 // Other log objects before the oldest base are left over from pruning.
-async function firstNeeded(chain: Chain, bases: readonly Listed[]): Promise<number> {
+async function firstNeeded(chain: Chain, bases: readonly CatalogueFile[]): Promise<number> {
   return (await chain.has(1)) ? 1 : (bases[0]?.id ?? 1)
 }

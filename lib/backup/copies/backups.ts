@@ -14,10 +14,13 @@ import { KeyCheck, type VerifiedEncryption } from './key-check.ts'
 import { type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
 import {
   type BackupRepository,
+  type CatalogueFile,
   checkDestination,
   type Destination,
+  type Inventory,
   type Listed,
   storedName,
+  storedNameOfId,
   withRepository
 } from './repository/repository.ts'
 
@@ -45,11 +48,11 @@ const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
   id,
   createdMs: catalogue?.createdMs ?? 0,
   database: catalogue?.database ?? '',
-  sequence: catalogue?.flushed.sequence ?? 0,
-  tables: catalogue?.tables.length ?? 0,
-  bytes: bytesOf((catalogue?.tables ?? []).map(({ table }) => table)),
+  sequence: catalogue?.sequence ?? 0,
+  tables: catalogue?.tables ?? 0,
+  bytes: catalogue?.bytes ?? 0,
   ...(catalogue?.location === undefined ? {} : { location: catalogue.location }),
-  ...(catalogue?.sealed && { isEncrypted: true }),
+  ...(catalogue?.wrapped !== undefined && { isEncrypted: true }),
   ...(error === undefined ? {} : { error: error.message })
 })
 
@@ -64,8 +67,8 @@ export async function backupsIn(
 ): Promise<BackupInfo[]> {
   checkDestination('backups', dest)
   if (typeof dest === 'string' && isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
-  const listed = await withDisk(
-    (disk) => withRepository(disk, dest, 'list', options, (repository) => repository.list()),
+  const { listed } = await withDisk(
+    (disk) => withRepository(disk, dest, 'list', options, (repository) => repository.inventory()),
     environmentOf
   )
   return listed.map(infoOf)
@@ -98,7 +101,7 @@ export async function pruneBackupsIn(
 ): Promise<Pruned> {
   checkPruneOptions(dest, options)
   const prune = async (repository: BackupRepository): Promise<Pruned> => {
-    const listed = await repository.list()
+    const { listed } = await repository.inventory()
     const gone = toPrune(repository.place, listed, options)
     for (const one of gone) await repository.remove(one)
     return { removed: gone.map(({ id }) => id), ...(await repository.collect(gone)) }
@@ -135,11 +138,8 @@ function oldest(listed: readonly Listed[], keep: number): Listed[] {
 const chosen = (dest: string, listed: readonly Listed[], ids: readonly number[]): Listed[] =>
   [...new Set(ids)].map((id) => pick(dest, listed, id))
 
-/**
- * Returns the backup with this number, or the newest one. Throws VARVE_NOT_FOUND if there is none.
- * @internal
- */
-export function pick(dest: string, listed: readonly Listed[], id?: number): Listed {
+/** Returns the backup with this number, or the newest one. Throws VARVE_NOT_FOUND if there is none. */
+function pick<File extends CatalogueFile>(dest: string, listed: readonly File[], id?: number): File {
   const found = id === undefined ? listed.at(-1) : listed.find((one) => one.id === id)
   if (found !== undefined) return found
   const there = listed.length === 0 ? 'none at all' : `those are ${listed.map((one) => one.id).join(', ')}`
@@ -151,10 +151,17 @@ export function pick(dest: string, listed: readonly Listed[], id?: number): List
  * Returns the catalogue of the backup with this number, or of the newest one. Throws the reason if it cannot be read.
  * @internal
  */
-export function catalogueOf(dest: string, listed: readonly Listed[], id?: number): Catalogue {
-  const { catalogue, error } = pick(dest, listed, id)
-  if (catalogue === undefined) throw error
-  return catalogue
+export async function catalogueOf(repository: BackupRepository, id?: number): Promise<Catalogue> {
+  // A backup may be pruned between the listing and the read.
+  const removed = new Set<string>()
+  for (;;) {
+    const files = (await repository.catalogueFiles()).filter(({ name }) => !removed.has(name))
+    const file = pick(repository.place, files, id)
+    const read = await repository.read(file)
+    if (read?.error !== undefined) throw read.error
+    if (read !== undefined) return read.catalogue
+    removed.add(file.name)
+  }
 }
 
 /** The result of `verifyBackup`. */
@@ -190,7 +197,7 @@ export async function verifyBackupIn(
   const cancellation = new Cancellation('The verification', options.signal)
   cancellation.check()
   const verify = async (repository: BackupRepository): Promise<VerifiedBackup> => {
-    const listed = await repository.list()
+    const listed = await repository.catalogueFiles()
     const looked = options.backup === undefined ? listed : [pick(repository.place, listed, options.backup)]
     return keys.conclude(await verifyListed(repository, looked, keys, options, cancellation))
   }
@@ -204,14 +211,18 @@ export async function verifyBackupIn(
 /** @internal */
 export async function verifyListed(
   repository: BackupRepository,
-  listed: readonly Listed[],
+  listed: readonly CatalogueFile[],
   keys: KeyCheck,
   options: CopyOptions,
   cancellation: Cancellation
 ): Promise<VerifiedBackup> {
   const files: VerifiedBackup['files'][number][] = []
   const tables = new Map<string, CataloguedTable>()
-  for (const { name, bytes, catalogue, error: unreadable } of listed) {
+  for (const file of listed) {
+    const read = await repository.read(file)
+    if (read === undefined) continue
+    const { name, bytes } = file
+    const { catalogue, error: unreadable } = read
     const error = catalogue === undefined ? unreadable : forgeryOf(catalogue, keys, repository.place)
     files.push({ name, bytes, ok: error === undefined, ...told(error) })
     for (const one of catalogue?.tables ?? []) tables.set(idText(one.table.id), one)
@@ -234,7 +245,9 @@ export async function verifyListed(
   }
   // A cancelled read of the last table is no damage.
   cancellation.check()
-  const kept = files.every((file) => file.ok) ? files : withoutPruned(files, await repository.list())
+  const isIntact = files.every((file) => file.ok) && (files.length > 0 || listed.length === 0)
+  // The inventory also tells a wrong key from damage.
+  const kept = isIntact ? files : withoutPruned(files, await repository.inventory())
   return { ok: kept.every((file) => file.ok), files: kept }
 }
 
@@ -250,9 +263,8 @@ function forgeryOf(catalogue: Catalogue, keys: KeyCheck, place: string): unknown
 }
 
 // A bucket has no lock for readers, so backups may be pruned during their verification.
-function withoutPruned(files: VerifiedBackup['files'], listed: readonly Listed[]): VerifiedBackup['files'] {
-  const tables = listed.flatMap(({ catalogue }) => catalogue?.tables ?? [])
-  const needed = new Set([...listed.map(({ name }) => name), ...tables.map(({ table }) => storedName(table))])
+function withoutPruned(files: VerifiedBackup['files'], { listed, tables }: Inventory): VerifiedBackup['files'] {
+  const needed = new Set([...listed.map(({ name }) => name), ...[...tables.keys()].map(storedNameOfId)])
   const kept = files.filter(({ name }) => needed.has(name))
   if (kept.some(({ name }) => listed.some((one) => one.name === name))) return kept
   throw new VarveError('VARVE_NOT_FOUND', 'The backups were pruned during their verification. Verify the newer ones.')

@@ -10,7 +10,6 @@
 // above, sealed with the data key. `outline` is its associated data, and has what works without a key: no options, and
 // only the name, size and checksum of each stored file.
 
-import { isDeepStrictEqual } from 'node:util'
 import native from '#native'
 import { dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
@@ -96,25 +95,17 @@ function* encodePlain({ tables, dataFormat, ...rest }: Catalogue): Steps<Buffer>
 const damagedCatalogue = (file: string): VarveError =>
   new VarveError('VARVE_CORRUPTION', `The catalogue of a backup is damaged (${file} at 0).`, { file, offset: 0 })
 
-/** The latest record of each table, by its id. Catalogues that are decoded with the same map share equal records. */
-export type SharedTables = Map<string, CataloguedTable>
-
 /** Decodes the bytes of a catalogue, or only its outline if it is encrypted. `path` is named in errors. */
-export const decodeCatalogue = (path: string, bytes: Buffer, shared?: SharedTables): Promise<Catalogue> =>
-  inTurns(catalogueSteps(path, bytes, shared))
+export const decodeCatalogue = (path: string, bytes: Buffer): Promise<Catalogue> => inTurns(catalogueSteps(path, bytes))
 
-function tableOf({ checksum, ...line }: CatalogueLine['tables'][number], shared?: SharedTables): CataloguedTable {
-  const one = { ...tableOfLine(line), checksum }
-  const earlier = shared?.get(line.id)
-  if (earlier !== undefined && isDeepStrictEqual(one, earlier)) return earlier
-  shared?.set(line.id, one)
-  return one
-}
+const tableOf = ({ checksum, ...line }: CatalogueLine['tables'][number]): CataloguedTable => ({
+  ...tableOfLine(line),
+  checksum
+})
 
-function* catalogueSteps(path: string, bytes: Buffer, shared?: SharedTables): Steps<Catalogue> {
-  const itemOf = (line: CatalogueLine['tables'][number]): CataloguedTable => tableOf(line, shared)
+function* catalogueSteps(path: string, bytes: Buffer): Steps<Catalogue> {
   const decoded =
-    bytes.at(-1) === 10 ? yield* decodeListLine(bytes.subarray(0, -1), 'tables', itemOf, hasKnownFormat) : undefined
+    bytes.at(-1) === 10 ? yield* decodeListLine(bytes.subarray(0, -1), 'tables', tableOf, hasKnownFormat) : undefined
   if (decoded === undefined) throw damagedCatalogue(path)
   const parsed = decoded.object as CatalogueLine | SealedLine
   if (parsed.format === 'encrypted') return outlineOf(path, parsed)

@@ -49,8 +49,8 @@ export const requestsMax = 16
 const aheadBytesMax = 32 << 20
 /** How many damaged log objects in a row a reader passes to find a readable one. */
 export const damagedMax = 16
-/** The search for the oldest log object goes back by one page of a listing at a time. */
-const pageObjects = 1000
+/** The size of a page of a listing. */
+export const pageObjects = 1000
 
 export const logObjectName = (number: number): string => `log/${digitsOf(number)}`
 export const bytesOfObjects = (listed: readonly ListedObject[]): number =>
@@ -87,13 +87,41 @@ export class Chain {
     return damagedLogObject(this.bucket.urlOf(logObjectName(number)), fault)
   }
 
-  /** The existing log objects from `first` to `last`. */
+  /** The existing log objects from `first` to `last`. The pages of a long log without holes are listed side by side. */
   async *list(first: number, last = Number.POSITIVE_INFINITY): AsyncGenerator<ListedObject> {
+    let next = first
+    let count = 0
+    // Each listing of a directory reads all of its names.
+    const countMax = this.bucket.url.startsWith('file:') ? Number.POSITIVE_INFINITY : 3 * pageObjects
+    for await (const one of this.#listInTurn(first, last)) {
+      yield one
+      next = one.number + 1
+      if (++count === countMax) break
+    }
+    if (count < countMax) return
+    for (let isFull = true; isFull; ) {
+      const length = Math.min(requestsMax, Math.ceil(count / pageObjects / 2))
+      const starts = Array.from({ length }, (_, at) => next + at * pageObjects)
+      const pageAt = (start: number) => gather(this.#listInTurn(start, Math.min(last, start + pageObjects - 1)))
+      for (const page of await Promise.all(starts.map(pageAt))) {
+        yield* page
+        next = (page.at(-1)?.number ?? next - 1) + 1
+        count += page.length
+        // The writer may have filled this page before the next one was listed, which would look like a hole.
+        isFull = page.length === pageObjects
+        if (!isFull) break
+      }
+    }
+    yield* this.#listInTurn(next, last)
+  }
+
+  async *#listInTurn(first: number, last: number): AsyncGenerator<ListedObject> {
+    if (first > last) return
     const options = { after: digitsOf(Math.max(0, first - 1)), signal: this.signal }
-    for await (const { name, ...rest } of this.bucket.list('log', options)) {
+    for await (const { name, tag: _, ...rest } of this.bucket.list('log', options)) {
       if (!/^\d{12}$/.test(name)) continue
-      if (Number(name) > last) return
-      yield { number: Number(name), ...rest }
+      if (Number(name) <= last) yield { number: Number(name), ...rest }
+      if (Number(name) >= last) return
     }
   }
 

@@ -1,19 +1,20 @@
 // Finds the spans of an archive that can be restored, and the base and log objects that lead to a moment in them. It
-// reads the catalogues and one log object of each stretch, so it does not notice damage of the other objects.
+// reads a few catalogues and one log object of each stretch, so it does not notice damage of the other objects.
 
 import { isCorruption, VarveError } from '../../../base/errors.ts'
-import { emptyVersion } from '../../../engine/tree/version.ts'
 import type { Catalogue } from '../../copies/catalogue.ts'
+import type { CatalogueFile } from '../../copies/repository/repository.ts'
 import type { Archive } from '../archive.ts'
 import { isDamagedOrCold } from '../log/chain.ts'
 import { isReversed, isSetback, jumpsUpTo } from '../log/jumps.ts'
 import { clockOf, type Jump, type Link } from '../log/log-object.ts'
 import type { ArchiveMoment, ArchiveSpan } from '../types.ts'
+import { BaseReader, emptyBaseFile } from './base-reader.ts'
 import { checkNotSkipped, checkShown, dateOf, type Found, findIn, linkIfReadable, uncertainTime } from './periods.ts'
 
 export interface Span extends ArchiveSpan {
-  /** The bases from which the log leads into the span, the oldest first. There is at least one. */
-  readonly bases: readonly Catalogue[]
+  /** The bases from which the log leads into the span, the oldest first. That one was readable. */
+  readonly bases: readonly CatalogueFile[]
   readonly firstNumber: number
   readonly lastNumber: number
   /** The archive knows of no other state than `last` until this time. */
@@ -35,30 +36,35 @@ export interface Route {
   readonly timeMs?: number | undefined
 }
 
-export const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
-
 /** Whether the times of the records and bases may differ from their dates, or from their order. */
 const isIrregular = ({ link }: Pick<Span, 'link'>): boolean => clockOf(link).irregular >= link.stretch.number
 
 const oldestOf = ({ bases, firstNumber }: Span): number => Math.max(firstNumber, bases[0]?.id ?? 0)
 
 /** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
-async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
-  const catalogues = (await repository.list()).flatMap(({ catalogue }) => catalogue ?? [])
-  const all = (await chain.has(1)) ? [emptyBase, ...catalogues] : catalogues
+async function* spansOf({ chain, repository }: Archive, reader: BaseReader): AsyncGenerator<Span> {
+  const files = await repository.catalogueFiles()
+  const all = (await chain.has(1)) ? [emptyBaseFile, ...files] : files
   let next: Link | undefined
   for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
     const { series, stretch } = link
     const momentOf = ({ timeMs, sequence }: ArchiveMoment) => ({ timeMs: Math.max(timeMs, stretch.timeMs), sequence })
     const place = { series, firstNumber: stretch.number, lastNumber, link }
-    const bases = all.filter(({ id }) => id >= link.basesFrom && id <= lastNumber)
+    let bases = all.filter(({ id }) => id >= link.basesFrom && id <= lastNumber)
     // If a gap has followed while a base was uploaded, that base is a span of one moment.
-    const newest = bases.at(-1)
-    if (newest !== undefined && newest.id > stretch.number && newest.flushed.index > link.last.index) {
+    const newest = await reader.first(bases.filter(({ id }) => id > stretch.number).reverse())
+    if (newest !== undefined && newest.flushed.index > link.last.index) {
       const only = momentOf(newest.flushed)
-      yield { ...place, first: only, last: only, bases: bases.splice(-1), untilMs: only.timeMs }
+      yield {
+        ...place,
+        first: only,
+        last: only,
+        bases: bases.filter(({ id }) => id === newest.id),
+        untilMs: only.timeMs
+      }
+      bases = bases.filter(({ id }) => id < newest.id)
     }
-    const [oldest] = bases
+    const oldest = await reader.first(bases)
     if (oldest !== undefined) {
       const first = momentOf(oldest.id < stretch.number ? stretch : oldest.flushed)
       const last = momentOf(link.last)
@@ -68,17 +74,26 @@ async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
         first.timeMs = Math.min(first.timeMs, last.timeMs, Math.max(oldest.createdMs, stretch.timeMs))
       }
       const endMs = next?.series === series ? 0 : (next?.stretch.timeMs ?? Number.POSITIVE_INFINITY)
-      yield { ...place, first, last, bases, untilMs: Math.max(endMs, last.timeMs) }
+      yield {
+        ...place,
+        first,
+        last,
+        bases: bases.filter(({ id }) => id >= oldest.id),
+        untilMs: Math.max(endMs, last.timeMs)
+      }
     }
     next = link
   }
 }
 
 /** The oldest span comes first. A restore does not get past an unreadable stretch, so the list begins after it. */
-export async function listSpans(archive: Archive): Promise<ArchiveSpan[]> {
+export const listSpans = (archive: Archive): Promise<ArchiveSpan[]> =>
+  BaseReader.search(archive.repository, (reader) => readableSpans(archive, reader))
+
+async function readableSpans(archive: Archive, reader: BaseReader): Promise<ArchiveSpan[]> {
   const spans: ArchiveSpan[] = []
   try {
-    for await (const { series, first, last } of spansOf(archive)) spans.unshift({ series, first, last })
+    for await (const { series, first, last } of spansOf(archive, reader)) spans.unshift({ series, first, last })
   } catch (error) {
     if (spans.length === 0 || !isDamagedOrCold(error)) throw error
   }
@@ -92,23 +107,30 @@ function contains({ first, last, untilMs }: Span, { timeMs = Number.POSITIVE_INF
   return timeMs >= first.timeMs && timeMs <= untilMs
 }
 
-function routeIn(span: Span, moment: Moment): Route {
+async function routeIn(reader: BaseReader, span: Span, moment: Moment): Promise<Route> {
   const { timeMs = Number.POSITIVE_INFINITY, sequence = Number.POSITIVE_INFINITY } = moment
-  const at = span.bases.findLastIndex(
+  const { base, nextId } = await reader.bisect(
+    span.bases,
     ({ id, flushed }) => id < span.firstNumber || (flushed.timeMs <= timeMs && flushed.sequence <= sequence)
   )
   // The next base is beyond the moment. The log had reached it when the base after it was announced.
-  return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
+  const after = await reader.first(span.bases.filter(({ id }) => id > nextId))
+  return { span, base, lastNumber: after?.id ?? span.lastNumber }
 }
 
 /** Rejects if no span has the moment. An older span never stands in for the newest state. */
-export async function routeTo(archive: Archive, moment: Moment): Promise<Route> {
-  if (moment.timeMs !== undefined) return routeToTime(archive, moment.timeMs)
+export const routeTo = (archive: Archive, moment: Moment): Promise<Route> =>
+  BaseReader.search(archive.repository, (reader) =>
+    moment.timeMs === undefined ? routeToSequence(archive, reader, moment) : routeToTime(archive, reader, moment.timeMs)
+  )
+
+async function routeToSequence(archive: Archive, reader: BaseReader, moment: Moment): Promise<Route> {
+  const { repository } = archive
   const others: Span[] = []
-  for await (const span of spansOf(archive)) {
+  for await (const span of spansOf(archive, reader)) {
     others.unshift(span)
     if (!contains(span, moment)) continue
-    const route = routeIn(span, moment)
+    const route = await routeIn(reader, span, moment)
     if (!isIrregular(span)) return route
     if (moment.sequence === undefined) return { ...route, timeMs: span.last.timeMs }
     // A base may have the moment although its log object is lost.
@@ -117,19 +139,17 @@ export async function routeTo(archive: Archive, moment: Moment): Promise<Route> 
     )
     return { ...route, timeMs }
   }
-  throw (
-    (isNewest(moment) && (await archive.repository.list()).at(-1)?.error) ||
-    notRestorable(archive.repository.place, moment, others)
-  )
+  const newest = isNewest(moment) ? (await repository.catalogueFiles()).at(-1) : undefined
+  throw (newest && (await repository.read(newest))?.error) ?? notRestorable(repository.place, moment, others)
 }
 
 /** Also rejects if the time may mean several states. */
-async function routeToTime(archive: Archive, timeMs: number): Promise<Route> {
+async function routeToTime(archive: Archive, reader: BaseReader, timeMs: number): Promise<Route> {
   const { chain, repository } = archive
   const spans: Span[] = []
   const states: (Found & { readonly span: Span })[] = []
   const jumps: Jump[] = []
-  for await (const span of spansOf(archive)) {
+  for await (const span of spansOf(archive, reader)) {
     if (spans.unshift(span) === 1) await checkShown(chain, span.link, timeMs)
     // A timeline of version 0.3.0 does not pass the list on.
     if (!jumps.some(({ number }) => number <= span.lastNumber)) jumps.unshift(...(await jumpsUpTo(chain, span.link)))
@@ -139,7 +159,7 @@ async function routeToTime(archive: Archive, timeMs: number): Promise<Route> {
     const isSteady = !mayRepeat && !isIrregular(span) && near.every(({ number }) => number <= span.firstNumber)
     if (!isSteady || states.length > 0) {
       states.unshift(...(await statesIn(archive, span, near, timeMs)).map((state) => ({ ...state, span })))
-    } else if (contains(span, { timeMs })) return routeIn(span, { timeMs })
+    } else if (contains(span, { timeMs })) return routeIn(reader, span, { timeMs })
     if (states.length > 0 && !mayRepeat) break
   }
   const state = states.at(-1)
@@ -150,7 +170,7 @@ async function routeToTime(archive: Archive, timeMs: number): Promise<Route> {
   const { span, sequence } = state
   if (states.some((other) => other.sequence !== sequence || other.sequenceMax !== sequence))
     throw uncertainTime(chain, timeMs, states)
-  return { ...routeIn(span, { sequence }), moment: { sequence }, timeMs: state.timeMs }
+  return { ...(await routeIn(reader, span, { sequence })), moment: { sequence }, timeMs: state.timeMs }
 }
 
 /** The state of a time in each period of a span. `bounds` are the jumps that end periods, up to the next stretch. */

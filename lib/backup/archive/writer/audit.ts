@@ -7,9 +7,10 @@ import { timers } from '../../../base/timers.ts'
 import { gather } from '../../buckets/chunks.ts'
 import type { ListedObject as StoredObject } from '../../buckets/store.ts'
 import { decodeCatalogue } from '../../copies/catalogue.ts'
+import { CatalogueCache, type KnownTables } from '../../copies/repository/catalogue-cache.ts'
 import { cataloguePattern } from '../../copies/repository/files.ts'
-import { catalogueName, isUnreadable, storedName } from '../../copies/repository/repository.ts'
-import { type Chain, type ListedObject, logObjectName, requestsMax } from '../log/chain.ts'
+import { catalogueName, isUnreadable, storedNameOfId } from '../../copies/repository/repository.ts'
+import { type Chain, type ListedObject, logObjectName, pageObjects, requestsMax } from '../log/chain.ts'
 import type { Link, LogSize } from '../log/log-object.ts'
 
 export interface Finding {
@@ -25,12 +26,11 @@ export interface Finding {
 
 /** The pause after an audit, for each of its listings. So the cost of a month does not grow with the archive. */
 const pauseMs = { busy: 10_000, idle: 200_000 } as const
-const pageObjects = 1000
 /** How much an audit reads of the log objects whose sizes the writer does not know. */
 const readBytesMax = 20 << 20
 
 /** Changes when the object is replaced. */
-export const stampOf = (listed: ListedObject | StoredObject): string => JSON.stringify(listed)
+export const stampOf = (listed: ListedObject): string => JSON.stringify(listed)
 
 const idOf = (catalogue: StoredObject | undefined): number =>
   Number(cataloguePattern.exec(`backups/${catalogue?.name}`)?.[1] ?? 0)
@@ -42,15 +42,8 @@ export class Audit {
   /** When the last audit has ended; undefined if its result is out of date. */
   #endedMs: number | undefined
   #listings = 0
-  /** The sizes of the tables of the catalogue that was read last, by their names. */
-  #catalogue:
-    | { readonly stamp: string; readonly wrapped: string | undefined; readonly tables: ReadonlyMap<string, number> }
-    | undefined
-
-  /** The wrapped key of the catalogue that was read last; undefined if that is plain. */
-  get wrapped(): string | undefined {
-    return this.#catalogue?.wrapped
-  }
+  /** The catalogue that was checked last. `wrapped` is its wrapped key, unless it is plain. */
+  catalogue: { readonly wrapped: string | undefined; readonly tables: KnownTables } | undefined
 
   expire(): void {
     this.#endedMs = undefined
@@ -105,7 +98,8 @@ export class Audit {
     if (tables.size === 0) return
     const listed = this.#counted(await gather(bucket.list('tables', { signal })))
     const stored = new Map(listed.map((one) => [`tables/${one.name}`, one]))
-    for (const [name, bytes] of tables) {
+    for (const [id, { bytes }] of tables) {
+      const name = storedNameOfId(id)
       const found = stored.get(name)
       if (found?.bytes !== bytes) {
         const fault = found === undefined ? 'is missing' : `has ${found.bytes} bytes instead of ${bytes}`
@@ -115,19 +109,21 @@ export class Audit {
     }
   }
 
-  async #tablesOf(chain: Chain, catalogue: StoredObject): Promise<ReadonlyMap<string, number>> {
+  async #tablesOf(chain: Chain, catalogue: StoredObject): Promise<KnownTables> {
     const { bucket, signal } = chain
     const name = `backups/${catalogue.name}`
-    const stamp = stampOf(catalogue)
+    const file = { ...catalogue, name }
+    const cache = CatalogueCache.of(bucket)
     await bucket.refuseCold(name, catalogue.storageClass, { signal })
-    if (this.#catalogue?.stamp !== stamp) {
+    const summary = await cache.summaryOf(file, async () => {
       const bytes = await bucket.get(name, { signal })
-      if (bytes === undefined) throw missingCatalogue(chain, idOf(catalogue))
-      const { tables, sealed } = await decodeCatalogue(bucket.urlOf(name), bytes)
-      const sizes = new Map(tables.map(({ table }) => [storedName(table), table.fileBytes]))
-      this.#catalogue = { stamp, wrapped: sealed?.wrapped, tables: sizes }
-    }
-    return this.#catalogue.tables
+      return bytes && decodeCatalogue(bucket.urlOf(name), bytes)
+    })
+    if (summary === undefined) throw missingCatalogue(chain, idOf(catalogue))
+    const tables = cache.tablesOf([file])
+    if (tables === undefined) return this.#tablesOf(chain, catalogue)
+    this.catalogue = { wrapped: summary.wrapped, tables }
+    return tables
   }
 }
 

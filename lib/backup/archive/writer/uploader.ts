@@ -15,6 +15,7 @@ import { isColdClass } from '../../buckets/cold.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
 import { type Catalogue, decodeCatalogue } from '../../copies/catalogue.ts'
 import type { Keyring } from '../../copies/keyring.ts'
+import type { KnownTables } from '../../copies/repository/catalogue-cache.ts'
 import { catalogueName } from '../../copies/repository/repository.ts'
 import { type Chain, damagedMax, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from '../log/log-object.ts'
@@ -95,6 +96,11 @@ export class Uploader {
     return this.#base
   }
 
+  /** The tables of the base that was audited last. */
+  get baseTables(): KnownTables | undefined {
+    return this.#audit.catalogue?.tables
+  }
+
   /** Whether the log leads from a base, or from an empty database, to the tail. */
   get isCovered(): boolean {
     return this.#tail !== undefined && this.#base >= this.#tail.basesFrom && this.#damage === undefined
@@ -103,7 +109,7 @@ export class Uploader {
   /** Whether a restore of the newest moment needs another key than that of this database. A new base ends that. */
   get needsOtherKey(): boolean {
     if (!this.isBaseAudited || this.#base === 0) return false
-    return this.#otherKeyNumber >= this.#base || !this.#context.keyring.accepts(this.#audit.wrapped)
+    return this.#otherKeyNumber >= this.#base || !this.#context.keyring.accepts(this.#audit.catalogue?.wrapped)
   }
 
   #noteKeyOf({ number, key }: Link): void {

@@ -29,30 +29,46 @@ import {
   decodeCatalogue,
   encodeCatalogue,
   idText,
-  type SharedTables,
   storedOf
 } from '../catalogue.ts'
+import { inParallel } from '../parallel.ts'
 import type { CopySource } from '../source.ts'
 import type { Target } from '../target.ts'
 import { BucketFiles } from './bucket.ts'
+import { CatalogueCache, type KnownTables, type Summary } from './catalogue-cache.ts'
 import { DirectoryFiles } from './directory.ts'
 import { type Access, cataloguePattern, digitsOf, noBackups, type RepositoryFiles, type StoredFile } from './files.ts'
 
 /** A path, a URL, or a bucket that the caller has opened and closes. */
 export type Destination = string | Bucket
 
-/** A catalogue, or the reason why it cannot be read. */
-export type Listed = StoredFile & { readonly id: number } & (
-    | { readonly catalogue: Catalogue; readonly error?: undefined }
-    | { readonly catalogue?: undefined; readonly error: VarveError }
-  )
+export interface CatalogueFile extends StoredFile {
+  readonly id: number
+}
 
-export const storedName = ({ id }: TableFile): string => `tables/${idText(id)}.sst`
+/** A catalogue, or the reason why it cannot be read. */
+type Reading<Content> =
+  | { readonly catalogue: Content; readonly error?: undefined }
+  | { readonly catalogue?: undefined; readonly error: VarveError }
+
+export type Listed = CatalogueFile & Reading<Summary>
+
+export interface Inventory {
+  /** All backups, the oldest first. */
+  readonly listed: Listed[]
+  /** The tables of those whose catalogues are readable. */
+  readonly tables: KnownTables
+}
+
+export const storedNameOfId = (id: string): string => `tables/${id}.sst`
+export const storedName = ({ id }: TableFile): string => storedNameOfId(idText(id))
 export const catalogueName = (id: number): string => `backups/${String(id).padStart(6, '0')}.catalogue`
 /** Other files may belong to another program that uses the same prefix. */
 const removablePattern = /^tables\/[\da-f]{32}\.sst(\.tmp)?$|^backups\/\d+\.catalogue\.tmp$/
 /** An interrupted backup that has stored no table for this long is abandoned. */
 const resumableMs = 2 * 86_400_000
+/** Limits the catalogues that are read from a bucket at once. */
+const readsMax = { count: 8, bytes: 1 << 20 } as const
 const unreadableCodes = ['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'VARVE_TOO_LARGE', 'VARVE_ENCRYPTION_KEY']
 
 /** Whether the fault is that of one stored file. Other errors prove nothing about the file. */
@@ -78,7 +94,10 @@ export async function withRepository<Result>(
     files = await (typeof place === 'string'
       ? DirectoryFiles.open(outside, place, access, options.signal)
       : BucketFiles.open(place, access, options.signal))
-    const repository = new BackupRepository(files)
+    const repository = new BackupRepository(
+      files,
+      typeof place === 'string' ? new CatalogueCache() : CatalogueCache.of(place)
+    )
     // A mistyped prefix must not pass for a repository without damage.
     const isChecked = place === dest || files.isLocal || access === 'add'
     if (!isChecked && (await gather(files.list('backups'))).length === 0) throw noBackups(files.place)
@@ -108,41 +127,66 @@ export class BackupRepository {
   readonly place: string
   readonly isLocal: boolean
   readonly #files: RepositoryFiles
+  readonly #cache: CatalogueCache
+  /** The unreadable catalogues, by name. Such a fault may pass, so the next user of the cache tries them again. */
+  readonly #faults = new Map<string, VarveError>()
 
-  constructor(files: RepositoryFiles) {
+  constructor(files: RepositoryFiles, cache: CatalogueCache) {
+    this.#cache = cache
     this.#files = files
     this.place = files.place
     this.isLocal = files.isLocal
   }
 
-  /** All backups, the oldest first. */
-  async list(): Promise<Listed[]> {
-    const listed: Listed[] = []
-    const shared: SharedTables = new Map()
+  /** The oldest comes first. This reads none of them. */
+  async catalogueFiles(): Promise<CatalogueFile[]> {
+    const files: CatalogueFile[] = []
     for await (const file of this.#files.list('backups')) {
       const id = Number(cataloguePattern.exec(file.name)?.[1])
-      if (Number.isNaN(id)) continue
-      try {
-        const bytes = await this.#files.read(file.name)
-        if (bytes !== undefined)
-          listed.push({ ...file, id, catalogue: await decodeCatalogue(this.#files.placeOf(file.name), bytes, shared) })
-      } catch (error) {
-        if (!isUnreadable(error)) throw error
-        listed.push({ ...file, id, error })
-      }
+      if (!Number.isNaN(id)) files.push({ ...file, id })
     }
+    return files.sort((a, b) => a.id - b.id)
+  }
+
+  /** Reads a catalogue, even if the cache has it. Resolves to undefined if it was removed. */
+  async read(file: CatalogueFile): Promise<Reading<Catalogue> | undefined> {
+    try {
+      const bytes = await this.#files.read(file.name)
+      return bytes && { catalogue: await decodeCatalogue(this.#files.placeOf(file.name), bytes) }
+    } catch (error) {
+      if (!isUnreadable(error)) throw error
+      this.#cache.forget(file)
+      this.#faults.set(file.name, error)
+      return { error }
+    }
+  }
+
+  /** Lists the catalogues, and reads those that are new or have changed. */
+  async inventory(): Promise<Inventory> {
+    const files = await this.catalogueFiles()
+    this.#cache.keepOnly(files)
+    const bytesMax = files.reduce((most, { bytes }) => Math.max(most, bytes), 1)
+    const atOnce = this.isLocal ? 1 : Math.min(readsMax.count, Math.ceil(readsMax.bytes / bytesMax))
+    const listed: Listed[] = []
+    await inParallel(files.values(), atOnce, async (file) => {
+      const read = async () => (this.#faults.has(file.name) ? undefined : (await this.read(file))?.catalogue)
+      const catalogue = await this.#cache.summaryOf(file, read)
+      const error = this.#faults.get(file.name)
+      if (catalogue !== undefined) listed.push({ ...file, catalogue })
+      else if (error !== undefined) listed.push({ ...file, error })
+    })
+    listed.sort((a, b) => a.id - b.id)
+    const readable = listed.filter(({ error }) => error === undefined)
     // If the key fits one catalogue, the others are damaged.
     const wrongKey = listed.find(({ error }) => error?.code === 'VARVE_ENCRYPTION_KEY')
-    if (wrongKey !== undefined && listed.every(({ error }) => error !== undefined)) throw wrongKey.error
-    return listed.sort((a, b) => a.id - b.id)
+    if (wrongKey !== undefined && readable.length === 0) throw wrongKey.error
+    const tables = this.#cache.tablesOf(readable)
+    return tables === undefined ? this.inventory() : { listed, tables }
   }
 
   /** Whether the backups are the bases of an archive, which keeps its log beside them. */
   async isArchive(): Promise<boolean> {
-    let newest = 1
-    for await (const { name } of this.#files.list('backups')) {
-      newest = Math.max(newest, Number(cataloguePattern.exec(name)?.[1] ?? 0))
-    }
+    const newest = Math.max(1, (await this.catalogueFiles()).at(-1)?.id ?? 0)
     // An intact archive is recognised without a listing of its pruned log (archive/log/chain.ts).
     return (await this.#hasLogFrom(newest)) || (newest > 1 && this.#hasLogFrom(1))
   }
@@ -224,9 +268,9 @@ export class BackupRepository {
     choose: (unused: StoredFile[], listed: readonly Listed[]) => StoredFile[]
   ): Promise<{ tables: number; bytes: number }> {
     const removed = await this.#files.removeUnused(async () => {
-      const listed = await this.list()
+      const { listed, tables } = await this.inventory()
       if (listed.some(({ error }) => error !== undefined)) return []
-      const needed = new Set(listed.flatMap(({ catalogue }) => catalogue?.tables.map(({ table }) => storedName(table))))
+      const needed = new Set([...tables.keys()].map(storedNameOfId))
       const files = [...(await gather(this.#files.list('tables'))), ...(await gather(this.#files.list('backups')))]
       const unused = files.filter(({ name }) => removablePattern.test(name) && !needed.has(name))
       return choose(unused, listed)
@@ -240,7 +284,7 @@ export class BackupRepository {
     // In a bucket, another backup may have stored the same tables meanwhile.
     if (!this.isLocal) return
     // The catalogue may exist even though syncing it failed. Its tables must stay then.
-    if ((await this.list()).some((one) => one.id === id)) return
+    if ((await this.catalogueFiles()).some((one) => one.id === id)) return
     await this.#files.removeUnused(async () =>
       tables.map((table) => ({ name: storedName(table), bytes: table.fileBytes }))
     )

@@ -146,7 +146,8 @@ test('a writer prunes each hour, and each day while it is idle', async () => {
     held.advance(hours * 3_600_000)
     await leader.database.flushArchive()
     await finishWork()
-    return world.s3.requests.some(({ key }) => key.endsWith('.catalogue'))
+    // The audit lists the bases once.
+    return world.s3.requests.filter(({ query }) => query.get('prefix') === 'db/backups/').length > 1
   }
   const pruned: boolean[] = []
   for (const hours of [1, 1, 1, 22, 1, 1]) pruned.push(await prunesAfter(hours))

@@ -83,20 +83,6 @@ test('garbage in every value file is added in steps, and only once', () => {
   expect(totalsOf(valueFilesOf(after))).toEqual(totalsOf([...valueFilesOf(after)]))
 })
 
-test('catalogues share the records of tables that have not changed', async () => {
-  const { version } = modelOf(2)
-  const [shared, files] = [new Map(), valueFilesOf(version)]
-  const tablesOf = async (garbageBytes: number) => {
-    const changed = files.with(1, { ...(files[1] as TableFile), garbageBytes })
-    const tables = changed.map((table) => ({ level: valueLevel, table, checksum: 7 }))
-    const bytes = await encodeCatalogue({ id: 1, createdMs: 0, database: 'd', flushed: version.flushed, tables })
-    return (await decodeCatalogue('catalogue', bytes, shared)).tables
-  }
-  const [first, second] = [await tablesOf(1), await tablesOf(2)]
-  expect(second[0]).toBe(first[0])
-  expect([first, second].map((tables) => tables[1]?.table.garbageBytes)).toEqual([1, 2])
-})
-
 test('a new view gets only the tables that have changed, and a pin keeps only those of its version', async () => {
   const model = modelOf(500)
   const first = model.version
