@@ -156,14 +156,11 @@ class BackupRun implements TableSink {
     const files = new Map<TableFile, TableFile>()
     for (const table of filesOf(version.levels)) files.set(table, await storedTable(this.#source, table))
     await repository.collectBefore([...files.values()])
-    const listed = await repository.list()
+    const { listed, tables: catalogued } = await repository.inventory()
     // The log of an archive is newer than its bases, so the uploader decides there.
-    if (this.#base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.sealed)
+    if (this.#base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.wrapped)
       await refusePlainCopy(this.#source, repository.place)
     this.#id = this.#base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
-    const catalogued = new Map(
-      listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
-    )
     const faultOf = await repository.tableFaults()
     const missing: TableFile[] = []
     this.#planned.clear()
@@ -173,7 +170,7 @@ class BackupRun implements TableSink {
       const isStored = (await faultOf(stored)) === undefined
       this.#planned.set(table, { stored, known: known?.checksum, isStored })
       if (isStored && this.#done.has(id)) continue
-      if (isStored && known?.table.fileBytes === stored.fileBytes && this.#options.incremental !== false)
+      if (isStored && known?.bytes === stored.fileBytes && this.#options.incremental !== false)
         this.#done.set(id, { checksum: known.checksum, isCopied: false })
       else missing.push(table)
     }

@@ -80,14 +80,17 @@ export async function restoreIn(
       return { id: catalogue.id, tables: catalogue.tables.length, bytes, sequence: catalogue.flushed.sequence }
     }
     return withRepository(disk, dest, 'read', options, async (repository) => {
-      let listed = await repository.list()
       for (let attempt = 1; ; attempt++) {
         const { place } = repository
-        const catalogue = narrowed(openCatalogue(catalogueOf(place, listed, options.backup), keyring, place), onlyKey)
+        const catalogue = narrowed(
+          openCatalogue(await catalogueOf(repository, options.backup), keyring, place),
+          onlyKey
+        )
         try {
           return await restoreOne(repository, catalogue)
         } catch (error) {
-          if (isCorruption(error)) listed = await repository.list()
+          if (!isCorruption(error)) throw error
+          const listed = await repository.catalogueFiles()
           if (listed.some(({ id }) => id === catalogue.id)) throw error
           if (options.backup === undefined && attempt < attemptsMax && listed.some(({ id }) => id > catalogue.id))
             continue

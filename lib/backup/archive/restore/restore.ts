@@ -13,8 +13,9 @@ import type { Archive } from '../archive.ts'
 import type { RestoredHistory } from '../history/history.ts'
 import { bytesOfObjects, type ListedObject } from '../log/chain.ts'
 import { clockOf, type Link } from '../log/log-object.ts'
+import { emptyBase } from './base-reader.ts'
 import { type ReplayContext, replay } from './replay.ts'
-import { emptyBase, type Moment, type Route, routeTo } from './spans.ts'
+import { type Moment, type Route, routeTo } from './spans.ts'
 
 /** Without a zone, the moment would depend on the machine. */
 const timePattern = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i
