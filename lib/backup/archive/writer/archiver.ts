@@ -293,12 +293,7 @@ export class Archiver {
     const requests = [...this.#waiters].flatMap(({ request }) => (request && !request.made ? request : []))
     await bases.tend(chain, this.#waiters.size > 0, requests)
     if (!uploader.isAttached) return pauseMs.soon
-    if (uploader.damage !== undefined && uploader.isBaseAudited && bases.isHealingPaused) {
-      this.#report(uploader.damage)
-      this.#reject(uploader.damage, this.#round)
-    }
-    const dispute = this.#dispute
-    if (dispute !== undefined) this.#report(dispute)
+    this.#reportLasting()
     this.#roundError = undefined
     this.#failuresInRow = 0
     if (this.#reportedMs !== undefined && this.#error === undefined) {
@@ -309,6 +304,18 @@ export class Archiver {
     return isComplete ? this.#context.settings.intervalMs - (timers.monotonicMs() - beganMs) : 0
   }
 
+  // Callers do not wait through the pause before a base that they need.
+  #reportLasting(): void {
+    const { uploader, bases } = this.#place
+    const cause = bases.pauseCause ?? (bases.isHealingPaused ? uploader.damage : undefined)
+    if (cause !== undefined && uploader.isBaseAudited) {
+      this.#report(cause)
+      if (!uploader.isCovered) this.#reject(cause, this.#round)
+    }
+    const dispute = this.#dispute
+    if (dispute !== undefined) this.#report(dispute)
+  }
+
   // Resolves to false if the audit has to be repeated.
   async #audit(chain: Chain, isBusy: boolean): Promise<boolean> {
     const { uploader } = this.#place
@@ -316,6 +323,7 @@ export class Archiver {
     const served = [...this.#waiters].filter(({ needsAudit, lastIndex }) => needsAudit && lastIndex <= uploadedIndex)
     if (served.length === 0 && !uploader.isAuditDue(chain, isBusy)) return true
     if (!(await uploader.audit(chain))) return false
+    if (served.length > 0) this.#place.bases.noteFlush()
     for (const waiter of served) waiter.needsAudit = false
     return true
   }
@@ -362,7 +370,6 @@ export class Archiver {
 
   /** Resolves when a restore has all records that the log has at the call. Rejects if an attempt fails. */
   flush(): Promise<void> {
-    this.#place.bases.flushes++
     return this.#wait({ needsAudit: true })
   }
 

@@ -2,7 +2,7 @@
 // the upload of the log.
 
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
-import { toVarveError } from '../../../base/errors.ts'
+import { toVarveError, VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import { fileBytesOf, type Version } from '../../../engine/tree/version.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
@@ -14,7 +14,9 @@ import type { Chain } from '../log/chain.ts'
 import type { Link } from '../log/log-object.ts'
 import { pruneOlder } from '../prune.ts'
 import type { ArchiveStats } from '../types.ts'
+import { BaseCost } from './base-cost.ts'
 import type { LocalLog } from './local-log.ts'
+import { Overload } from './overload.ts'
 import type { Uploader } from './uploader.ts'
 
 export interface BasesContext {
@@ -34,10 +36,6 @@ export interface BaseRequest {
   made?: Backup
 }
 
-/** A restore needs a request for each log object since its base. */
-const logObjectsMax = 10_000
-/** Each `flushArchive` lists the log since the base. If it is called often, that log is kept within one page. */
-const oftenListed = { flushesMin: 100, logObjectsMax: 1000 } as const
 /** A log that has outgrown the data gets a new base only from this size and age on. */
 const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
@@ -50,14 +48,16 @@ export class Bases {
   readonly #context: BasesContext
   readonly counts = { bases: 0, bytes: 0 }
   /** Why the last task has failed. */
-  error: Error | undefined
+  #error: Error | undefined
+  #overload: Overload | undefined
   newestMs: number | undefined
   progress: ArchiveStats['baseProgress']
   /** The bases that were completed since the archive was last intact. */
   #healings = 0
   #healAtMs = 0
-  /** The calls of `flushArchive` since the last base. */
-  flushes = 0
+  #cost = new BaseCost()
+  /** The base since which `#cost` and `#overload` count. */
+  #base = 0
   #task: Promise<void> | undefined
   /** A base whose catalogue waits for the log. */
   #waiting: { readonly index: number; readonly resume: () => void } | undefined
@@ -77,6 +77,29 @@ export class Bases {
     return this.#task !== undefined
   }
 
+  get error(): Error | undefined {
+    return this.#error ?? this.#overload?.error
+  }
+
+  /** Why the next base waits for fewer writes. */
+  get pauseCause(): Error | undefined {
+    return this.#overload?.isPaused && !this.isBusy ? this.#overload.error : undefined
+  }
+
+  /** An audit has run for a caller. */
+  noteFlush(): void {
+    const { tail, base } = this.#context.uploader
+    this.#cost.noteFlush((tail as Link).number - base)
+  }
+
+  // Another member may have made the base.
+  #noteBase(id: number): void {
+    if (id === this.#base) return
+    this.#base = id
+    this.#cost = new BaseCost()
+    this.#overload = undefined
+  }
+
   /** Whether new bases have not healed the archive, and the next attempt has to wait. */
   get isHealingPaused(): boolean {
     return !this.isBusy && this.#healings > 1 && timers.monotonicMs() < this.#healAtMs
@@ -94,20 +117,22 @@ export class Bases {
     if (uploader.base > 0 && uploader.base === tail.announced) this.newestMs = tail.announcedMs
     if (this.#waiting !== undefined && tail.last.index >= this.#waiting.index) this.#waiting.resume()
     if (uploader.damage === undefined) this.#healings = 0
+    this.#noteBase(uploader.base)
+    this.#overload?.noteLog(tail.logBytes)
     const isRequested = requests.length > 0
     if (!uploader.isBaseAudited || (this.isHealingPaused && !isRequested)) return
     const isUrgent = isRequested || (isAwaited && !uploader.isCovered)
     if (this.isBusy || (timers.monotonicMs() < this.#retryAtMs && !isUrgent)) return
-    if (isRequested || this.#isDue(tail)) {
+    if (isRequested || (this.pauseCause === undefined && this.#isDue(tail))) {
       const id = await uploader.announce(chain, isRequested)
       if (id !== undefined) this.#start(chain, this.#make(chain, id, requests))
-    } else if (this.#isPruningDue(tail) || this.error !== undefined) {
+    } else if (this.#isPruningDue(tail) || this.#error !== undefined) {
       this.#prunedAt = { number: tail.number, isRepeated: this.#prunedAt?.number === tail.number }
       this.#start(chain, this.#prune(chain))
     }
   }
 
-  // Pruning reads every catalogue. Moments stop ageing an hour after the last upload, so later runs find only leftovers.
+  // Moments stop ageing an hour after the last upload, so later runs find only leftovers.
   #isPruningDue({ number }: Link): boolean {
     const isIdle = this.#prunedAt?.number === number && this.#prunedAt.isRepeated
     return timers.monotonicMs() >= this.#pruneAtMs + (isIdle ? idlePruneIntervalMs - pruneIntervalMs : 0)
@@ -120,16 +145,16 @@ export class Bases {
     // The age of the last base is unknown then. The announcement also tells the archive of the setback.
     if (local.dates.isSetBack(tail)) return true
     if (logBytes === 0) return false
-    if (this.flushes >= oftenListed.flushesMin && number - announced >= oftenListed.logObjectsMax) return true
+    if (this.#cost.isJustified(number - announced, logBytes, local.version, uploader.baseTables)) return true
     const ageMs = Math.abs(source.clock() - announcedMs)
-    if (ageMs >= settings.baseIntervalMs || number - announced >= logObjectsMax) return true
+    if (ageMs >= settings.baseIntervalMs) return true
     return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > fileBytesOf(local.version.levels)
   }
 
   #start({ signal }: Chain, work: Promise<void>): void {
     const end = (error?: Error): void => {
       this.#task = this.#waiting = this.progress = undefined
-      this.error = error
+      this.#error = error
       this.#failuresInRow = error === undefined ? 0 : this.#failuresInRow + 1
       this.#retryAtMs = error === undefined ? 0 : timers.monotonicMs() + backoffMs(this.#failuresInRow, backoff)
       this.#context.onEnd(error)
@@ -154,14 +179,25 @@ export class Bases {
     }
     const { series, lineage } = uploader.tail as Link
     for (const request of requests) request.isBegun = true
+    const beganMs = timers.monotonicMs()
+    let isFlushed = false
+    const flush = async (): Promise<void> => {
+      await source.flush()
+      isFlushed = true
+    }
     const made = await backup(
-      { ...source, closing: chain.signal },
+      { ...source, flush, closing: chain.signal },
       chain.bucket,
       { onProgress, incremental: requests.every(({ incremental }) => incremental) },
       { id, beforeCatalogue, timeline: { series, line: lineage.line } }
-    )
+    ).catch((error: unknown) => {
+      // A flush that finds the disk full has the same code, but has uploaded nothing.
+      if (isFlushed && error instanceof VarveError && error.code === 'VARVE_DISK_FULL')
+        this.#overload = new Overload(error, beganMs, uploader.tail?.logBytes ?? 0, this.#overload)
+      throw error
+    })
     for (const request of requests) request.made = made
-    this.flushes = 0
+    this.#noteBase(id)
     this.counts.bases++
     this.counts.bytes += made.bytesCopied
     if (uploader.damage !== undefined)
