@@ -178,9 +178,10 @@ declare namespace native {
   function openAppend(executor: Executor, fs: FileSystem, path: string, mode: 0 | 1): Job<AppendFile>
   /**
    * Writes `bytes` at the end of the file and syncs its data. After a failure, all later appends to this file fail,
-   * too. NO_SPACE only comes from the write, never from the sync.
+   * too. NO_SPACE only comes from the write, never from the sync. If `syncs` is false, a later append has to sync.
+   * `bytes` is copied during the call.
    */
-  function append(executor: Executor, file: AppendFile, bytes: Uint8Array): Job<void>
+  function append(executor: Executor, file: AppendFile, bytes: Uint8Array, syncs?: boolean): Job<void>
 
   /** `crc`: the CRC-32C of the whole file. */
   type FileSum = { bytes: number; crc: number }

@@ -27,7 +27,8 @@ import type { Restored, RestoreOptions } from './copies/restore.ts'
 /**
  * Creates a database from a backup. `dest` is the directory or URL of the backups, and `directory` the directory for the
  * database, which must be empty or missing. A damaged backup leaves nothing there. From an archive, it restores the
- * newest moment, or that of the option `time` or `sequence`.
+ * newest moment, or that of the option `time` or `sequence`. After VARVE_BUCKET or a crash, the same call continues with
+ * the tables that have arrived.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT, VARVE_LOCKED, VARVE_DISK_FULL,
  * VARVE_ABORTED, VARVE_BUCKET, VARVE_ENCRYPTION_KEY

@@ -26,6 +26,8 @@ export interface ArchiveOptions extends BucketOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined
   /** Cancels that restore. */
   readonly signal?: AbortSignal | undefined
+  /** Whether a cancelled restore leaves its tables, so that the next `open` continues with them. Default false. */
+  readonly keepOnAbort?: boolean | undefined
 }
 
 /** @internal */
@@ -46,7 +48,8 @@ const names = [
   'closeTimeoutMs',
   'restoreIfMissing',
   'onProgress',
-  'signal'
+  'signal',
+  'keepOnAbort'
 ]
 
 /** Throws VARVE_INVALID_ARGUMENT. It makes no request. @internal */
@@ -64,6 +67,7 @@ export function archiveSettingsOf(options: ArchiveOptions): ArchiveSettings {
     baseIntervalMs: bytesOption('archive.baseIntervalMs', options.baseIntervalMs, dayMs, 1, most),
     keepMs: keepMs === Number.POSITIVE_INFINITY ? most : bytesOption('archive.keepMs', keepMs, 7 * dayMs, 0, most),
     closeTimeoutMs: bytesOption('archive.closeTimeoutMs', options.closeTimeoutMs, 5000, 0, dayMs),
+    keepOnAbort: flag('archive.keepOnAbort', options.keepOnAbort, false),
     restoreIfMissing: flag('archive.restoreIfMissing', options.restoreIfMissing, false)
   }
 }

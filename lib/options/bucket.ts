@@ -31,6 +31,11 @@ export interface BucketOptions {
   readonly requestTimeoutMs?: number | undefined
   /** false accepts a store without conditional writes. Two writers may then overwrite each other. Default true. */
   readonly requireConditionalWrites?: boolean | undefined
+  /**
+   * A backup, restore or verification waits up to five minutes for a bucket that has stopped answering. This is called
+   * with the reason when a wait begins, and with undefined when the bucket answers again.
+   */
+  readonly onWait?: ((error: Error | undefined) => void) | undefined
 }
 
 /** @internal */
@@ -42,7 +47,8 @@ export const bucketOptionNames: readonly (keyof BucketOptions)[] = [
   'credentials',
   'encryptionKey',
   'requestTimeoutMs',
-  'requireConditionalWrites'
+  'requireConditionalWrites',
+  'onWait'
 ]
 
 /** `url` has no slash at its end. `prefix` is empty or ends with one. @internal */
@@ -108,7 +114,8 @@ export function parseCredentials(given: unknown): BucketCredentials | undefined 
 /** Throws VARVE_INVALID_ARGUMENT if the URL or an option is invalid. Ignores options of other names. @internal */
 export function checkBucketOptions(url: unknown, options: BucketOptions): void {
   parseLocation(url)
-  const { endpoint, region, profile, credentials, encryptionKey, requestTimeoutMs } = options
+  const { endpoint, region, profile, credentials, encryptionKey, requestTimeoutMs, onWait } = options
+  if (onWait !== undefined && typeof onWait !== 'function') throw invalid('onWait must be a function.')
   if (endpoint !== undefined) parseEndpoint('endpoint', endpoint)
   if (encryptionKey !== undefined) parseKey(encryptionKey)
   if (region !== undefined && !isRegion(region)) throw invalid('region must be a name such as eu-central-1.')

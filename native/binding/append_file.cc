@@ -1,4 +1,4 @@
-// Append-only files, such as the manifest: each append is one write and one sync.
+// Append-only files, such as the manifest: each append is one write and, by default, one sync.
 #include "binding/arguments.h"
 #include "binding/exports.h"
 #include "binding/give.h"
@@ -40,6 +40,7 @@ napi_value OpenAppend(napi_env env, napi_callback_info info) {
 struct AppendWork {
   std::shared_ptr<AppendFile> file;
   std::string bytes;
+  bool syncs = true;
 
   // ENOSPC from a sync means that it is unknown which bytes are on disk. Callers retry after
   // kNoSpace, so it is reported as kIoError.
@@ -53,7 +54,7 @@ struct AppendWork {
   Status Run(JobProgress*) {
     if (!file->failed.ok()) return file->failed;
     Status status = file->file->WriteAt(file->end, bytes);
-    if (status.ok()) status = Sync();
+    if (status.ok() && syncs) status = Sync();
     if (status.ok()) {
       file->end += bytes.size();
     } else {
@@ -65,11 +66,12 @@ struct AppendWork {
 };
 
 napi_value Append(napi_env env, napi_callback_info info) {
-  Arguments<3> arguments(env, info);
+  Arguments<4> arguments(env, info);
   const auto executor = arguments.Share<ExecutorHandle>(0, "executor");
   AppendWork work;
   work.file = arguments.Share<AppendFile>(1, "file");
   work.bytes = arguments.Bytes(2, "bytes");
+  work.syncs = arguments.IsUndefined(3) || arguments.Boolean(3, "syncs");
   if (arguments.failed()) return nullptr;
   return StartJob(&arguments.environment(), executor->executor, Lane::kDisk, std::move(work));
 }

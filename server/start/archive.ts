@@ -20,6 +20,14 @@ export interface ArchiveContext {
 /** A stopping leader waits at most this long for its last upload. */
 const lastUploadMs = 2_000
 
+/** The option `onWait` of a server's transfers. */
+export const logWaits =
+  (log: Log) =>
+  (error: Error | undefined): void => {
+    if (error === undefined) log.info({ event: 'bucket-answering' }, 'the bucket answers again')
+    else log.warn({ event: 'bucket-waiting' }, `a transfer waits up to five minutes for the bucket: ${error.message}`)
+  }
+
 /** Undefined if the server has no archive. */
 export function archiveOptionsOf({ effective, log, signal, onRestoring }: ArchiveContext): ArchiveOptions | undefined {
   const { url, bucket, ...others } = effective.config.archive
@@ -30,7 +38,7 @@ export function archiveOptionsOf({ effective, log, signal, onRestoring }: Archiv
     isLogged = true
     onRestoring?.(done < total ? done / total : 1)
   }
-  return { url, ...bucket, ...others, onProgress, ...(signal && { signal }) }
+  return { url, ...bucket, ...others, onProgress, onWait: logWaits(log), keepOnAbort: true, ...(signal && { signal }) }
 }
 
 /** Leaves the directory without a database if the archive is empty. A new shard must not take the archive of another group. */

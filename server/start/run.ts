@@ -21,6 +21,7 @@ import { StallWatch } from '../core/store/stall-watch.ts'
 import type { AdminServer } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
+import { logWaits } from './archive.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
 import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
 import { PlainPaths } from './plain-paths.ts'
@@ -205,7 +206,7 @@ async function openBackups(
     else log.error({ dir: place, why: error }, 'a backup failed')
     plainPaths.noteBackup(place)
   }
-  const bucket = isUrl(path) ? archive.bucket : {}
+  const bucket = isUrl(path) ? { ...archive.bucket, onWait: logWaits(log) } : {}
   const backups = await Backups.open({
     source,
     dir: path,

@@ -9,6 +9,7 @@ import { isUrl } from '../../base/urls.ts'
 import type { Disk } from '../../disk/fs.ts'
 import type { BucketOptions } from '../../options/bucket.ts'
 import { openBucket } from '../buckets/bucket.ts'
+import type { OutageWait } from '../buckets/outage.ts'
 import type { Cancellation } from '../copies/cancellation.ts'
 import { type BackupRepository, withRepository } from '../copies/repository/repository.ts'
 import { Chain, type ChainKeys } from './log/chain.ts'
@@ -23,12 +24,12 @@ export interface Archive {
 export async function withArchive<Result>(
   disk: Disk,
   place: string,
-  options: BucketOptions & { readonly keys?: ChainKeys },
+  options: BucketOptions & { readonly keys?: ChainKeys; readonly outage?: OutageWait },
   cancellation: Cancellation,
   use: (archive: Archive) => Promise<Result>
 ): Promise<Result> {
   const { signal } = cancellation
-  const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options)
+  const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options).waitingWith(options.outage)
   try {
     return await withRepository(disk, bucket, 'read', { signal }, (repository) =>
       use({ chain: new Chain(bucket, signal, options.keys), repository, executor: disk.executor })

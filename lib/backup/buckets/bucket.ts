@@ -26,6 +26,7 @@ import {
   saltOf
 } from './encryption.ts'
 import { FileStore } from './file-store.ts'
+import type { OutageWait } from './outage.ts'
 import {
   bucketError,
   type Call,
@@ -38,8 +39,13 @@ import {
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
-  /** How often each request is sent at most. Default 5. */
+  /** How often each request is sent at most. Default: 5, and more in a view that waits through outages. */
   readonly attempts?: number | undefined
+}
+
+interface UploadOptions extends CallOptions {
+  /** The caller gives up the chunks, so they need not wait for the garbage collector. */
+  readonly mayFree?: boolean
 }
 
 /** What all views of a bucket have in common. */
@@ -63,6 +69,11 @@ const getBytesMax = 2 ** 31 - 1
 /** Intelligent-Tiering makes an object cold at the earliest 90 days after its last read. */
 const warmMs = 60 * 86_400_000
 const warmObjectsMax = 100_000
+
+// A generator that waits for the next range would otherwise keep the last one in memory.
+function* drained(chunks: Buffer[]): Generator<Buffer> {
+  while (chunks.length > 0) yield chunks.shift() as Buffer
+}
 
 /** Makes no request. The bucket has threads of its own, so a slow directory does not delay a database. */
 export function openBucket(
@@ -93,8 +104,10 @@ export class Bucket {
   readonly #root: Root
   /** Empty, or ends with "/". */
   readonly #prefix: string
+  readonly #outage: OutageWait | undefined
 
-  constructor(root: Root, prefix: string) {
+  constructor(root: Root, prefix: string, outage?: OutageWait) {
+    this.#outage = outage
     this.#root = root
     this.#prefix = prefix
     this.url = `${root.url}/${prefix}`.slice(0, -1)
@@ -106,7 +119,12 @@ export class Bucket {
 
   /** A view of a folder. Encrypted objects stay bound to their names below the URL of `openBucket`. */
   at(folder: string): Bucket {
-    return new Bucket(this.#root, this.#prefixOf(folder))
+    return new Bucket(this.#root, this.#prefixOf(folder), this.#outage)
+  }
+
+  /** A view for the requests of one transfer. */
+  waitingWith(outage: OutageWait | undefined): Bucket {
+    return outage === undefined ? this : new Bucket(this.#root, this.#prefix, outage)
   }
 
   /** A name that no other writer chooses. */
@@ -131,7 +149,7 @@ export class Bucket {
     }
   }
 
-  /** Throws VARVE_NOT_FOUND if there is no such object. */
+  /** Throws VARVE_NOT_FOUND if there is no such object. The caller may free the chunks. */
   download(name: string, options: CallOptions = {}, bytesMax = Number.POSITIVE_INFINITY): AsyncIterable<Buffer> {
     const { key } = this.#root
     const stored = this.#read(name, options, bytesMax)
@@ -143,10 +161,11 @@ export class Bucket {
   }
 
   /** Stores nothing if `content` throws. `size` only chooses the size of the parts. */
-  upload(name: string, size: number, content: Chunks, options: CallOptions = {}): Promise<void> {
+  upload(name: string, size: number, content: Chunks, options: UploadOptions = {}): Promise<void> {
     const { store, key } = this.#root
     const storedSize = key === undefined ? size : encryptedSize(size)
-    return this.#run(options, (call) => store.write(this.#prefix + name, storedSize, this.#encode(name, content), call))
+    const stored = this.#encode(name, content)
+    return this.#run(options, (call) => store.write(this.#prefix + name, storedSize, stored, call, options.mayFree))
   }
 
   /** Whether the store confirms, without a download, that an object has this content. False proves nothing. */
@@ -245,13 +264,15 @@ export class Bucket {
       throw new VarveError('VARVE_CORRUPTION', `${file} has more bytes than varve wrote: ${objectBytes}.`, { file })
     }
     if (key === undefined) refuseEncrypted(file, range.chunks)
-    yield* range.chunks
-    for (let offset = sizeOf(range.chunks); offset < objectBytes; offset += sizeOf(range.chunks)) {
+    let offset = sizeOf(range.chunks)
+    yield* drained(range.chunks)
+    while (offset < objectBytes) {
       range = await read(offset)
       if (range?.tag !== tag || sizeOf(range.chunks) === 0) {
         throw bucketError(`${file} was replaced or removed while it was read. Try again.`)
       }
-      yield* range.chunks
+      offset += sizeOf(range.chunks)
+      yield* drained(range.chunks)
     }
   }
 
@@ -265,14 +286,14 @@ export class Bucket {
   }
 
   // AbortSignal.any would leave a trace of each call in a long-lived signal on Node.js 20.
-  async #run<Result>({ signal, attempts = 5 }: CallOptions, work: (call: Call) => Promise<Result>): Promise<Result> {
+  async #run<Result>({ signal, attempts }: CallOptions, work: (call: Call) => Promise<Result>): Promise<Result> {
     const { closing, running } = this.#root
     const what = `A request to ${this.url}`
     const sources = signal === undefined ? [closing.signal] : [signal, closing.signal]
     for (const source of sources) checkSignal(what, source)
     const own = new AbortController()
     const stops = sources.map((source) => onAbort(source, () => own.abort(source.reason)))
-    const working = work({ signal: own.signal, attempts })
+    const working = work({ signal: own.signal, ...(attempts ? { attempts } : { attempts: 5, outage: this.#outage }) })
     running.add(working)
     let cancelGrace: Cancel | undefined
     try {

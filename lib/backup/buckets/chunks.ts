@@ -1,5 +1,6 @@
 // Long contents as sequences of short chunks, so that neither memory nor the pauses of the event loop grow with them.
 
+import native from '#native'
 import { timers } from '../../base/timers.ts'
 import type { Disk } from '../../disk/fs.ts'
 
@@ -7,6 +8,11 @@ import type { Disk } from '../../disk/fs.ts'
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 export const sizeOf = (chunks: readonly Uint8Array[]): number => chunks.reduce((sum, chunk) => sum + chunk.length, 0)
+
+/** Frees a chunk that nothing uses any more, if it has memory of its own. */
+export function freeChunk(chunk: Uint8Array): void {
+  if (chunk.length > 0 && chunk.length === chunk.buffer.byteLength) native.freeBuffer(chunk.buffer as ArrayBuffer)
+}
 
 export async function gather<Item>(items: AsyncIterable<Item> | Iterable<Item>): Promise<Item[]> {
   const all: Item[] = []

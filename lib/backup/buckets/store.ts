@@ -6,11 +6,14 @@
 
 import { VarveError } from '../../base/errors.ts'
 import type { Chunks } from './chunks.ts'
+import type { OutageWait } from './outage.ts'
 
 export interface Call {
   readonly signal: AbortSignal
   /** How often a request is sent at most, if it fails for a reason that may pass. */
   readonly attempts: number
+  /** Allows further attempts. */
+  readonly outage?: OutageWait | undefined
 }
 
 export interface ListedObject {
@@ -37,7 +40,7 @@ export interface Page {
 }
 
 export interface Range {
-  readonly chunks: readonly Buffer[]
+  readonly chunks: Buffer[]
   readonly objectBytes: number
   /** Changes when the object is replaced. */
   readonly tag: string
@@ -49,8 +52,8 @@ export type Creation = 'created' | 'exists' | 'unsure'
 export interface ObjectStore {
   /** The bytes from `offset` on, by default some megabytes; undefined if there is no such object. */
   read(name: string, offset: number, call: Call, bytesMax?: number): Promise<Range | undefined>
-  /** Creates or replaces an object. Stores nothing if `chunks` throws. */
-  write(name: string, size: number, chunks: Chunks, call: Call): Promise<void>
+  /** Creates or replaces an object. Stores nothing if `chunks` throws. With `mayFree`, it may free the stored chunks. */
+  write(name: string, size: number, chunks: Chunks, call: Call, mayFree?: boolean): Promise<void>
   /** What the tag of an object contains if `write` has stored this content. A store may also make its tags otherwise. */
   digestOf?(size: number, chunks: Chunks): Promise<string>
   create(name: string, chunks: readonly Uint8Array[], call: Call): Promise<Creation>

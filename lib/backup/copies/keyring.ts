@@ -56,10 +56,16 @@ export class Keyring {
 
   /**
    * The data key of a restored database; undefined without keys. It is that of the backup only if the first key opens it,
-   * because the other keys may have leaked.
+   * because the other keys may have leaked. `begun` is the wrapped key that an interrupted restore has made.
    */
-  keyOfRestored({ dataKey }: { readonly dataKey?: DataKey | undefined }, random: Random): DataKey | undefined {
+  keyOfRestored(
+    { dataKey }: { readonly dataKey?: DataKey | undefined },
+    random: Random,
+    begun?: string
+  ): DataKey | undefined {
     const [first] = this.#keys
-    return first && ((dataKey && unwrap(first, dataKey.wrapped)) ?? wrap(first, random))
+    if (first === undefined) return undefined
+    const opened = (wrapped: string | undefined) => (wrapped === undefined ? undefined : unwrap(first, wrapped))
+    return opened(dataKey?.wrapped) ?? opened(begun) ?? wrap(first, random)
   }
 }

@@ -8,13 +8,15 @@ import { checkPath } from '../../disk/directory.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
+import { OutageWait } from '../buckets/outage.ts'
 import { catalogueOf } from './backups.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, narrowed, openCatalogue, versionOf } from './catalogue.ts'
 import { withDisk } from './environment.ts'
 import { Keyring, type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
-import { Target } from './target.ts'
+import { RestoredTables } from './restored-tables.ts'
+import { mayContinueAfter, Target } from './target.ts'
 
 /** Options of `restore`. */
 export interface RestoreOptions extends CopyOptions, BucketOptions, StorageKeyOptions {
@@ -55,7 +57,8 @@ export async function restoreIn(
   directory: string,
   options: RestoreOptions,
   environmentOf: () => Environment,
-  onlyKey?: Buffer
+  onlyKey?: Buffer,
+  outage?: OutageWait
 ): Promise<Restored> {
   checkDestination('restore', dest)
   checkPath('restore', directory)
@@ -63,23 +66,28 @@ export async function restoreIn(
   const keyring = new Keyring(options)
   const cancellation = new Cancellation('The restore', options.signal)
   cancellation.check()
-  return withDisk(async (disk, environment) => {
+  return withDisk(async (disk, { random }) => {
     const path = disk.absolute(directory)
+    let target: Target | undefined
+    let tables: RestoredTables | undefined
     const restoreOne = async (repository: BackupRepository, catalogue: Catalogue): Promise<Restored> => {
       const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
-      const progress = new Progress(repository.isLocal ? bytes * 2 : bytes, options)
-      if (repository.isLocal) await repository.restoreTables(catalogue, undefined, progress, cancellation)
-      const target = await Target.make(disk, path, 'restore', keyring.keyOfRestored(catalogue, environment.random))
-      try {
-        await repository.restoreTables(catalogue, target, progress, cancellation)
-        await target.finish(versionOf(catalogue), environment.random(16))
-      } catch (error) {
-        await target.discard()
-        throw error
+      const lacking = bytesOf((tables?.lacking(catalogue) ?? catalogue.tables).map(({ table }) => table))
+      const progress = new Progress(repository.isLocal ? bytes + lacking : lacking, options)
+      for (const one of repository.isLocal ? catalogue.tables : []) {
+        await repository.checkTable(one)
+        progress.add(one.table.fileBytes)
+        cancellation.check()
       }
+      target ??= await Target.forRestore(disk, path, { keyring, catalogue, random })
+      tables ??= new RestoredTables(repository, target, cancellation)
+      await tables.load(catalogue, progress)
+      await target.finish(versionOf(catalogue), random(16))
+      target = undefined
       return { id: catalogue.id, tables: catalogue.tables.length, bytes, sequence: catalogue.flushed.sequence }
     }
-    return withRepository(disk, dest, 'read', options, async (repository) => {
+    const access = { ...options, outage: outage ?? new OutageWait(options) }
+    return withRepository(disk, dest, 'read', access, async (repository) => {
       let listed = await repository.list()
       for (let attempt = 1; ; attempt++) {
         const { place } = repository
@@ -98,6 +106,9 @@ export async function restoreIn(
           )
         }
       }
+    }).catch(async (error: unknown) => {
+      await target?.discard(mayContinueAfter(cancellation.reason(error)))
+      throw error
     })
   }, environmentOf).catch((error) => Promise.reject(cancellation.reason(error)))
 }

@@ -4,11 +4,12 @@
 //
 // The directory is a database only once CURRENT exists, so `open` refuses the incomplete files that a crash leaves
 // behind. The copy is a separate database: it has its own identity, and its log begins after the last write in its
-// tables. A restore marks its files with RESTORE.tmp, so that the next one may replace them after a crash.
+// tables. A restore marks its files with RESTORE.tmp, so that the next one may continue with its tables
+// (restored-tables.ts). That file is empty, or has the key line of a data key that the restore has made.
 
 import native from '#native'
-import { invalid } from '../../base/errors.ts'
-import type { DataKey } from '../../disk/data-key.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
+import { type DataKey, type Random, wrappedAtStart } from '../../disk/data-key.ts'
 import { lockDirectory, makeDirectories, removeLock } from '../../disk/directory.ts'
 import {
   currentName,
@@ -32,6 +33,8 @@ import { inTurns } from '../../disk/steps.ts'
 import { lineageOfCopy } from '../../engine/tree/lineage.ts'
 import { encodeStateSteps, putInForce } from '../../engine/tree/manifest.ts'
 import { lastNumberOf, type TableFile, type Version, withoutMembership } from '../../engine/tree/version.ts'
+import type { Catalogue } from './catalogue.ts'
+import type { Keyring } from './keyring.ts'
 
 /**
  * The version of a checkpoint or backup. A copy is an independent database, even that of a member. It has no log, so no
@@ -64,27 +67,61 @@ export async function finishCopy(disk: Disk, directory: string, version: Version
 const isRestored = (name: string): boolean =>
   name !== restoringName && !['foreign', 'lock'].includes(parseName(name).kind)
 
-/** Removes the files of an incomplete restore, except RESTORE.tmp. */
-export async function removeRestored(disk: Disk, directory: string): Promise<void> {
-  const names = withoutUsersKey(await disk.list(directory)).filter(isRestored)
+const isTable = (name: string): boolean => parseName(name).kind === 'table'
+
+/** Removes the files of an incomplete restore, except RESTORE.tmp. Returns whether it has kept a table. */
+async function removeRestored(disk: Disk, directory: string, keepsTables: boolean): Promise<boolean> {
+  const all = withoutUsersKey(await disk.list(directory)).filter(isRestored)
+  const names = all.filter((name) => !(keepsTables && isTable(name)))
   if (names.includes(currentName)) {
     await disk.unlink(join(directory, currentName))
     await disk.syncDirectory(directory)
   }
   for (const name of names) if (name !== currentName) await disk.unlink(join(directory, name))
   await disk.syncDirectory(directory)
+  return names.length < all.length
 }
 
 /** REQUIRES: the directory is locked, and has no data but that of an incomplete restore. */
 export async function beginRestore(disk: Disk, directory: string): Promise<void> {
-  await disk.writeFile(join(directory, restoringName), new Uint8Array(0))
-  await removeRestored(disk, directory)
+  const mark = join(directory, restoringName)
+  if ((await disk.stored.statIfThere(mark)) === undefined) await disk.stored.writeFile(mark, new Uint8Array(0))
+  await removeRestored(disk, directory, true)
+}
+
+/** Cleans up after a restore that has not ended. The directory stays marked as long as it has tables. */
+export async function leaveRestore(disk: Disk, directory: string, keepsTables: boolean): Promise<void> {
+  if (!(await removeRestored(disk, directory, keepsTables))) await disk.unlink(join(directory, restoringName))
+}
+
+/** Whether a restore that has failed with this error keeps its tables for the next attempt. */
+export const mayContinueAfter = (error: unknown): boolean =>
+  error instanceof VarveError && ['VARVE_BUCKET', 'VARVE_ARCHIVE_CONFLICT'].includes(error.code)
+
+interface RestoreKeys {
+  readonly keyring: Keyring
+  readonly catalogue: Catalogue
+  readonly random: Random
+}
+
+/** The data key of a restore that has begun. A new one is stored, because the next attempt needs it for the tables. */
+export async function keyOfRestore(
+  { stored }: Disk,
+  directory: string,
+  { keyring, catalogue, random }: RestoreKeys
+): Promise<DataKey | undefined> {
+  const mark = join(directory, restoringName)
+  const begun = wrappedAtStart(await stored.readFile(mark), mark)
+  const key = keyring.keyOfRestored(catalogue, random, begun)
+  if (key !== undefined && ![begun, catalogue.dataKey?.wrapped].includes(key.wrapped))
+    await stored.writeFile(mark, key.line)
+  return key
 }
 
 export class Target {
   readonly directory: string
   /** The disk that is bound to the directory. */
-  readonly disk: Disk
+  disk: Disk
   readonly #lock: native.Lock
   readonly #made: MadeDirectories
   readonly #names: string[] = []
@@ -115,7 +152,6 @@ export class Target {
       }
       target = new Target(disk, await lockDirectory(disk, directory, true), made)
       await target.#checkEmpty(what)
-      if (what === 'restore') await target.#beginRestore()
       return target
     } catch (error) {
       if (target !== undefined) await removeLock(target.disk, directory, target.#lock)
@@ -124,9 +160,21 @@ export class Target {
     }
   }
 
-  #beginRestore(): Promise<void> {
-    this.#isRestore = true
-    return beginRestore(this.disk, this.directory)
+  /** Like `make`, but it also takes over the directory of an interrupted restore, with its tables. */
+  static async forRestore(outside: Disk, directory: string, keys: RestoreKeys): Promise<Target> {
+    const target = await Target.make(outside, directory, 'restore')
+    target.#isRestore = true
+    try {
+      await beginRestore(target.disk, directory)
+      const key = await keyOfRestore(target.disk, directory, keys)
+      if (key === undefined) return target
+      target.disk = target.disk.encrypted()
+      target.disk.useKey(key)
+      return target
+    } catch (error) {
+      await target.discard(true)
+      throw error
+    }
   }
 
   async #checkEmpty(what: string): Promise<void> {
@@ -158,16 +206,16 @@ export class Target {
     disk.release()
   }
 
-  /** Removes all created files, as far as possible. Called after a failure. */
-  async discard(): Promise<void> {
+  /** Removes all created files, as far as possible. Called after a failure. Only a restore can keep its tables. */
+  async discard(keepsTables = false): Promise<void> {
     const { disk } = this
     try {
       // Without CURRENT the directory is no database. If CURRENT cannot be removed, the other files stay too, so that
       // the database remains complete.
       const current = join(this.directory, currentName)
       if ((await disk.statIfThere(current)) !== undefined) await disk.unlink(current)
-      for (const name of this.#names) await disk.unlink(join(this.directory, name)).catch(() => undefined)
-      if (this.#isRestore) await disk.unlink(join(this.directory, restoringName))
+      if (this.#isRestore) await leaveRestore(disk, this.directory, keepsTables)
+      else for (const name of this.#names) await disk.unlink(join(this.directory, name)).catch(() => undefined)
     } catch {
       // The caller reports the error that led here.
     }

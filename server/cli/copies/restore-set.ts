@@ -23,11 +23,12 @@ import { type Assignment, assignSlotsInSet, shardNameOf } from '../../cluster/sh
 import { recordAt, stagingName } from '../../cluster/shards/copies/directory.ts'
 import { fileNameOf } from '../../cluster/shards/copies/folders.ts'
 import { keyFor, keysOfRestore } from '../local/storage-key.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
+import { codeOf, exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
 import { applyWithProgress } from './assign-slots.ts'
 import { shardPlacesOf, unlessMissing } from './places.ts'
+import { hasTables, keepOnly, lockName, reopenRestore } from './staging.ts'
 
 export interface SetFlags {
   readonly time?: number
@@ -52,7 +53,6 @@ interface Copy {
   readonly record: ShardRecord
 }
 
-const lockName = '.lock'
 const removal = { recursive: true, force: true } as const
 
 const advice =
@@ -60,7 +60,7 @@ const advice =
   'If the cluster runs, make a new set with "varve backup". With --accept-loss, a slot goes to its later owner, and one ' +
   'without an owner is empty.'
 
-/** `dir` is empty again after a failure. */
+/** After a failure, `dir` has at most the tables with which the next call continues. */
 export async function restoreSet(
   set: string,
   dir: string,
@@ -76,9 +76,11 @@ export async function restoreSet(
   // The lock of an empty database tells a running restore from the remains of a killed one.
   const lock = await open(join(staging, lockName))
   const removeStaging = () => lock.close().finally(() => rm(staging, removal))
+  let hasBegun = false
   try {
-    for (const name of await readdir(staging)) if (name !== lockName) await rm(join(staging, name), removal)
+    await rm(join(staging, '.record'), removal)
     const copies = await copiesOf(set, join(staging, '.record'), flags, options)
+    hasBegun = true
     const restored = await restoreCopies(copies, staging, flags, options)
     await moveEntries(staging, dir)
     await removeStaging()
@@ -86,6 +88,11 @@ export async function restoreSet(
     return restored.map((shard) => ({ ...shard, dir: join(dir, relative(staging, shard.dir)) }))
   } catch (error) {
     for (const name of await names()) await rm(join(dir, name), removal)
+    const mayContinue = !options.signal?.aborted && (!hasBegun || codeOf(error) === 'VARVE_BUCKET')
+    if (mayContinue && (await hasTables(staging))) {
+      await lock.close()
+      throw error
+    }
     await removeStaging()
     if (isNew) await rm(dir, removal)
     throw error
@@ -192,13 +199,17 @@ async function restoreCopies(
     if (!records.some(({ shardId }) => shardId === id))
       say(`Warning: The set has no copy of "${name}" for this moment. The new cluster lacks that shard and its writes.`)
   }
-  const restored: RestoredShard[] = []
+  await keepOnly(dir, shard === undefined ? records.map(fileNameOf) : 'files')
+  const restored = new Map<Assignment, RestoredShard>()
   for (const [at, copy] of copies.entries()) {
     if (shard !== undefined && shard !== shardNameOf(copy.record)) continue
     const path = shard === undefined ? join(dir, fileNameOf(copy.record)) : dir
-    restored.push(await restoreShard(copy, shards[at] as Assignment, path, options))
+    const assignment = shards[at] as Assignment
+    restored.set(assignment, await restoreShard(copy, assignment, path, options))
   }
-  return restored
+  // This comes last, because its compactions replace tables with which an interrupted restore could continue.
+  for (const [assignment, one] of restored) await applyWithProgress(one.dir, assignment, options.signal)
+  return [...restored.values()]
 }
 
 async function restoreShard(
@@ -212,7 +223,7 @@ async function restoreShard(
   const progress = new Progress(`restore ${name}`)
   const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
   const asked = { ...options, ...(await keysOfRestore()), ...moment, onProgress }
+  await reopenRestore(dir)
   const restored = await restore(place, dir, asked).finally(() => progress.end())
-  await applyWithProgress(dir, assignment, options.signal)
   return { name, dir, clusterId: record.map.id, slots: slotsText(slotsIn(record.owned)), ...restored, timeMs }
 }

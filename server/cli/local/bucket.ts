@@ -67,7 +67,13 @@ export async function accessTo(place: string, given: BucketFlags): Promise<Acces
   const { config, settings, keyWarnings } = await effectiveConfig(given.file, use)
   for (const warning of keyWarnings) say(warning)
   const key = config.storage.encryptionKey ?? settings.get('storage.encryption_key_file')?.value
-  return { bucket: config.archive.bucket, isKeyConfigured: key !== undefined }
+  return { bucket: { ...config.archive.bucket, onWait }, isKeyConfigured: key !== undefined }
+}
+
+function onWait(error: Error | undefined): void {
+  // The message takes the line of a progress bar, which is then drawn below it.
+  if (process.stderr.isTTY) process.stderr.write('\r\x1b[K')
+  say(error === undefined ? 'The bucket answers again.' : `Waiting up to five minutes for the bucket. ${error.message}`)
 }
 
 export const spanText = ({ first, last }: ArchiveSpan): string =>

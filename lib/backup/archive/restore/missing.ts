@@ -15,9 +15,17 @@ import { currentManifest, readManifest } from '../../../engine/tree/manifest.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
 import { parseLocation } from '../../../options/bucket.ts'
 import type { Environment, Settings } from '../../../options/options.ts'
+import { OutageWait } from '../../buckets/outage.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
 import { Keyring } from '../../copies/keyring.ts'
-import { beginRestore, finishCopy, removeRestored, versionOfCopy } from '../../copies/target.ts'
+import {
+  beginRestore,
+  finishCopy,
+  keyOfRestore,
+  leaveRestore,
+  mayContinueAfter,
+  versionOfCopy
+} from '../../copies/target.ts'
 import { type Archive, withArchive } from '../archive.ts'
 import { RestoredHistory } from '../history/history.ts'
 import type { SegmentsContext } from '../history/segments.ts'
@@ -46,8 +54,9 @@ export async function restoreMissing(
   const outside = new Disk(fs, executor)
   const cancellation = new Cancellation('The restore', options.signal)
   const keyring = new Keyring({ storageKey: settings.encryptionKey }, keyAdvice)
+  const access = { ...options, keys: { keyring, disk }, outage: new OutageWait(options) }
   const unlessEmpty = (use: (archive: Archive) => Promise<void>): Promise<void> =>
-    withArchive(outside, options.url, { ...options, keys: { keyring, disk } }, cancellation, async (archive) =>
+    withArchive(outside, options.url, access, cancellation, async (archive) =>
       (await archive.chain.findEnd()).number === 0 ? checkMounted(outside, options.url) : use(archive)
     )
   // These files may have writes that the archive lacks. If that is empty, the first `open` was interrupted.
@@ -60,7 +69,10 @@ export async function restoreMissing(
   try {
     await unlessEmpty((archive) => takeOver(archive, keyring, { disk, directory, random }, settings, cancellation))
   } catch (error) {
-    await cleanUp(disk, directory).catch(() => undefined)
+    // A start with a wrong key must not cost the download of an earlier one.
+    const hasWrongKey = names.includes(restoringName) && (error as VarveError).code === 'VARVE_ENCRYPTION_KEY'
+    const keepsTables = cancellation.signal.aborted ? options.keepOnAbort : hasWrongKey || mayContinueAfter(error)
+    await cleanUp(disk, directory, keepsTables).catch(() => undefined)
     throw error
   }
   await cleanUp(disk, directory)
@@ -84,7 +96,7 @@ async function takeOver(
   const { chain } = archive
   const { disk, directory, random } = place
   const route = await routeTo(archive, {})
-  const key = keyring.keyOfRestored(baseOf(route, archive, keyring), random)
+  const key = await keyOfRestore(disk, directory, { keyring, catalogue: baseOf(route, archive, keyring), random })
   if (key !== undefined) disk.useKey(key)
   // Credentials that cannot write fail before the download.
   await chain.bucket.checkConditionalWrites({ signal: chain.signal })
@@ -122,8 +134,7 @@ async function catchUpToFence(chain: Chain, restoration: Restoration, fence: Fen
     await restoration.catchUp()
   }
   for (let round = 1; round <= roundsMax; round++) {
-    await fence.set(restoration.lastNumber)
-    const setMs = timers.monotonicMs()
+    const setMs = await fence.set(restoration.lastNumber)
     const { kind, number } = await restoration.catchUp()
     // The rest of the fence's time is for opening the database.
     if (kind === 'seal' && (timers.monotonicMs() - setMs < fenceTimeoutMs / 4 || round === roundsMax)) return number
@@ -131,10 +142,9 @@ async function catchUpToFence(chain: Chain, restoration: Restoration, fence: Fen
   throw busyWriter(chain)
 }
 
-async function cleanUp(disk: Disk, directory: string): Promise<void> {
+async function cleanUp(disk: Disk, directory: string, keepsTables = false): Promise<void> {
   if ((await disk.statIfThere(join(directory, currentName))) !== undefined) return
-  await removeRestored(disk, directory)
-  await disk.unlink(join(directory, restoringName))
+  await leaveRestore(disk, directory, keepsTables)
 }
 
 // A drive that is not mounted must not pass for an empty archive.

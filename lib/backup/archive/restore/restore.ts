@@ -2,12 +2,12 @@
 
 import { types } from 'node:util'
 import { invalid, isCorruption, VarveError } from '../../../base/errors.ts'
-import { join, parseName } from '../../../disk/files.ts'
 import { bytesOf, emptyVersion, type Version } from '../../../engine/tree/version.ts'
 import { type Cancellation, type CopyOptions, Progress } from '../../copies/cancellation.ts'
-import { type Catalogue, idText, narrowed, openCatalogue } from '../../copies/catalogue.ts'
+import { type Catalogue, narrowed, openCatalogue } from '../../copies/catalogue.ts'
 import type { Keyring } from '../../copies/keyring.ts'
 import { attemptsMax, prunedMeanwhile, type Restored, type RestoreOptions } from '../../copies/restore.ts'
+import { RestoredTables } from '../../copies/restored-tables.ts'
 import type { Target } from '../../copies/target.ts'
 import type { Archive } from '../archive.ts'
 import type { RestoredHistory } from '../history/history.ts'
@@ -60,14 +60,14 @@ export const baseOf = ({ base }: Route, { repository }: Archive, keyring: Keyrin
 /** Fills a directory with the tables of a moment. The caller makes it a database, or removes its files. */
 export class Restoration {
   readonly #context: RestorationContext
-  /** The ids of the complete tables from bases, by their numbers. */
-  readonly #downloaded = new Map<number, string>()
+  readonly #tables: RestoredTables
   #doneBytes = 0
   #route: Route
   #version = emptyVersion
 
   constructor(context: RestorationContext, route: Route) {
     this.#context = context
+    this.#tables = new RestoredTables(context.archive.repository, context.target, context.cancellation)
     this.#route = route
   }
 
@@ -114,29 +114,15 @@ export class Restoration {
   }
 
   async #loadRoute(): Promise<void> {
-    const { archive, target, cancellation, history, onlyKey, keyring } = this.#context
+    const { archive, history, onlyKey, keyring } = this.#context
     const base = narrowed(baseOf(this.#route, archive, keyring), onlyKey)
-    await this.#removeTablesExcept(base)
-    const lacking = base.tables.filter(({ table }) => !this.#downloaded.has(table.number))
+    const lacking = this.#tables.lacking(base)
     const listed = await archive.chain.listExpected(Math.max(1, base.id), this.lastNumber)
     await this.#withProgress(bytesOf(lacking.map(({ table }) => table)) + bytesOfObjects(listed), async (progress) => {
-      for (const one of lacking) {
-        await archive.repository.restoreTables({ ...base, tables: [one] }, target, progress, cancellation)
-        this.#downloaded.set(one.table.number, idText(one.table.id))
-      }
+      await this.#tables.load(base, progress)
       await history?.begin({ ...this.#route, base })
       await this.#replay(base, listed, progress)
     })
-  }
-
-  async #removeTablesExcept({ tables }: Catalogue): Promise<void> {
-    const { disk, directory } = this.#context.target
-    const wanted = new Map(tables.map(({ table }) => [table.number, idText(table.id)]))
-    for (const [number, id] of this.#downloaded) if (wanted.get(number) !== id) this.#downloaded.delete(number)
-    for (const name of await disk.list(directory)) {
-      const { kind, number } = parseName(name)
-      if (kind === 'table' && !this.#downloaded.has(number)) await disk.unlink(join(directory, name))
-    }
   }
 
   /** Adds what the writer has uploaded since, and resolves to the last log object. REQUIRES: the newest moment is loaded. */

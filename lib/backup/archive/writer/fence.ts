@@ -37,14 +37,18 @@ export class Fence {
     return this.#number > 0
   }
 
-  /** `known` is the number of a log object. An existing fence may be about to expire, so it is not used. */
-  async set(known: number): Promise<void> {
+  /**
+   * `known` is the number of a log object. An existing fence may be about to expire, so it is not used. Resolves to the
+   * earliest time at which the writer can have seen the fence: an outage may delay the reply by minutes.
+   */
+  async set(known: number): Promise<number> {
     const chain = this.#chain
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const link = await chain.readLast((await chain.findEnd(Math.max(known, this.#number))).number)
       this.#number = link.number + 1
       const fence = { ...following(link, 'seal', this.#clock()), expiring: this.#number }
-      if ((await chain.create(fence)) !== undefined) return
+      const sentMs = timers.monotonicMs()
+      if ((await chain.create(fence)) !== undefined) return sentMs
     }
     throw busyWriter(chain)
   }

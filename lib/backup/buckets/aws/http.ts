@@ -23,7 +23,7 @@ export interface HttpRequest {
 export interface HttpReply {
   readonly status: number
   readonly headers: IncomingHttpHeaders
-  readonly body: readonly Buffer[]
+  readonly body: Buffer[]
 }
 
 const replyBytesMax = 16 << 20
@@ -83,7 +83,7 @@ export function send({
         stop()
         resolve({ status: response.statusCode ?? 0, headers: response.headers, body: chunks })
         // A server may refuse a request before it has read the body.
-        if (!request.writableEnded) request.destroy()
+        if (!request.writableEnded || request.writableLength > 0) request.destroy()
       })
     })
     writeBody(request, body, watchdog.reset).catch(fail)

@@ -5,7 +5,7 @@ import native from '#native'
 import { checkSignal, unlessAborted } from '../../../base/abort.ts'
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { sleep } from '../../../base/clock.ts'
-import { keepAliveTimers } from '../../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../../base/timers.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { outcome as outcomeOfJob } from '../../../disk/jobs.ts'
 import { type BucketCredentials, type BucketOptions, isRegion, parseEndpoint } from '../../../options/bucket.ts'
@@ -46,7 +46,9 @@ type Outcome<Result> =
   | { readonly kind: 'done'; readonly result: Result }
   | { readonly kind: 'corrected' | 'passing' | 'lasting'; readonly error: unknown }
 
-const backoff: Backoff = { firstMs: 200, mostMs: 10_000, jitter: 0.5 }
+const backoff: Backoff = { firstMs: 200, mostMs: 5_000, jitter: 0.5 }
+/** A request that has been failing for this long meets an outage, even if it has attempts left. */
+const outageMsMin = 10_000
 /** The region, the time and the credentials may all be wrong. */
 const correctionsMax = 3
 const passingCodes = /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/
@@ -103,19 +105,40 @@ export class S3Client {
     })
   }
 
-  async request<Result>(given: S3Request<Result>, { signal, attempts }: Call): Promise<Result> {
+  async request<Result>(given: S3Request<Result>, call: Call): Promise<Result> {
     // Some servers do not check x-amz-content-sha256, but all that were tried check the MD5.
     const headers = {
       ...given.headers,
       ...(given.body && { 'content-md5': (await this.md5Of(given.body)).toString('base64') })
     }
+    const request = { ...given, headers }
+    let isAnswered = false
+    try {
+      const result = await this.#repeat(request, call)
+      isAnswered = true
+      return result
+    } finally {
+      call.outage?.noteEnd(request, isAnswered)
+    }
+  }
+
+  async #repeat<Result>(request: S3Request<Result>, { signal, attempts, outage }: Call): Promise<Result> {
+    let failingMs = 0
     for (let failures = 0, corrections = 0; ; ) {
-      const outcome = await this.#attempt({ ...given, headers }, signal, failures > 0)
+      const startMs = timers.monotonicMs()
+      const outcome = await this.#attempt(request, signal, failures > 0)
       if (outcome.kind === 'done') return outcome.result
       if (outcome.kind === 'corrected' && corrections++ < correctionsMax) continue
-      if (outcome.kind !== 'passing' || ++failures >= attempts) throw outcome.error
+      if (outcome.kind !== 'passing' || signal.aborted) throw outcome.error
+      // On a slow line, an attempt may have made progress for minutes.
+      failingMs += Math.min(timers.monotonicMs() - startMs, this.#timeoutMs)
+      const isLast = ++failures >= attempts
+      const waits = (isLast || failingMs >= outageMsMin) && outage?.allows(request, outcome.error as Error, failingMs)
+      if (isLast && !waits) throw outcome.error
       const [byte = 0] = this.#random(1)
-      await sleep(keepAliveTimers, backoffMs(failures, backoff, 1 - byte / 256), signal)
+      const pauseMs = backoffMs(failures, backoff, 1 - byte / 256)
+      failingMs += pauseMs
+      await sleep(waits && outage?.isBackground ? timers : keepAliveTimers, pauseMs, signal)
       checkSignal('The request', signal)
     }
   }

@@ -3,7 +3,7 @@
 // proxy is never taken for an empty bucket.
 
 import { createHash } from 'node:crypto'
-import { type Chunks, inParts, sizeOf } from '../chunks.ts'
+import { type Chunks, freeChunk, inParts, sizeOf } from '../chunks.ts'
 import { coldCode, coldError } from '../cold.ts'
 import {
   bucketError,
@@ -58,7 +58,7 @@ export class S3Store implements ObjectStore {
     return this.#client.request({ method: 'PUT', key: this.#prefix + name, headers, body, read }, call)
   }
 
-  async write(name: string, size: number, content: Chunks, call: Call): Promise<void> {
+  async write(name: string, size: number, content: Chunks, call: Call, mayFree = false): Promise<void> {
     const key = this.#prefix + name
     const etags: string[] = []
     let uploadId: string | undefined
@@ -67,6 +67,7 @@ export class S3Store implements ObjectStore {
         if (!isLast) uploadId ??= await this.#beginUpload(key, call)
         const query = uploadId === undefined ? {} : { partNumber: String(etags.length + 1), uploadId }
         etags.push(await this.#client.request({ method: 'PUT', key, query, body, read: etagOf }, call))
+        if (mayFree) body.forEach(freeChunk)
       }
       if (uploadId !== undefined) await this.#completeUpload(name, uploadId, etags, call)
     } catch (error) {

@@ -10,12 +10,13 @@ import { keepAliveTimers } from '../../../base/timers.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
-import { type Chunks, writeChunks } from '../../buckets/chunks.ts'
+import { type Chunks, freeChunk } from '../../buckets/chunks.ts'
+import { saveDownload } from '../../buckets/downloads.ts'
 import { inParallel } from '../parallel.ts'
 import type { CopySource } from '../source.ts'
 import { TableReads } from '../table-reads.ts'
 import type { Access, RepositoryFiles, StoredFile } from './files.ts'
-import { abandonedMs, Lease } from './lease.ts'
+import { abandonedMs, despiteLapses, type Kind, Lease } from './lease.ts'
 
 /** A backup waits for a removal of tables with these pauses. */
 const pausesMs = [100, 400, 1500, 3000, 5000]
@@ -28,6 +29,8 @@ export class BucketFiles implements RepositoryFiles {
   readonly #options: { readonly signal: AbortSignal | undefined }
   #lease: Lease | undefined
   #leasing: Promise<void> | undefined
+  /** Leases whose removal has failed. They would be taken for those of another writer. */
+  readonly #leftOver: Lease[] = []
   #reads: TableReads | undefined
   /** A catalogue whose upload has failed may still arrive. */
   #isCatalogueUnderWay = false
@@ -42,13 +45,14 @@ export class BucketFiles implements RepositoryFiles {
     const files = new BucketFiles(bucket, signal)
     if (access !== 'add') return files
     await bucket.checkConditionalWrites({ signal })
-    await files.protectTables()
+    await files.#protectTables()
     return files
   }
 
-  async protectTables(): Promise<void> {
+  // Keeps other writers from removing tables from here on, even if an outage has let them do so before.
+  async #protectTables(): Promise<void> {
     if (this.#lease?.hasRunOut === false) return
-    this.#leasing ??= this.#takeLease().finally(() => {
+    this.#leasing ??= despiteLapses(() => this.#takeLease()).finally(() => {
       this.#leasing = undefined
     })
     await this.#leasing
@@ -56,8 +60,7 @@ export class BucketFiles implements RepositoryFiles {
 
   async #takeLease(): Promise<void> {
     const { signal } = this.#options
-    await this.#lease?.release()
-    const lease = await Lease.take(this.#bucket, 'add', signal)
+    const lease = await this.#take('add')
     try {
       for (let round = 0; await lease.isHeld('remove'); round++) {
         const pauseMs = pausesMs[round]
@@ -66,15 +69,26 @@ export class BucketFiles implements RepositoryFiles {
         checkSignal('The request', signal)
       }
     } catch (error) {
-      await lease.release()
+      await this.#release(lease)
       throw error
     }
+    if (this.#lease !== undefined) await this.#release(this.#lease)
     this.#lease = lease
+  }
+
+  async #take(kind: Kind): Promise<Lease> {
+    const lease = await Lease.take(this.#bucket, kind, this.#options.signal)
+    for (const former of this.#leftOver.splice(0)) await this.#release(former)
+    return lease
+  }
+
+  async #release(lease: Lease): Promise<void> {
+    if (!(await lease.release())) this.#leftOver.push(lease)
   }
 
   async close(): Promise<void> {
     if (this.#isCatalogueUnderWay) this.#lease?.leave()
-    else await this.#lease?.release()
+    else if (await this.#lease?.release()) for (const former of this.#leftOver) await former.release()
   }
 
   placeOf(name: string): string {
@@ -98,8 +112,8 @@ export class BucketFiles implements RepositoryFiles {
     const sum = { bytes: 0, crc: 0 }
     const chunks = summing(this.#bucket.download(name, this.#options), sum)
     try {
-      if (copy !== undefined) await writeChunks(copy.disk, copy.path, chunks)
-      else for await (const _ of chunks);
+      if (copy !== undefined) await saveDownload(copy.disk, copy.path, chunks)
+      else for await (const chunk of chunks) freeChunk(chunk)
       return sum
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
@@ -109,13 +123,13 @@ export class BucketFiles implements RepositoryFiles {
 
   // The copy is not read back: the server compares each part with its MD5.
   async addTable(name: string, source: CopySource, table: TableFile, check: (crc: number) => void): Promise<number> {
-    await this.protectTables()
+    await this.#protectTables()
     const { size, sum, chunks } = this.#contentOf(source, table)
     async function* checked(): AsyncGenerator<Uint8Array> {
       yield* chunks
       check(sum.crc)
     }
-    await this.#bucket.upload(name, size, checked(), this.#options)
+    await this.#bucket.upload(name, size, checked(), { ...this.#options, mayFree: true })
     return sum.crc
   }
 
@@ -133,11 +147,16 @@ export class BucketFiles implements RepositoryFiles {
     return { size: source.disk.storedBytes(table.fileBytes), sum, chunks: summing(this.#reads.chunksOf(table), sum) }
   }
 
-  async addCatalogue(name: string, bytes: Buffer): Promise<boolean> {
-    this.#isCatalogueUnderWay = true
-    const isCreated = await this.#adding().whileValid((options) => this.#bucket.create(name, bytes, options))
-    this.#isCatalogueUnderWay = false
-    return isCreated
+  addCatalogue(name: string, bytes: Buffer, checkTables: () => Promise<void>): Promise<boolean> {
+    return despiteLapses(async () => {
+      await this.#protectTables()
+      await checkTables()
+      const isRepeated = this.#isCatalogueUnderWay
+      this.#isCatalogueUnderWay = true
+      const isCreated = await this.#adding().whileValid((options) => this.#bucket.create(name, bytes, options))
+      this.#isCatalogueUnderWay = false
+      return isCreated || (isRepeated && (await this.read(name))?.equals(bytes) === true)
+    })
   }
 
   removeCatalogue(name: string): Promise<void> {
@@ -146,7 +165,11 @@ export class BucketFiles implements RepositoryFiles {
 
   async removeUnused(find: () => Promise<StoredFile[]>): Promise<StoredFile[]> {
     if ((await find()).length === 0) return []
-    const lease = await Lease.take(this.#bucket, 'remove', this.#options.signal)
+    return despiteLapses(() => this.#removeWithLease(find))
+  }
+
+  async #removeWithLease(find: () => Promise<StoredFile[]>): Promise<StoredFile[]> {
+    const lease = await this.#take('remove')
     try {
       if (await lease.isHeld('add', this.#lease)) return []
       const unused = await find()
@@ -155,7 +178,7 @@ export class BucketFiles implements RepositoryFiles {
       )
       return unused
     } finally {
-      await lease.release()
+      await this.#release(lease)
     }
   }
 

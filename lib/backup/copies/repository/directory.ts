@@ -104,7 +104,8 @@ export class DirectoryFiles implements RepositoryFiles {
     return (await this.checksum(name))?.crc === crc ? crc : undefined
   }
 
-  async addCatalogue(name: string, bytes: Buffer): Promise<boolean> {
+  async addCatalogue(name: string, bytes: Buffer, checkTables: () => Promise<void>): Promise<boolean> {
+    await checkTables()
     const path = this.placeOf(name)
     await this.#disk.syncDirectory(this.placeOf('tables'))
     await this.#disk.writeFile(temporaryName(path), bytes)

@@ -36,10 +36,11 @@ export interface RepositoryFiles {
   addTable(name: string, source: CopySource, table: TableFile, check: (crc: number) => void): Promise<number>
   /** Returns the checksum of a stored file if it has the bytes of the table. May reject if the file is unreadable. */
   compareTable(name: string, source: CopySource, table: TableFile): Promise<number | undefined>
-  /** Keeps other writers from removing tables from here on, even if an outage has let them do so before. */
-  protectTables?(): Promise<void>
-  /** Makes all added tables durable, and then the catalogue. Returns false if another writer has taken the name. */
-  addCatalogue(name: string, bytes: Buffer): Promise<boolean>
+  /**
+   * Makes all added tables durable, and then the catalogue. Returns false if another writer has taken the name. No other
+   * writer removes a table after the last call of `checkTables`.
+   */
+  addCatalogue(name: string, bytes: Buffer, checkTables: () => Promise<void>): Promise<boolean>
   removeCatalogue(name: string): Promise<void>
   /** Removes and returns the files that `find` returns. Does nothing while another writer adds a backup. */
   removeUnused(find: () => Promise<StoredFile[]>): Promise<StoredFile[]>

@@ -6,19 +6,35 @@
 
 import { onAbort } from '../../../base/abort.ts'
 import type { Cancel } from '../../../base/clock.ts'
+import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { bucketError } from '../../buckets/store.ts'
 
-type Kind = 'add' | 'remove'
+export type Kind = 'add' | 'remove'
 
 const renewalMs = 20_000
 const validMs = 180_000
 export const abandonedMs = 300_000
 /** A cancelled call waits this long for the removal of its lease. */
 const releaseMs = 1000
+/** A renewal does not wait through an outage, because the next one follows. */
+const renewalAttempts = 5
 const leasePattern = /^(add|remove)-[\da-f]{24}$/
+const lapse = 'LeaseRanOut'
+const lapsesMax = 2
+
+/** Repeats work whose lease has run out, which an outage can cause. Each attempt has to take a lease and look again. */
+export async function despiteLapses<Result>(work: () => Promise<Result>): Promise<Result> {
+  for (let lapses = 0; ; lapses++) {
+    try {
+      return await work()
+    } catch (error) {
+      if (!(error instanceof VarveError && error.cause === lapse) || lapses === lapsesMax) throw error
+    }
+  }
+}
 
 export class Lease {
   readonly #locks: Bucket
@@ -27,7 +43,7 @@ export class Lease {
   /** Aborted when the lease has run out or is given up, or the caller's signal is aborted. */
   readonly #ended = new AbortController()
   readonly #stopListening: () => void
-  #endMs = timers.monotonicMs() + validMs
+  #endMs = Number.NEGATIVE_INFINITY
   #cancelTimer: Cancel | undefined
 
   private constructor(repository: Bucket, kind: Kind, signal: AbortSignal) {
@@ -41,7 +57,7 @@ export class Lease {
   static async take(repository: Bucket, kind: Kind, signal?: AbortSignal): Promise<Lease> {
     const lease = new Lease(repository, kind, signal ?? new AbortController().signal)
     try {
-      await lease.#renew()
+      await lease.#begin()
       return lease
     } catch (error) {
       await lease.release()
@@ -77,8 +93,8 @@ export class Lease {
     this.#ended.abort()
   }
 
-  /** Never rejects: a lease that cannot be removed runs out. */
-  async release(): Promise<void> {
+  /** Resolves to false if the lease cannot be removed. It then runs out. */
+  async release(): Promise<boolean> {
     this.leave()
     const limit = new AbortController()
     const hurry = (): void => {
@@ -86,9 +102,11 @@ export class Lease {
     }
     if (this.#signal.aborted) hurry()
     const stopListening = onAbort(this.#signal, hurry)
-    await this.#locks.delete(this.#name, { signal: limit.signal, attempts: 2 }).catch(() => undefined)
+    const removal = this.#locks.delete(this.#name, { signal: limit.signal, attempts: 2 })
+    const [{ status }] = await Promise.allSettled([removal])
     stopListening()
     this.#cancelTimer?.()
+    return status === 'fulfilled'
   }
 
   get hasRunOut(): boolean {
@@ -98,13 +116,29 @@ export class Lease {
   #check(): void {
     if (!this.hasRunOut) return
     this.leave()
-    throw bucketError(`The lease in ${this.#locks.url} could not be renewed for ${validMs / 1000} s. Try again.`)
+    const text = `The lease in ${this.#locks.url} could not be renewed for ${validMs / 1000} s. Try again.`
+    throw new VarveError('VARVE_BUCKET', text, { cause: lapse })
+  }
+
+  // The time of a lease counts from the start of its request. So one that has waited through an outage is written again.
+  async #begin(): Promise<void> {
+    for (let round = 0; round < 2 && this.#endMs - timers.monotonicMs() < validMs / 2; round++) {
+      this.#endMs = timers.monotonicMs() + validMs
+      await this.#locks.put(this.#name, new Uint8Array(0), { signal: this.#ended.signal })
+    }
+    this.#renewLater()
+  }
+
+  #renewLater(): void {
+    this.#cancelTimer = timers.after(renewalMs, () => void this.#renew().catch(() => undefined))
   }
 
   async #renew(): Promise<void> {
     const startMs = timers.monotonicMs()
-    this.#cancelTimer = timers.after(renewalMs, () => void this.#renew().catch(() => undefined))
-    await this.whileValid((options) => this.#locks.put(this.#name, new Uint8Array(0), options))
+    this.#renewLater()
+    await this.whileValid(({ signal }) =>
+      this.#locks.put(this.#name, new Uint8Array(0), { signal, attempts: renewalAttempts })
+    )
     this.#endMs = Math.max(this.#endMs, startMs + validMs)
   }
 }

@@ -19,6 +19,8 @@ import { folderOfShard, groupPlace } from '../../../../server/cluster/shards/cop
 import { Backups } from '../../../../server/core/backup/backups.ts'
 import { restoreMissing } from '../../../../server/start/archive.ts'
 import { serve } from '../../../../server/start/index.ts'
+import { startMockS3 } from '../../../support/buckets/mock-s3.ts'
+import { holdTime } from '../../../support/buckets/time.ts'
 import { scratch } from '../../../support/directory.ts'
 import { run } from '../../cli/support/in-process.ts'
 import { until } from './support/served-shards.ts'
@@ -233,6 +235,28 @@ test('a restored shard appears only when all are complete, and the remains of a 
   expect(['.incomplete/b', 'b'].some((path) => existsSync(join(dir, path, 'shard.settled')))).toBe(true)
   expect((await restored).stdout).toContain(`${join(dir, 'b')}: shard b`)
   expect(readdirSync(dir)).toEqual(['.snapshot', 'a', 'b', 'lost+found'])
+})
+
+test('the restore of a set shows its wait for the bucket, and the next one keeps the complete shard', async () => {
+  await using s3 = await startMockS3()
+  const [url, dir] = [`${s3.url}/set`, scratch()]
+  const dataTables: string[] = []
+  for (const record of [source.done, target.done]) {
+    await using db = await open(scratch())
+    const backUpShard = () => db.backup(`${url}/${folderOfShard(record)}`, s3.options)
+    await db.system.put('shard', record)
+    await backUpShard()
+    const earlier = [...s3.objects.keys()]
+    await db.put(record.shardId === a ? '{b}' : '{a}', 'value')
+    await backUpShard()
+    dataTables.push(...[...s3.objects.keys()].filter((key) => key.endsWith('.sst') && !earlier.includes(key)))
+  }
+  holdTime()
+  s3.fault = ({ key }) => (key === dataTables[1] ? 503 : undefined)
+  expect(await run(['restore', url, dir], { env: s3.env })).toMatchObject(failure('Waiting up to five minutes'))
+  s3.fault = ({ key }) => (key === dataTables[0] ? 503 : undefined)
+  expect(await run(['restore', url, dir], { env: s3.env })).toMatchObject({ code: 0 })
+  expect([await keysAt(join(dir, 'a')), await keysAt(join(dir, 'b'))]).toEqual([['{b}'], ['{a}']])
 })
 
 test('the copy of one shard can be checked and exported, and is served only once it is detached', async () => {
