@@ -9,6 +9,7 @@ import type { Disk } from '../../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
 import { warnOfMisnamedKey, warnOfUnsetKey } from '../../options/key-warnings.ts'
 import { realEnvironment } from '../../options/options.ts'
+import { OutageWait } from '../buckets/outage.ts'
 import {
   type BackupInfo,
   backupsIn,
@@ -26,7 +27,7 @@ import { withDisk } from '../copies/environment.ts'
 import { KeyCheck } from '../copies/key-check.ts'
 import { Keyring, storageKeyOptionNames } from '../copies/keyring.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
-import { Target } from '../copies/target.ts'
+import { mayContinueAfter, Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
 import { type ChainKeys, isDamagedOrCold } from './log/chain.ts'
 import { pruneArchive } from './prune.ts'
@@ -45,7 +46,7 @@ interface Call<Result> {
 async function dispatch<Result>(
   disk: Disk,
   dest: string,
-  options: ListBackupsOptions & { readonly keys?: ChainKeys },
+  options: ListBackupsOptions & { readonly keys?: ChainKeys; readonly outage?: OutageWait },
   call: Call<Result>
 ): Promise<Result> {
   const cancellation = new Cancellation(call.what, options.signal)
@@ -76,22 +77,26 @@ export function restoreAny(
   const { time, sequence, ...ofPlain } = options
   return withDisk((disk, { random }) => {
     const path = disk.absolute(directory)
-    const withKeys = { ...options, keys: { keyring, disk } }
+    const outage = new OutageWait(options)
+    const withKeys = { ...options, outage, keys: { keyring, disk } }
     return dispatch(disk, dest, withKeys, {
       what: 'The restore',
       plain: async (place) => {
         if (time === undefined && sequence === undefined)
-          return restoreIn(place, path, ofPlain, realEnvironment, onlyKey)
+          return restoreIn(place, path, ofPlain, realEnvironment, onlyKey, outage)
         const { storageKey, allowPlain, ...ofBucket } = ofPlain
         await backupsIn(place, realEnvironment, ofBucket)
         throw invalid(`${place} holds backups without a log, so it cannot restore a time or sequence. Choose a backup.`)
       },
       archive: async (archive, cancellation) => {
         if (options.backup !== undefined)
-          return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
+          return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey, outage)
         const route = await routeTo(archive, moment)
-        const key = keyring.keyOfRestored(baseOf(route, archive, keyring), random)
-        const target = await Target.make(disk, path, 'restore', key)
+        const target = await Target.forRestore(disk, path, {
+          keyring,
+          catalogue: baseOf(route, archive, keyring),
+          random
+        })
         try {
           const { onProgress } = options
           const restoration = new Restoration(
@@ -102,7 +107,7 @@ export function restoreAny(
           await target.finish(restoration.version, random(16))
           return restoration.result
         } catch (error) {
-          await target.discard()
+          await target.discard(mayContinueAfter(cancellation.reason(error)))
           throw error
         }
       }
@@ -184,15 +189,21 @@ export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<V
   warnOfUnsetKey(options, 'storageKey', `verifyBackup checks no key at ${withoutSecrets(dest)}`)
   const check = new KeyCheck(options)
   const { keyring } = check
+  const outage = new OutageWait(options)
   return withDisk((disk) =>
-    dispatch(disk, dest, keyring === undefined ? options : { ...options, keys: { keyring, disk } }, {
-      what: 'The verification',
-      plain: (place) => verifyBackupIn(place, options, realEnvironment),
-      archive: async (archive, cancellation) =>
-        options.backup === undefined
-          ? check.conclude(await verifyArchive(archive, disk.executor, check, options, cancellation))
-          : verifyBackupIn(archive.chain.bucket, options, realEnvironment)
-    })
+    dispatch(
+      disk,
+      dest,
+      { ...options, outage, ...(keyring && { keys: { keyring, disk } }) },
+      {
+        what: 'The verification',
+        plain: (place) => verifyBackupIn(place, options, realEnvironment, outage),
+        archive: async (archive, cancellation) =>
+          options.backup === undefined
+            ? check.conclude(await verifyArchive(archive, disk.executor, check, options, cancellation))
+            : verifyBackupIn(archive.chain.bucket, options, realEnvironment, outage)
+      }
+    )
   )
 }
 

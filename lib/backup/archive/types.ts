@@ -35,6 +35,8 @@ export interface ArchiveStats {
   readonly lacksKey?: true
   /** The processed bytes of the base backup that is running, and their total. */
   readonly baseProgress?: { readonly done: number; readonly total: number } | undefined
+  /** Only while that base backup waits for a bucket that has stopped answering. */
+  readonly isBaseWaiting?: true
   /** When the newest log object and the newest base backup were made, in milliseconds since 1970. */
   readonly lastUploadMs: number | undefined
   readonly lastBaseMs: number | undefined

@@ -8,6 +8,7 @@ import { invalid, VarveError } from '../../base/errors.ts'
 import { readIdentity } from '../../disk/identity.ts'
 import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
+import { OutageWait } from '../buckets/outage.ts'
 import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
 import { transfersAtOnce } from './parallel.ts'
@@ -77,7 +78,7 @@ export async function backup(
       source.outside,
       dest,
       'add',
-      { ...options, signal: cancellation.signal },
+      { ...options, signal: cancellation.signal, outage: new OutageWait(options, base !== undefined) },
       async (repository) => {
         if (base === undefined && (await repository.isArchive())) {
           throw invalid(

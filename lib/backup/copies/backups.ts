@@ -7,6 +7,7 @@ import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
 import { isCold } from '../buckets/cold.ts'
+import { OutageWait } from '../buckets/outage.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, openCatalogue } from './catalogue.ts'
 import { withDisk } from './environment.ts'
@@ -182,7 +183,8 @@ export interface VerifyBackupOptions extends CopyOptions, BucketOptions, Storage
 export async function verifyBackupIn(
   dest: Destination,
   options: VerifyBackupOptions,
-  environmentOf: () => Environment
+  environmentOf: () => Environment,
+  outage: OutageWait = new OutageWait(options)
 ): Promise<VerifiedBackup> {
   checkDestination('verifyBackup', dest)
   checkOptions('verifyBackup', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
@@ -195,7 +197,7 @@ export async function verifyBackupIn(
     return keys.conclude(await verifyListed(repository, looked, keys, options, cancellation))
   }
   try {
-    return await withDisk((disk) => withRepository(disk, dest, 'read', options, verify), environmentOf)
+    return await withDisk((disk) => withRepository(disk, dest, 'read', { ...options, outage }, verify), environmentOf)
   } catch (error) {
     throw cancellation.reason(error)
   }

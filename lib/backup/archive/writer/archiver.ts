@@ -200,7 +200,8 @@ export class Archiver {
 
   get #error(): Error | undefined {
     const { bases, uploader } = this.#place
-    return this.#isLeading ? (this.#roundError ?? bases.error ?? uploader.damage ?? this.#dispute) : undefined
+    if (!this.#isLeading) return undefined
+    return this.#roundError ?? bases.outage ?? bases.error ?? uploader.damage ?? this.#dispute
   }
 
   get #dispute(): Error | undefined {
@@ -228,6 +229,7 @@ export class Archiver {
       bases: bases.counts.bases,
       bytes: counts.bytes + bases.counts.bytes,
       baseProgress: bases.progress,
+      ...(bases.outage && { isBaseWaiting: true }),
       ...(this.#place.uploader.needsOtherKey && { needsOtherKey: true }),
       ...(this.#place.uploader.lacksKey && { lacksKey: true }),
       failures: this.#failures,
@@ -297,6 +299,8 @@ export class Archiver {
       this.#report(uploader.damage)
       this.#reject(uploader.damage, this.#round)
     }
+    if (bases.outage !== undefined) this.#report(bases.outage)
+    if (bases.outage !== undefined && !uploader.isCovered) this.#rejectAfterAttempt(bases.outage)
     const dispute = this.#dispute
     if (dispute !== undefined) this.#report(dispute)
     this.#roundError = undefined
@@ -322,7 +326,7 @@ export class Archiver {
 
   #isDone({ lastIndex, needsAudit, awaitsBases, request }: Waiter): boolean {
     const { uploader, bases } = this.#place
-    const needsBases = awaitsBases && bases.isBusy && !this.#context.closeDeadline.hasTimedOut
+    const needsBases = awaitsBases && bases.isBusy && !bases.outage && !this.#context.closeDeadline.hasTimedOut
     if (needsAudit || needsBases || (request && !request.made)) return false
     return uploader.isBaseAudited && this.#isRestorable(lastIndex)
   }
@@ -333,7 +337,7 @@ export class Archiver {
     this.#roundError = error
     this.#report(error)
     if (!isConflict(error)) {
-      this.#reject(error, this.#round)
+      this.#rejectAfterAttempt(error)
       return backoffMs(++this.#failuresInRow, backoff)
     }
     this.#context.local.keepFrom(Number.POSITIVE_INFINITY)
@@ -358,6 +362,13 @@ export class Archiver {
 
   #reject(error: Error, beforeRound = Number.POSITIVE_INFINITY): void {
     for (const waiter of this.#waiters) if (waiter.round < beforeRound) waiter.end(error)
+  }
+
+  // The caller of a base that is under way waits through an outage with it.
+  #rejectAfterAttempt(error: Error): void {
+    const { isTransferring } = this.#place.bases
+    for (const { round, request, end } of this.#waiters)
+      if (round < this.#round && !(isTransferring && request?.isBegun && !request.made)) end(error)
   }
 
   /** Resolves when a restore has all records that the log has at the call. Rejects if an attempt fails. */

@@ -51,6 +51,8 @@ export class Bases {
   readonly counts = { bases: 0, bytes: 0 }
   /** Why the last task has failed. */
   error: Error | undefined
+  /** Why the running base waits for the bucket. */
+  outage: Error | undefined
   newestMs: number | undefined
   progress: ArchiveStats['baseProgress']
   /** The bases that were completed since the archive was last intact. */
@@ -75,6 +77,11 @@ export class Bases {
 
   get isBusy(): boolean {
     return this.#task !== undefined
+  }
+
+  /** Whether the running task ends without an upload of the log, or has yet to ask for one. */
+  get isTransferring(): boolean {
+    return this.isBusy && (this.#waiting?.index ?? 0) <= (this.#context.uploader.tail?.last.index ?? 0)
   }
 
   /** Whether new bases have not healed the archive, and the next attempt has to wait. */
@@ -128,7 +135,7 @@ export class Bases {
 
   #start({ signal }: Chain, work: Promise<void>): void {
     const end = (error?: Error): void => {
-      this.#task = this.#waiting = this.progress = undefined
+      this.#task = this.#waiting = this.progress = this.outage = undefined
       this.error = error
       this.#failuresInRow = error === undefined ? 0 : this.#failuresInRow + 1
       this.#retryAtMs = error === undefined ? 0 : timers.monotonicMs() + backoffMs(this.#failuresInRow, backoff)
@@ -152,12 +159,17 @@ export class Bases {
     const onProgress = (done: number, total: number): void => {
       this.progress = { done, total }
     }
+    const onWait = (error: Error | undefined): void => {
+      this.outage = error
+      wake()
+      this.#context.settings.onWait?.(error)
+    }
     const { series, lineage } = uploader.tail as Link
     for (const request of requests) request.isBegun = true
     const made = await backup(
       { ...source, closing: chain.signal },
       chain.bucket,
-      { onProgress, incremental: requests.every(({ incremental }) => incremental) },
+      { onProgress, onWait, incremental: requests.every(({ incremental }) => incremental) },
       { id, beforeCatalogue, timeline: { series, line: lineage.line } }
     )
     for (const request of requests) request.made = made

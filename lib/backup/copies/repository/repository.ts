@@ -9,12 +9,9 @@
 //     with its own table. While a catalogue is damaged nothing is removed, because it may refer to any table.
 
 import { pathToFileURL } from 'node:url'
-import { noop } from '../../../base/empty.ts'
 import { VarveError } from '../../../base/errors.ts'
 import { isUrl } from '../../../base/urls.ts'
-import type { DataKey } from '../../../disk/data-key.ts'
 import { checkPath } from '../../../disk/directory.ts'
-import { join, loadName, parentOf } from '../../../disk/files.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import { type BucketOptions, parseLocation } from '../../../options/bucket.ts'
@@ -22,7 +19,7 @@ import { systemClock } from '../../../options/options.ts'
 import { Bucket, openBucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
-import type { Cancellation, Progress } from '../cancellation.ts'
+import type { OutageWait } from '../../buckets/outage.ts'
 import {
   type Catalogue,
   type CataloguedTable,
@@ -69,7 +66,7 @@ export async function withRepository<Result>(
   outside: Disk,
   dest: Destination,
   access: Access,
-  options: BucketOptions & { readonly signal?: AbortSignal | undefined },
+  options: BucketOptions & { readonly signal?: AbortSignal | undefined; readonly outage?: OutageWait | undefined },
   use: (repository: BackupRepository) => Promise<Result>
 ): Promise<Result> {
   const place = typeof dest === 'string' ? resolve(outside, dest, options) : dest
@@ -77,7 +74,7 @@ export async function withRepository<Result>(
   try {
     files = await (typeof place === 'string'
       ? DirectoryFiles.open(outside, place, access, options.signal)
-      : BucketFiles.open(place, access, options.signal))
+      : BucketFiles.open(place.waitingWith(options.outage), access, options.signal))
     const repository = new BackupRepository(files)
     // A mistyped prefix must not pass for a repository without damage.
     const isChecked = place === dest || files.isLocal || access === 'add'
@@ -184,7 +181,11 @@ export class BackupRepository {
 
   /** Adds a backup, and resolves when it is durable. Returns false if another writer has taken its id. */
   async add(catalogue: Catalogue): Promise<boolean> {
-    await this.#files.protectTables?.()
+    const bytes = await encodeCatalogue(catalogue)
+    return this.#files.addCatalogue(catalogueName(catalogue.id), bytes, () => this.#checkStored(catalogue))
+  }
+
+  async #checkStored(catalogue: Catalogue): Promise<void> {
     // A lease does not stop the lifecycle rules of a bucket, and runs out unnoticed on a suspended machine.
     const faultOf = await this.tableFaults()
     for (const table of catalogue.tables.map(storedOf)) {
@@ -193,7 +194,6 @@ export class BackupRepository {
         throw damaged('A table was removed during the backup', this.#files.placeOf(storedName(table)))
       if (fault !== undefined) throw fault
     }
-    return this.#files.addCatalogue(catalogueName(catalogue.id), await encodeCatalogue(catalogue))
   }
 
   /** Removes a backup. `collect` then frees the tables that only this backup needed. */
@@ -258,36 +258,5 @@ export class BackupRepository {
       throw damaged(what, file, Math.min(sum.bytes, table.fileBytes))
     }
     if (sum.crc !== one.checksum) throw damaged('A table of the backup does not match its checksum', file)
-  }
-
-  // A table under another data key than the target's passes through a temporary file.
-  async #restoreSealed(one: CataloguedTable, key: DataKey, target: Pick<Target, 'disk' | 'pathOf'>): Promise<void> {
-    const { disk } = target
-    const path = target.pathOf(one.table)
-    const copyTo = (to: string): Promise<void> => this.checkTable(one, { disk: disk.stored, pathOf: () => to })
-    if (disk.key?.secret.equals(key.secret)) return copyTo(path)
-    const temporary = join(parentOf(path), loadName(one.table.number))
-    try {
-      await copyTo(temporary)
-      await disk.withKey(key, (from) => from.copyFile(temporary, disk, path))
-    } finally {
-      await disk.unlink(temporary).catch(noop)
-    }
-  }
-
-  /** Checks and copies all tables of a backup. Without a target, it only checks them. */
-  async restoreTables(
-    { tables, dataKey }: Catalogue,
-    target: Pick<Target, 'disk' | 'pathOf'> | undefined,
-    progress: Progress,
-    cancellation: Cancellation
-  ): Promise<void> {
-    for (const one of tables) {
-      cancellation.check()
-      if (target === undefined || dataKey === undefined) await this.checkTable(one, target)
-      else await this.#restoreSealed(one, dataKey, target)
-      progress.add(one.table.fileBytes)
-    }
-    cancellation.check()
   }
 }
