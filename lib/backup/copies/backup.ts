@@ -11,7 +11,6 @@ import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { OutageWait } from '../buckets/outage.ts'
 import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
-import { transfersAtOnce } from './parallel.ts'
 import { refusePlainCopy } from './plain-copies.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { type CopySource, locationOf } from './source.ts'
@@ -109,7 +108,7 @@ class BackupRun implements TableSink {
     this.#repository = repository
     this.#options = options
     this.#base = base
-    this.tablesAtOnce = repository.isLocal ? 1 : transfersAtOnce()
+    this.tablesAtOnce = repository.tablesAtOnce
   }
 
   async run(cancellation: Cancellation): Promise<Backup> {

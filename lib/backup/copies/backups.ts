@@ -13,6 +13,7 @@ import { type Catalogue, type CataloguedTable, idText, openCatalogue } from './c
 import { withDisk } from './environment.ts'
 import { KeyCheck, type VerifiedEncryption } from './key-check.ts'
 import { type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
+import { inParallel } from './parallel.ts'
 import {
   type BackupRepository,
   type CatalogueFile,
@@ -230,7 +231,8 @@ export async function verifyListed(
     for (const one of catalogue?.tables ?? []) tables.set(idText(one.table.id), one)
   }
   const progress = new Progress(bytesOf([...tables.values()].map(({ table }) => table)), options)
-  for (const one of tables.values()) {
+  const firstTable = files.length
+  await inParallel([...tables.values()].entries(), repository.tablesAtOnce, async ([at, one]) => {
     cancellation.check()
     let found: unknown
     try {
@@ -242,9 +244,9 @@ export async function verifyListed(
       found = error
     }
     const name = storedName(one.table)
-    files.push({ name, bytes: one.table.fileBytes, ok: found === undefined, ...told(found) })
+    files[firstTable + at] = { name, bytes: one.table.fileBytes, ok: found === undefined, ...told(found) }
     progress.add(one.table.fileBytes)
-  }
+  })
   // A cancelled read of the last table is no damage.
   cancellation.check()
   const isIntact = files.every((file) => file.ok) && (files.length > 0 || listed.length === 0)

@@ -9,7 +9,7 @@ import { isOutOfDescriptors } from '../../disk/fs.ts'
 import type { TableFile } from '../../engine/tree/version.ts'
 import type { Cancellation, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
-import { inParallel, transfersAtOnce } from './parallel.ts'
+import { inParallel } from './parallel.ts'
 import type { BackupRepository } from './repository/repository.ts'
 import { verifyTableOn } from './tables.ts'
 import type { Target } from './target.ts'
@@ -37,8 +37,7 @@ export class RestoredTables {
   /** Afterwards, the directory has exactly the tables of this backup. */
   async load(catalogue: Catalogue, progress: Progress): Promise<void> {
     const found = await this.#removeOthers(catalogue)
-    const countMax = this.#repository.isLocal ? 1 : transfersAtOnce()
-    await inParallel(this.lacking(catalogue).values(), countMax, async (one) => {
+    await inParallel(this.lacking(catalogue).values(), this.#repository.tablesAtOnce, async (one) => {
       const { table } = one
       this.#cancellation.check()
       this.#complete.delete(table.number)
