@@ -73,7 +73,10 @@ async function pinOf(source: CopySource, cancellation: Cancellation): Promise<So
 
 // Replaced tables go first, because their space is freed at once. The deepest levels follow, because their tables stay
 // of use for longest if the copy is interrupted.
-async function* byUrgency(pin: SourcePin, tables: readonly TableFile[]): AsyncGenerator<TableFile> {
+export async function* byUrgency(
+  pin: Pick<SourcePin, 'state'>,
+  tables: readonly TableFile[]
+): AsyncGenerator<TableFile> {
   const left = new Map(tables.toReversed().map((table) => [table.number, table]))
   for (const deepest of left.values()) {
     while (left.has(deepest.number)) {
