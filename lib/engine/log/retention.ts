@@ -91,6 +91,11 @@ export class Retention {
     return Math.min(unneeded, this.#lastBeyond(Math.min(this.#historyBytes, roomBytes)))
   }
 
+  /** The last entry that has to go to free so many bytes, as far as the log exceeds `spaceShare`; 0 if there is none. */
+  lastOfExcess(bytes: number, logBytes: number, freeBytes: number): number {
+    return this.#lastBeyond(Math.max(this.sealedBytes - bytes, (freeBytes + logBytes) * spaceShare))
+  }
+
   // The last entry of the sealed segments that do not fit into this size; 0 if all fit.
   #lastBeyond(bytesMax: number): number {
     let bytes = 0

@@ -65,6 +65,13 @@ export interface HealthContext {
   readonly emit: Emit
 }
 
+/** The flushed log that a member keeps for the others (member/kept-log.ts). */
+export interface YieldingLog {
+  /** Returns whether it has given up further entries, whose files `drop` removes. */
+  giveWay(bytes: number): boolean
+  drop(): Task<void>
+}
+
 interface Stop {
   readonly error: VarveError
   /** The space that the failed write needs. */
@@ -94,6 +101,8 @@ export class Health {
   #isClosed = false
   /** A copy has given way, and its files are not removed yet. */
   #isFreeing = false
+  /** Set in a member. It gives way if no copy does. */
+  keptLog: YieldingLog | undefined = undefined
   readonly counts = { stops: 0 }
   /** The error for all writes while background work cannot make room. A plain field, because each write reads it. */
   writeRefusal: VarveError | undefined = undefined
@@ -222,6 +231,7 @@ export class Health {
     if (free !== undefined) this.#takeFromCopiesIfShort(free, slack)
     if (this.#isFreeing) {
       yield this.#context.collectFiles()
+      if (this.keptLog !== undefined) yield* this.keptLog.drop()
       this.#isFreeing = false
       return yield* this.#measure(slack)
     }
@@ -251,11 +261,12 @@ export class Health {
     if (lacking <= 0) return
     const { pins } = this.#context.tree
     if (pins.keptForCopiesBytes > Math.min(lacking, this.spaceBytes) && pins.giveWay(lacking)) this.#isFreeing = true
+    else if (this.keptLog?.giveWay(lacking) === true) this.#isFreeing = true
   }
 
   /** Lets copies give way for work that lacks so many bytes. Returns whether space is being freed. */
   takeFromCopies(bytes: number): boolean {
-    if (!this.#context.tree.pins.giveWay(bytes)) return this.#isFreeing
+    if (!this.#context.tree.pins.giveWay(bytes) && this.keptLog?.giveWay(bytes) !== true) return this.#isFreeing
     this.#isFreeing = true
     void startTask(this.measure())
     return true
