@@ -4,6 +4,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { withDisks } from './replace/disks.mjs'
 import { Writes } from './replace/writes.mjs'
 import { withContainer, withProcess } from './support/contained.mjs'
 import { gp3 } from './support/container.mjs'
@@ -12,17 +13,19 @@ import { fileBytes, hundredths, limit } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 
 const work = new URL('replace/process.mjs', import.meta.url)
+const keyBytes = 16
 const valueBytes = 1000
 const ids = [1, 2, 3]
 const replaced = 3
 const warmUpMs = sized(3000, 100)
+const megabytes = (bytes) => Math.round(bytes / 1e6)
 const secondsSince = (startMs) => hundredths((performance.now() - startMs) / 1000)
 
 /** Each member has a container, and so its own memory and its own speed of the disk. */
-const withContainers = (limits, use, made = []) =>
+const withContainers = (limitsAt, use, made = []) =>
   made.length === ids.length
     ? use(made)
-    : withContainer(limits, (container) => withContainers(limits, use, [...made, container]))
+    : withContainer(limitsAt(ids[made.length]), (container) => withContainers(limitsAt, use, [...made, container]))
 
 async function step(name, run) {
   const startMs = performance.now()
@@ -38,7 +41,7 @@ async function disturb({ nodes, relay, writes, dataBytes }, token) {
     let isHeld = false
     const held = relay.call('holdAfter', dataBytes / 4).then(() => (isHeld = true))
     await Promise.race([held, waitFor('a quarter of the transfer', () => isHeld)])
-    console.log(`  after ${Math.round((await relay.call('bytes')) / 1e6)} MB: ${fault}`)
+    console.log(`  after ${megabytes(await relay.call('bytes'))} MB: ${fault}`)
   }
   await quarter('the new member is killed and started again')
   await nodes.kill(replaced)
@@ -86,6 +89,7 @@ function figuresOf(writes, quietMs, { startMs, endMs, pause, sentBytes }, dataBy
     sentRatio: hundredths(sentBytes / (dataBytes + newBytes)),
     catchUpSeconds: hundredths((endMs - startMs) / 1000),
     pauseSeconds: hundredths((pause.endMs - pause.startMs) / 1000),
+    refused: writes.figures(() => true).refused,
     before: writes.figures(({ sentMs }) => sentMs >= quietMs.start && sentMs < quietMs.end),
     during: writes.figures((write) => isDuring(write) && !isPaused(write)),
     paused: writes.figures(isPaused)
@@ -97,7 +101,7 @@ function print({ before, during, paused, ...totals }) {
   console.table(totals)
 }
 
-async function measure({ nodes, relay, containers, prefixes, replication, shape, perSecond, seconds }) {
+async function measure({ nodes, relay, containers, prefixes, replication, shape, perSecond, seconds, disks }) {
   await nodes.whole()
   await nodes.killAll('SIGTERM')
   const dataBytes = fileBytes(nodes.directory(1), '.sst')
@@ -111,9 +115,10 @@ async function measure({ nodes, relay, containers, prefixes, replication, shape,
   })
   replication[replaced] = { advertise: `127.0.0.1:${await relay.call('listen', nodes.peerPort(replaced))}` }
 
-  const writes = new Writes(nodes, shape, perSecond)
+  const writes = new Writes(nodes, shape, perSecond, disks !== undefined)
   const quietMs = { start: performance.now() + warmUpMs, end: performance.now() + warmUpMs + 1000 * seconds }
   await step('Writes without a transfer', () => sleep(quietMs.end - performance.now()))
+  const fullestBefore = disks?.takeFullest()
   // On a machine of its own, the new member would take no processor from the voters.
   const stepBack = () => containers[replaced - 1] && prefixes[replaced - 1].push('nice', '-n', '19')
   const replacing = () => replace({ nodes, relay, writes, dataBytes, stepBack })
@@ -121,30 +126,49 @@ async function measure({ nodes, relay, containers, prefixes, replication, shape,
 
   const figures = figuresOf(writes, quietMs, transfer, dataBytes)
   print(figures)
+  const fullestBytes = disks && { before: fullestBefore, during: disks.takeFullest() }
+  for (const [when, bytes] of Object.entries(fullestBytes ?? {}))
+    console.log(
+      `The disks of ${megabytes(disks.bytes)} MB held up to ${bytes.map(megabytes).join(', ')} MB ${when} the replacement.`
+    )
 
   for (const container of containers) container?.throttle(undefined)
   await nodes.whole()
   const lost = await step('Each member reads all writes', () => Promise.all(ids.map((id) => writes.lostAt(id))))
   console.log(`  acknowledged writes that they lack: ${lost.join(', ')}`)
   await step('The members compare all their data', () => nodes.verify())
-  return { ...figures, lost }
+  return { ...figures, diskBytes: disks?.bytes, fullestBytes, lost }
 }
 
-function limitsOf({ sentRatio, before, during, lost }) {
+function limitsOf({ sentRatio, refused, before, during, lost }) {
   return [
     limit('bytes sent, in relation to the data and the new writes', sentRatio, 1.5, ''),
     limit('p99 of writes during the transfer', during.p99Ms, hundredths(2 * before.p99Ms), 'ms'),
     limit('failed writes outside of the pause', before.failed + during.failed, 0, ''),
+    limit('writes that were refused for a full disk', refused, 0, ''),
     ...ids.map((id) => limit(`acknowledged writes that member ${id} lacks`, lost[id - 1], 0, ''))
   ]
 }
 
-export function run({ directory, entries, count, seconds = sized(60, 0.2), memoryMiB = 512, UsageError }) {
+export function run(options) {
+  const { flags, directory, entries, UsageError } = options
+  if (flags?.percent === undefined) return runOn(undefined, options)
+  const percent = Number(flags.percent)
+  if (!(percent > 100 && Number.isFinite(percent)))
+    throw new UsageError('--percent takes a number above 100, such as 160.')
+  const bytes = Math.ceil((entries * (keyBytes + valueBytes) * percent) / 100)
+  const paths = ids.map((id) => join(directory, `disk${id}`))
+  return withDisks(paths, bytes, (takeFullest) => runOn({ paths, bytes, takeFullest }, options))
+}
+
+function runOn(disks, { directory, entries, count, seconds = sized(60, 0.2), memoryMiB = 512, UsageError }) {
   if (!(seconds > 0)) throw new UsageError('--seconds takes a positive number.')
   const perSecond = count ?? sized(2000, 50)
-  const shape = { entries, keyBytes: 16, valueBytes }
-  const directoryOf = (id) => join(directory, `data${id}`)
-  return withContainers({ memoryBytes: memoryMiB * 2 ** 20, directory, UsageError }, async (containers) => {
+  const shape = { entries, keyBytes, valueBytes }
+  const diskOf = (id) => disks?.paths[id - 1] ?? directory
+  const directoryOf = (id) => join(diskOf(id), `data${id}`)
+  const limitsAt = (id) => ({ memoryBytes: memoryMiB * 2 ** 20, directory: diskOf(id), UsageError })
+  return withContainers(limitsAt, async (containers) => {
     // In the container of its member, the load leaves no more in the page cache than that member may have.
     await step(`Loading ${(entries * valueBytes) / 1e6} MB`, () =>
       withProcess(containers[0], work, ({ call }) => call('load', { directory: directoryOf(1), shape }))
@@ -158,7 +182,7 @@ export function run({ directory, entries, count, seconds = sized(60, 0.2), memor
       prefixOf: (id) => prefixes[id - 1],
       config: (id) => ({ replication: { ...replication.all, ...replication[id] } })
     }
-    const setting = { containers, prefixes, replication, shape, perSecond, seconds }
+    const setting = { containers, prefixes, replication, shape, perSecond, seconds, disks }
     const figures = await withProcess(undefined, work, (relay) =>
       withNodes(directory, (nodes) => measure({ nodes, relay, ...setting }), options)
     )

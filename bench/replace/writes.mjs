@@ -6,7 +6,7 @@ import { scattered } from '../support/data.mjs'
 import { Dataset } from '../support/dataset.mjs'
 import { hundredths } from '../support/report.mjs'
 
-/** @typedef {{ number: number, sentMs: number, endMs?: number, isAcknowledged?: boolean }} Write */
+/** @typedef {{ number: number, sentMs: number, endMs?: number, isAcknowledged?: boolean, isRefused?: boolean }} Write */
 
 const connections = 4
 const stepMs = 4
@@ -18,6 +18,7 @@ export class Writes {
   #nodes
   #shape
   #data
+  #overwrites
   #isOver = false
   #running
 
@@ -25,8 +26,10 @@ export class Writes {
    * @param {any} nodes of `withNodes`
    * @param {import('../support/dataset.mjs').Shape} shape
    * @param {number} perSecond
+   * @param {boolean} overwrites whether each key of the data is overwritten once before new keys are added
    */
-  constructor(nodes, shape, perSecond) {
+  constructor(nodes, shape, perSecond, overwrites) {
+    this.#overwrites = overwrites
     this.#nodes = nodes
     this.#shape = shape
     this.#data = new Dataset(shape)
@@ -62,6 +65,7 @@ export class Writes {
     return {
       acknowledged: acknowledged.length,
       failed: chosen.length - acknowledged.length,
+      refused: chosen.filter(({ isRefused }) => isRefused).length,
       bytes: acknowledged.reduce((sum, { number }) => sum + this.#keyOf(number).length + this.#shape.valueBytes, 0),
       medianMs: at(0.5),
       p99Ms: at(0.99),
@@ -90,7 +94,8 @@ export class Writes {
   /** @param {number} number */
   #keyOf(number) {
     const { entries } = this.#shape
-    return `${this.#data.key(scattered(number % entries, entries))}:${number}`
+    const key = this.#data.key(scattered(number % entries, entries))
+    return this.#overwrites && number < entries ? key : `${key}:${number}`
   }
 
   /**
@@ -115,7 +120,8 @@ export class Writes {
     /** @type {Write} */
     const write = { number, sentMs: performance.now() }
     this.#all.push(write)
-    const reply = await redis.set(this.#keyOf(number), this.#data.value(number, 1)).catch(() => undefined)
+    const reply = await redis.set(this.#keyOf(number), this.#data.value(number, 1)).catch(({ message }) => message)
+    write.isRefused = reply.startsWith('MISCONF')
     write.isAcknowledged = reply === 'OK'
     write.endMs = performance.now()
   }
