@@ -1,5 +1,8 @@
 // The storage of a cluster member.
 
+export { byUrgency } from '../backup/copies/transfer.ts'
+export { CopyAttempts } from '../engine/tree/copy-attempts.ts'
+export type { CopyPin } from '../engine/tree/version-pins.ts'
 export {
   type Batch,
   batchesOf,

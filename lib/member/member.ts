@@ -40,13 +40,14 @@ import {
   type TableFile,
   type Version
 } from '../engine/tree/version.ts'
-import type { PinnedVersion } from '../engine/tree/version-pins.ts'
+import type { CopyPin, PinnedVersion } from '../engine/tree/version-pins.ts'
 import type { Applicable, Applier } from '../engine/write/applier.ts'
 import { formatOfRecords } from '../indexes/model/logged-format.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { ExpiryBound } from './expiry-bound.ts'
 import { type IncomingSnapshot, installSnapshot, replaceTables } from './incoming.ts'
+import { KeptLog } from './kept-log.ts'
 import { isNearLimit, logLimitsOf } from './log-limits.ts'
 
 export type { Batch } from '../bytes/batch.ts'
@@ -200,6 +201,7 @@ export class Member {
       const tableBytes = fileBytesOf(components.tree.version.levels)
       return logLimitsOf({ spaceBytes, neededBytes: components.health.comfortableBytes, tableBytes }, this.logBytesMax)
     }
+    components.health.keptLog = new KeptLog(components)
     this.identity = identity
     this.database = new Database<Buffer, Buffer>(components)
     this.log = new EntryLog({
@@ -291,6 +293,13 @@ export class Member {
   /** The longest record that the log can take with this much free space. A flush has to store it a second time. */
   recordBytesMax(freeBytes: number): number {
     return Math.max(this.allocatedLogBytes, (freeBytes - this.#components.tree.unflushedBytes() - growthBytes) / 2)
+  }
+
+  /** A record exceeds `recordBytesMax` by so many bytes. Copies give way if it fits without the tables that they keep. */
+  makeRoomForRecord(excessBytes: number): void {
+    const { tree, health } = this.#components
+    if (tree.pins.keptForCopiesBytes >= 2 * excessBytes) health.takeFromCopies(2 * excessBytes)
+    health.check()
   }
 
   /** Starts a measurement of the free space, after which `refusal` is up to date. */
@@ -397,12 +406,19 @@ export class Member {
     await this.#components.log.dropBelow(applied.index)
   }
 
-  /**
-   * Pins the current tables, which contain everything up to `version.flushed`. Their files are kept until the caller
-   * unpins them.
-   */
+  /** The current tables, which contain everything up to `version.flushed`. */
+  get version(): Version {
+    return this.#components.tree.version
+  }
+
+  /** Keeps the files of the current tables for a short time, until the caller unpins them. */
   pin(): PinnedVersion {
     return this.#components.tree.pins.pin()
+  }
+
+  /** Keeps the files of the current tables until the caller releases them, or writes need their room. */
+  pinForCopy(onGiveWay: () => void): CopyPin {
+    return this.#components.tree.pins.pinForCopy(onGiveWay)
   }
 
   /** Reads a part of a table. This call and the next two use plain bytes and offsets, with or without a key. */
@@ -425,6 +441,16 @@ export class Member {
    */
   async verifyTable(path: string, table: TableFile, { isUrgent = false } = {}): Promise<void> {
     await verifyTableFile(this.#components.engine, path, table, { isUrgent })
+  }
+
+  /** Verifies the current tables, and yields after each. It pins none: a table that is replaced meanwhile does not count. */
+  async *verifyTables(): AsyncGenerator<TableFile, void> {
+    for (const table of this.version.levels.flat()) {
+      await this.verifyTable(this.pathOf(table), table).catch((error: unknown) => {
+        if (this.version.levels.some((files) => files.some(({ number }) => number === table.number))) throw error
+      })
+      yield table
+    }
   }
 
   /** Rejects if a received table file cannot be opened. It reads no data block. */

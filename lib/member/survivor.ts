@@ -6,6 +6,7 @@ import { openComponents } from '../database/open.ts'
 import { parseName } from '../disk/files.ts'
 import type { LogEntry } from '../engine/log/entry.ts'
 import { lineageOf, skipped, withOrigins } from '../engine/tree/lineage.ts'
+import { fileBytesOf } from '../engine/tree/version.ts'
 import { realEnvironment } from '../options/options.ts'
 import { Member, type MemberOptions } from './member.ts'
 
@@ -45,18 +46,11 @@ export class Survivor {
   async verify(onProgress: (done: number, total: number) => void): Promise<void> {
     const { member } = this
     if (member.damage !== undefined) throw member.damage
-    const { version, unpin } = member.pin()
-    const tables = version.levels.flat()
-    const total = tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
+    const total = fileBytesOf(member.version.levels)
     let done = 0
-    try {
-      for (const table of tables) {
-        await member.verifyTable(member.pathOf(table), table)
-        done += table.fileBytes
-        onProgress(done, total)
-      }
-    } finally {
-      unpin()
+    for await (const { fileBytes } of member.verifyTables()) {
+      done += fileBytes
+      onProgress(done, total)
     }
   }
 

@@ -179,6 +179,7 @@ const obstacleMessages = {
 }
 
 const snapshotMessages = {
+  outpaced: 'a snapshot is slower than its tables are rewritten; raise replication.snapshot_rate, or enlarge the disk',
   receiving: 'this member is receiving a snapshot',
   received: 'this member has received a snapshot',
   failed: 'a snapshot could not be received: the leader tries again'
@@ -222,7 +223,7 @@ async function nodeOptions(
       log[level]({ peer, lane: channel, kind, why: fault.message }, 'a connection between members')
     },
     snapshotBytesPerSecond: replication.snapshotBytesPerSecond,
-    onSnapshot: ({ kind, ...details }) => log[kind === 'failed' ? 'warn' : 'info'](details, snapshotMessages[kind]),
+    onSnapshot: ({ kind, ...details }) => log['reason' in details ? 'warn' : 'info'](details, snapshotMessages[kind]),
     logBytesMax: replication.logBytesMax,
     onObstacle: (member, { obstacle = 'rate', receiveBytesPerSecond, writeBytesPerSecond }) =>
       log.warn({ member, receiveBytesPerSecond, writeBytesPerSecond }, obstacleMessages[obstacle]),

@@ -172,7 +172,7 @@ export class DiskSpace {
     const { member } = this.#context
     if (bytes > member.logRoomBytes(usesReserve)) return false
     if (bytes <= member.allocatedLogBytes || bytes <= this.#measure()) return true
-    member.checkSpace()
+    member.makeRoomForRecord(bytes - this.#roomBytes)
     return false
   }
 

@@ -34,6 +34,7 @@ export type SnapshotEvent =
   | { readonly kind: 'receiving'; readonly source: NodeId; readonly bytes: number; readonly heldBytes: number }
   | { readonly kind: 'received'; readonly index: LogIndex }
   | { readonly kind: 'failed'; readonly reason: string }
+  | { readonly kind: 'outpaced'; readonly receiver: NodeId; readonly reason: string }
 
 export interface SnapshotContext {
   readonly member: Member
@@ -57,7 +58,7 @@ export interface SnapshotContext {
   readonly isOutdated: (id: NodeId) => boolean
   /** The cluster version of a peer. Left out: all have the newest. */
   readonly versionOf?: (id: NodeId) => number | undefined
-  /** Reports the snapshots that this member receives. */
+  /** Reports the snapshots that this member receives, and those that it sends too slowly to end. */
   readonly onEvent: (event: SnapshotEvent) => void
 }
 

@@ -1,5 +1,5 @@
 // Receiver: takes one snapshot at a time, and passes it to the member when all its tables are on disk.
-import type { Fields } from '../../../lib/internal/base.ts'
+import { type Fields, isCount, noop } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot } from '../../../lib/internal/member.ts'
 import { countOf } from '../../base/peers/calls.ts'
 import { type InstallSnapshot, type NodeId, none } from '../raft/types.ts'
@@ -80,11 +80,12 @@ export class Receiver {
     }
   }
 
-  async #consider({ tables }: Fields): Promise<Fields> {
+  async #consider({ tables, index }: Fields): Promise<Fields> {
     const offer = new Map((tables as [unknown, unknown][]).map(([name, bytes]) => [String(name), countOf(bytes)]))
     const offsets = await this.#staging.prepare(offer)
+    if (isCount(index)) await this.#spool.dropUpTo(index)
     await this.#checkRoom(sumOf(offer.values()), sumOf(offsets))
-    return { offsets }
+    return { offsets, takesAnyOrder: true }
   }
 
   async #checkRoom(bytes: number, heldBytes: number): Promise<void> {
@@ -102,13 +103,16 @@ export class Receiver {
     const sizes = { bytes: sumOf(offerOf(version).values()), heldBytes: sumOf(offsets) }
     this.#context.onEvent({ kind: 'receiving', source, ...sizes })
     const { index } = version.flushed
-    const { store } = this.#context
+    const { store, calls } = this.#context
     const endBytes = this.#tableBytes + sizes.bytes - sizes.heldBytes
     // A member that replaces damaged tables gets the entries from the leader as usual.
     if (!store.isDamaged) await this.#spool.fetchAfter(index, () => Math.max(0, endBytes - this.#tableBytes))
     store.catchUps.noteSnapshot({ source, index, bytes: sizes.bytes, receivedBytes: sizes.heldBytes })
+    // If this call is lost, the sender only keeps the table for longer.
+    const report = (name: string): void => void calls.call(source, 'snapshot.stored', { name }).catch(noop)
+    const onStored = preamble?.hasAnyOrder === true ? report : undefined
     try {
-      return { incoming: await this.#staging.receive(version, offsets, bytes), leader }
+      return { incoming: await this.#staging.receive(version, offsets, bytes, onStored), leader }
     } catch (error) {
       // The log needs the space more urgently.
       if (['VARVE_DISK_FULL', 'ENOSPC'].includes((error as NodeJS.ErrnoException).code ?? '')) {

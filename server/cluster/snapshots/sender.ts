@@ -1,14 +1,16 @@
 // Sender: sends the tables of this member to another one, by order of the leader, which may be this member. After a
-// failure it keeps the same tables for a while, so that the next attempt has only their rest to send.
+// failure it keeps the same tables for a while, so that the next attempt has only their rest to send. If the
+// tables had to give way to writes, the next attempt takes the newest ones, and the receiver keeps those that both have.
 
-import { type Fields, sleep } from '../../../lib/internal/base.ts'
-import type { Version } from '../../../lib/internal/member.ts'
+import { type Fields, messageOf, sleep } from '../../../lib/internal/base.ts'
+import { CopyAttempts } from '../../../lib/internal/member.ts'
 import { countOf } from '../../base/peers/calls.ts'
 import type { LogIndex, Membership, NodeId, Term } from '../raft/types.ts'
 import { TransportFault } from '../transport/fault.ts'
 import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'
+import { Outgoing } from './outgoing.ts'
 import { offerOf } from './staging.ts'
-import { offsetsOf, type Preamble, snapshotBytes } from './stream.ts'
+import { offsetsOf, type Preamble } from './stream.ts'
 
 export interface Order {
   readonly to: NodeId
@@ -20,18 +22,8 @@ export interface Order {
   readonly resumedIndex: LogIndex
 }
 
-interface Held {
-  readonly version: Version
-  readonly release: () => void
-  /** Until when it is kept after a failure; undefined until a receiver has accepted it. */
-  untilMs?: number | undefined
-  cancelExpiry?: () => void
-}
-
 /** A transfer that was delayed may make up for this much time at full speed. */
 const burstMs = 20
-/** How often the disk is checked while an interrupted snapshot is kept. */
-const checkMs = 1_000
 /** An offer that is refused again and again causes a flush at most this often. */
 const flushMs = 30_000
 
@@ -39,9 +31,11 @@ export class Sender {
   readonly #context: SnapshotContext
   /** The state of the last transfer to each member. */
   readonly #states = new Map<NodeId, 'running' | 'done' | 'failed'>()
-  readonly #running = new Map<NodeId, Held>()
+  readonly #running = new Map<NodeId, Outgoing>()
   /** The snapshots of interrupted transfers. */
-  readonly #held = new Map<NodeId, Held>()
+  readonly #held = new Map<NodeId, Outgoing>()
+  /** The attempts of the snapshots that have given way, which the next snapshot for that member continues. */
+  readonly #givenWay = new Map<NodeId, { readonly attempts: CopyAttempts; readonly atMs: number }>()
   /** The time from which the next chunk may be sent. */
   #nextMs = 0
   #flushedMs = Number.NEGATIVE_INFINITY
@@ -58,6 +52,10 @@ export class Sender {
     })
     context.calls.handle('snapshot.state', ({ to }) => ({ state: this.#states.get(countOf(to)) }))
     context.calls.handle('snapshot.share', (fields) => ({ bytes: this.#shareOf(fields) }))
+    context.calls.handle('snapshot.stored', ({ name }, from) => {
+      this.#outgoingTo(from)?.noteStored(String(name))
+      return {}
+    })
   }
 
   /** Resolves once the receiver has the snapshot. */
@@ -65,18 +63,18 @@ export class Sender {
     const { to } = order
     this.#checkFree(order)
     this.#states.set(to, 'running')
-    let held: Held | undefined
     try {
-      held = this.#resume(order) ?? (await this.#pin(order))
-      this.#running.set(to, held)
-      await this.#transfer(order, held).finally(() => this.#running.delete(to))
+      const resumed = this.#resume(order)
+      if (resumed === undefined || !(await this.#attempt(order, resumed))) {
+        const isSent = await this.#attempt(order, await this.#pin(order))
+        if (!isSent) throw new Error('The tables were released before they were sent.')
+      }
     } catch (error) {
       this.#states.set(to, 'failed')
-      if (held !== undefined) this.#keep(to, held)
       throw error
     }
     this.#states.set(to, 'done')
-    held.release()
+    this.#givenWay.delete(to)
   }
 
   close(): void {
@@ -84,14 +82,17 @@ export class Sender {
     for (const to of [...this.#held.keys()]) this.#take(to)?.release()
   }
 
+  #outgoingTo(to: NodeId): Outgoing | undefined {
+    const outgoing = this.#running.get(to) ?? this.#held.get(to)
+    return outgoing?.hasGivenWay === true ? undefined : outgoing
+  }
+
   /** How many bytes of the receiver's tables belong to the snapshot that this member would send. */
   #shareOf({ to, resumedIndex, tables }: Fields): number {
     const { member, store } = this.#context
     if (store.isDamaged) return 0
-    const { version, unpin } = member.pin()
-    unpin()
-    const kept = (this.#running.get(countOf(to)) ?? this.#held.get(countOf(to)))?.version
-    const offer = offerOf(kept !== undefined && kept.flushed.index >= countOf(resumedIndex) ? kept : version)
+    const kept = this.#outgoingTo(countOf(to))?.version
+    const offer = offerOf(kept !== undefined && kept.flushed.index >= countOf(resumedIndex) ? kept : member.version)
     return (tables as [string, unknown][]).reduce(
       (sum, [name, bytes]) => sum + (offer.has(name) ? countOf(bytes) : 0),
       0
@@ -112,14 +113,14 @@ export class Sender {
     if (isDamaged || this.#isClosed) throw new Error('This member cannot send its tables.')
   }
 
-  #resume({ to, resumedIndex }: Order): Held | undefined {
+  #resume({ to, resumedIndex }: Order): Outgoing | undefined {
     const held = this.#take(to)
-    if (held === undefined || held.version.flushed.index >= resumedIndex) return held
+    if (held === undefined || (!held.hasGivenWay && held.version.flushed.index >= resumedIndex)) return held
     held.release()
     return undefined
   }
 
-  async #pin(order: Order): Promise<Held> {
+  async #pin(order: Order): Promise<Outgoing> {
     const { member, clock } = this.#context
     // The other members may have dropped the entries that only the memtable of this one has.
     const isDue = clock.monotonicMs() - this.#flushedMs >= flushMs && member.refusal === undefined
@@ -129,22 +130,62 @@ export class Sender {
     }
     if (member.flushed.index < order.index) throw new Error(`This member has not applied entry ${order.index}.`)
     this.#checkOrder(order)
-    const { version, unpin } = member.pin()
-    return { version, release: unpin }
+    return new Outgoing(member, (attempts) => this.#givenWay.set(order.to, { attempts, atMs: clock.monotonicMs() }))
   }
 
-  async #transfer({ to, leader, term }: Order, held: Held): Promise<void> {
-    const { version } = held
-    const { member, calls, clock, send, isOutdated } = this.#context
-    let preamble: Preamble | undefined
-    if (leader !== member.identity.memberId || !isOutdated(to)) {
-      const { offsets } = await calls.call(to, 'snapshot.offer', { tables: [...offerOf(version)] })
-      preamble = { leader, offsets: offsetsOf(offsets) }
+  /** Resolves with false if the receiver lacks a table that was released. */
+  async #attempt(order: Order, held: Outgoing): Promise<boolean> {
+    const { to } = order
+    this.#running.set(to, held)
+    try {
+      const preamble = await this.#offer(order, held)
+      const canComplete = held.canComplete(preamble?.offsets)
+      if (canComplete) await this.#transfer(order, held, preamble)
+      held.release()
+      return canComplete
+    } catch (error) {
+      this.#keep(to, held)
+      throw error
+    } finally {
+      this.#running.delete(to)
     }
-    const { flushed } = version
+  }
+
+  async #offer({ to, leader }: Order, { version }: Outgoing): Promise<Preamble | undefined> {
+    const { member, calls, isOutdated } = this.#context
+    if (leader === member.identity.memberId && isOutdated(to)) return undefined
+    const offer = { tables: [...offerOf(version)], index: version.flushed.index }
+    const { offsets, takesAnyOrder } = await calls.call(to, 'snapshot.offer', offer)
+    return { leader, offsets: offsetsOf(offsets), hasAnyOrder: takesAnyOrder === true }
+  }
+
+  // The receiver has no other way to catch up, so a snapshot that is too slow is reported, and goes on.
+  #countAttempt(to: NodeId, held: Outgoing, offsets: readonly number[] = []): CopyAttempts {
+    const { clock, onEvent } = this.#context
+    const nowMs = clock.monotonicMs()
+    const before = this.#givenWay.get(to)
+    this.#givenWay.delete(to)
+    const isContinued = before !== undefined && nowMs - before.atMs < resumableMs
+    const attempts = isContinued ? before.attempts : new CopyAttempts('The snapshot')
+    const missingBytes = held.version.levels
+      .flat()
+      .reduce((sum, { fileBytes }, at) => sum + fileBytes - (offsets[at] ?? 0), 0)
+    try {
+      attempts.begin(held.version, missingBytes, nowMs)
+      return attempts
+    } catch (error) {
+      onEvent({ kind: 'outpaced', receiver: to, reason: messageOf(error) })
+      return this.#countAttempt(to, held, offsets)
+    }
+  }
+
+  async #transfer({ to, term }: Order, held: Outgoing, preamble: Preamble | undefined): Promise<void> {
+    const { member, clock, send } = this.#context
+    held.attempts ??= this.#countAttempt(to, held, preamble?.offsets)
+    const { flushed } = held.version
     const { membership } = flushed.membership as { readonly membership: Membership }
     const snapshot = { index: flushed.index, term: flushed.term, membership, ref: undefined }
-    const bytes = this.#paced(snapshotBytes(member, version, preamble))
+    const bytes = this.#paced(held.bytes(preamble))
     try {
       await send({ kind: 'snapshot', to, from: member.identity.memberId, term, snapshot }, bytes)
     } catch (error) {
@@ -166,25 +207,18 @@ export class Sender {
     }
   }
 
-  // The kept tables take space that compactions would free, which the writes need more urgently.
-  #keep(to: NodeId, held: Held): void {
-    const { member, clock } = this.#context
-    if (
-      this.#isClosed ||
-      clock.monotonicMs() >= (held.untilMs ?? Number.NEGATIVE_INFINITY) ||
-      member.refusal !== undefined
-    ) {
+  #keep(to: NodeId, held: Outgoing): void {
+    const { clock } = this.#context
+    const leftMs = (held.untilMs ?? Number.NEGATIVE_INFINITY) - clock.monotonicMs()
+    if (this.#isClosed || leftMs <= 0) {
       held.release()
       return
     }
-    held.cancelExpiry = clock.after(checkMs, () => {
-      this.#take(to)
-      this.#keep(to, held)
-    })
+    held.cancelExpiry = clock.after(leftMs, () => this.#take(to)?.release())
     this.#held.set(to, held)
   }
 
-  #take(to: NodeId): Held | undefined {
+  #take(to: NodeId): Outgoing | undefined {
     const held = this.#held.get(to)
     held?.cancelExpiry?.()
     this.#held.delete(to)

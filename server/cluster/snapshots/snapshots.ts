@@ -5,6 +5,7 @@
 //   leader ── snapshot.send ───▶ source      that member; else a follower that is up to date, else the leader itself
 //   source ── snapshot.offer ──▶ receiver    how many bytes of these tables does it have?
 //   source ══ the other bytes ═▶ receiver    which installs them as a snapshot of the leader
+//   source ◀─ snapshot.stored ── receiver    after each table, which the source then releases (outgoing.ts)
 //   leader ◀─ snapshot.entries ─ receiver    meanwhile, the new entries if the leader has little room (spool.ts)
 //
 // A transfer from a follower continues if the leader fails, and the next leader turns to the same follower. All

@@ -68,9 +68,17 @@ export class Spool {
     return first === undefined || last === undefined ? undefined : { first, last }
   }
 
+  /** Removes the files that a snapshot up to this entry makes useless. REQUIRES: as for `load`. */
+  async dropUpTo(index: LogIndex): Promise<void> {
+    await this.load()
+    const useless = this.#spans.filter(({ last }) => last <= index)
+    this.#spans = this.#spans.slice(useless.length)
+    for (const span of useless) await this.#files.remove(this.#pathOf(span))
+  }
+
   /** Fetches the entries after this one until `stop`. `missingBytes`: what the snapshot still needs of the disk. */
   async fetchAfter(index: LogIndex, missingBytes: () => number): Promise<void> {
-    await this.load()
+    await this.dropUpTo(index)
     if (!this.#continues(index)) await this.clear()
     this.#startFetching(index, missingBytes)
   }

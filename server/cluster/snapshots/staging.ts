@@ -2,12 +2,12 @@
 // named after the id of its table and outlasts an interrupted transfer, so that the next one continues where it ended.
 // No such file is trusted: each transfer syncs and verifies all tables, also those that it has not written.
 import { join } from 'node:path'
-import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/internal/member.ts'
+import type { IncomingSnapshot, Member, TableFile, Version } from '../../../lib/internal/member.ts'
 import { badBytes } from '../transport/fault.ts'
 import { realFiles, type StagingFiles } from './files.ts'
-import type { Chunks } from './stream.ts'
+import { arrivingTables, type Chunks } from './stream.ts'
 
-/** The sizes of the tables of a snapshot by their names, in the order of the transfer. */
+/** The sizes of the tables of a snapshot by their names, in the order of its version. */
 export type Offer = ReadonlyMap<string, number>
 
 /** The folder of spool.ts among the tables. */
@@ -19,7 +19,7 @@ const writeBytesMax = 2 << 20
 /** So many tables suffice to find the member that has most of them. */
 const holdingsMax = 1_024
 
-const stagedFileName = ({ id }: TableFile): string => `${Buffer.from(id).toString('hex')}.sst`
+export const stagedFileName = ({ id }: TableFile): string => `${Buffer.from(id).toString('hex')}.sst`
 
 export const stagingPath = (directory: string): string => join(directory, 'incoming')
 
@@ -45,9 +45,7 @@ export class Staging {
 
   /** The largest tables that a snapshot could leave out, each with the bytes that are here. */
   async holdings(): Promise<{ readonly tables: [string, number][]; readonly stagedBytes: number }> {
-    const { version, unpin } = this.#member.pin()
-    unpin()
-    const held = new Map(this.#trustsOwnTables ? offerOf(version) : [])
+    const held = new Map(this.#trustsOwnTables ? offerOf(this.#member.version) : [])
     let stagedBytes = 0
     for (const name of await this.#tableNames().catch(() => [])) {
       const bytes = await this.#member.sizeOf(join(this.#path, name)).catch(() => 0)
@@ -88,23 +86,34 @@ export class Staging {
     unpin()
   }
 
-  /** Completes the tables from these offsets on. Rejects if the bytes are truncated, too long or damaged. */
-  async receive(version: Version, offsets: readonly number[], bytes: Chunks): Promise<IncomingSnapshot> {
-    const tables: IncomingTable[] = []
-    // These are verified last. Otherwise each attempt would read them all before it takes a new byte.
-    const earlier: IncomingTable[] = []
-    for (const [level, files] of version.levels.entries()) {
-      for (const table of files) {
-        const path = join(this.#path, stagedFileName(table))
-        const offset = offsets[tables.length] ?? 0
-        await this.#complete(path, offset, table.fileBytes, bytes)
-        if (offset === table.fileBytes) earlier.push({ level, table, path })
-        else await this.#verify(path, table)
-        tables.push({ level, table, path })
-      }
+  /**
+   * Completes the tables from these offsets on. Rejects if the bytes are truncated, too long or damaged. With `onStored`,
+   * the tables arrive in any order (stream.ts), and it learns the name of each one that is verified and on disk.
+   */
+  async receive(
+    version: Version,
+    offsets: readonly number[],
+    bytes: Chunks,
+    onStored?: (name: string) => void
+  ): Promise<IncomingSnapshot> {
+    const pathOf = (table: TableFile): string => join(this.#path, stagedFileName(table))
+    const tables = version.levels.flatMap((files, level) =>
+      files.map((table) => ({ level, table, path: pathOf(table) }))
+    )
+    for await (const [table, offset] of arrivingTables(version, offsets, bytes, onStored !== undefined)) {
+      await this.#complete(pathOf(table), offset, table.fileBytes, bytes)
+      await this.#verify(pathOf(table), table)
+      if (onStored === undefined) continue
+      await this.#member.syncDirectory(this.#path)
+      onStored(stagedFileName(table))
     }
     if (!(await bytes.isAtEnd())) throw badBytes('a snapshot is longer than announced')
-    for (const { path, table } of earlier) await this.#verify(path, table)
+    // The tables of earlier attempts come last. Otherwise each attempt would read them all before it takes a new byte.
+    for (const [at, { path, table }] of tables.entries()) {
+      if (offsets[at] !== table.fileBytes) continue
+      await this.#complete(path, table.fileBytes, table.fileBytes, bytes)
+      await this.#verify(path, table)
+    }
     await this.#member.syncDirectory(this.#path)
     // The first tables were verified long ago. One that cannot be opened would fail the installation, which stops the
     // member. A damaged block or index is repaired later, like that of any table.

@@ -2,8 +2,10 @@
 //
 //   snapshot := [0 uint32 · length uint32 LE · preamble as JSON] · length uint32 LE · version · tables
 //
-// The version is encoded as in a manifest. The tables follow level by level, in its order, each from the offset that
-// the preamble gives. They are plain, also between encrypted members. Members with varve 0.1.0 neither send nor accept a preamble.
+// The version is encoded as in a manifest. The tables that the receiver lacks follow, each from the offset that the
+// preamble gives. With `hasAnyOrder`, each begins with its position in the version as uint32 LE. Otherwise they have the
+// order of the version, level by level, which is all that members up to varve 0.6.0 know. The tables are plain, also
+// between encrypted members. Members with varve 0.1.0 neither send nor accept a preamble.
 
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import {
@@ -22,6 +24,8 @@ export interface Preamble {
   readonly leader: NodeId
   /** For each table, the number of bytes that the receiver already has. */
   readonly offsets: readonly number[]
+  /** The sender chooses the order of the tables, and accepts `snapshot.stored`. The receiver must have offered that. */
+  readonly hasAnyOrder?: boolean
 }
 
 const chunkBytes = 256 << 10
@@ -29,19 +33,51 @@ const lengthBytes = 4
 /** Enough for a million tables; a longer version is invalid. */
 const versionBytesMax = 512 << 20
 
-/** The version must stay pinned until all bytes are read, so that its tables are not removed. */
+export const missingTables = ({ levels }: Version, offsets: readonly number[]): TableFile[] =>
+  levels.flat().filter(({ fileBytes }, at) => offsets[at] !== fileBytes)
+
+const positionsIn = ({ levels }: Version): Map<TableFile, number> =>
+  new Map(levels.flat().map((table, at) => [table, at]))
+
+/** `tables` gives the order of the missing tables. Each must stay pinned until its bytes are read. */
 export async function* snapshotBytes(
   member: Member,
   version: Version,
-  preamble?: Preamble
+  preamble?: Preamble,
+  tables: Iterable<TableFile> | AsyncIterable<TableFile> = missingTables(version, preamble?.offsets ?? [])
 ): AsyncGenerator<Uint8Array, void> {
   if (preamble !== undefined) {
-    yield Buffer.alloc(lengthBytes)
+    yield uint32(0)
     yield* withLength(Buffer.from(JSON.stringify(preamble)))
   }
   yield* withLength(await encodeVersion(version))
-  for (const [at, table] of version.levels.flat().entries())
+  const positions = positionsIn(version)
+  let left = missingTables(version, preamble?.offsets ?? []).length
+  for await (const table of tables) {
+    const at = positions.get(table) as number
+    if (preamble?.hasAnyOrder === true) yield uint32(at)
     yield* tableBytes(member, table, preamble?.offsets[at] ?? 0)
+    left--
+  }
+  if (left > 0) throw new Error('The snapshot lacks a table.')
+}
+
+/** Yields the missing tables as they arrive, each with its offset. The caller reads their bytes. */
+export async function* arrivingTables(
+  version: Version,
+  offsets: readonly number[],
+  bytes: Chunks,
+  hasAnyOrder: boolean
+): AsyncGenerator<[TableFile, number], void> {
+  const positions = positionsIn(version)
+  const left = new Map(missingTables(version, offsets).map((table) => [positions.get(table) as number, table]))
+  for (const next of [...left.keys()]) {
+    const at = hasAnyOrder ? (await bytes.take(lengthBytes)).readUInt32LE() : next
+    const table = left.get(at)
+    if (table === undefined) throw badBytes('a snapshot has an unexpected table')
+    left.delete(at)
+    yield [table, offsets[at] ?? 0]
+  }
 }
 
 // The receiver would refuse a damaged table. The error of the verification makes this member replace its own tables.
@@ -59,10 +95,14 @@ async function* tableBytes(member: Member, table: TableFile, offset: number): As
   }
 }
 
+function uint32(value: number): Buffer {
+  const bytes = Buffer.alloc(lengthBytes)
+  bytes.writeUInt32LE(value)
+  return bytes
+}
+
 function* withLength(bytes: Buffer): Generator<Uint8Array, void> {
-  const length = Buffer.alloc(lengthBytes)
-  length.writeUInt32LE(bytes.length)
-  yield length
+  yield uint32(bytes.length)
   for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes)
 }
 
@@ -70,8 +110,8 @@ function* withLength(bytes: Buffer): Generator<Uint8Array, void> {
 export async function readHead(bytes: Chunks): Promise<{ readonly version: Version; readonly preamble?: Preamble }> {
   const first = await readPart(bytes)
   if (first.length > 0) return { version: await decodeVersion(first) }
-  const { leader, offsets } = fieldsOf(JSON.parse((await readPart(bytes)).toString()))
-  const preamble = { leader: countOf(leader), offsets: offsetsOf(offsets) }
+  const { leader, offsets, hasAnyOrder } = fieldsOf(JSON.parse((await readPart(bytes)).toString()))
+  const preamble = { leader: countOf(leader), offsets: offsetsOf(offsets), hasAnyOrder: hasAnyOrder === true }
   return { preamble, version: await decodeVersion(await readPart(bytes)) }
 }
 

@@ -23,19 +23,6 @@ const headMark = 2 ** 31
 /** The event loop continues after this many bytes. */
 const sliceBytes = 256 << 10
 
-/** Reads every byte of every table. Reads of entries miss damage in blocks that are cached or overwritten. */
-export async function verifyTables(member: Member, { check }: DigestProgress): Promise<void> {
-  const { version, unpin } = member.pin()
-  try {
-    for (const table of version.levels.flat()) {
-      check()
-      await member.verifyTable(member.pathOf(table), table)
-    }
-  } finally {
-    unpin()
-  }
-}
-
 export async function digestOf(member: Member, snapshot: Snapshot, progress: DigestProgress): Promise<string> {
   const { database } = member
   const digest = new Digest()

@@ -6,7 +6,7 @@ import type { Member } from '../../../../lib/internal/member.ts'
 import type { PeerCalls } from '../../../base/peers/calls.ts'
 import type { MemberDigest, Verification } from '../../../base/topology/verification.ts'
 import type { NodeId } from '../../raft/types.ts'
-import { type DigestProgress, digestOf, verifyTables } from './digest.ts'
+import { type DigestProgress, digestOf } from './digest.ts'
 
 export interface VerifierContext {
   readonly member: Member
@@ -92,7 +92,9 @@ export class Verifier implements Verification {
     computation.index = member.applied.index
     const snapshot = member.database.snapshot()
     const digest = await digestOf(member, snapshot, computation).finally(() => snapshot.close())
-    await verifyTables(member, computation)
+    computation.check()
+    // Reads of entries miss damage in blocks that are cached or overwritten.
+    for await (const _ of member.verifyTables()) computation.check()
     computation.outcome = { state: 'done', digest }
   }
 

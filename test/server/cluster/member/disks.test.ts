@@ -1,9 +1,10 @@
 // Tests members with a slow or failing disk, and the removal of expired data.
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { StoreError, type StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { noiseBytes } from '../../../support/layouts.ts'
 import { Members, type MembersOptions } from '../support/members.ts'
 
 const seed = seedOf('member disks')
@@ -145,6 +146,28 @@ test('a follower that is down does not fill the disks of the others, and returns
   await members.until(() => members.installed.length === 1)
   const last = count - 1
   expect(Number.parseInt((await read(follower.store as ClusterMember, `k${last % 10}`)) as string, 10)).toBe(last)
+})
+
+test('a follower takes the room for a long record from a snapshot that it sends', async () => {
+  let shortId = 0
+  const { members, leader, node } = await start({ freeBytes: (id) => (id === shortId ? 4e6 : undefined) })
+  const follower = members.node((node.id % 3) + 1)
+  const member = follower.member as NonNullable<typeof follower.member>
+  const write = async (bytes: number) => {
+    await leader.write([{ type: 'put', key: Buffer.from('k'), value: Buffer.from(noiseBytes(1, bytes)) }])
+    await members.until(() => member.applied.index === leader.raftStatus.commit)
+  }
+  await write(3e6)
+  await member.flush()
+  const pin = member.pinForCopy(() => {
+    shortId = 0
+  })
+  await write(1)
+  await member.database.compact()
+  shortId = follower.id
+  vi.spyOn(member, 'allocatedLogBytes', 'get').mockReturnValue(0)
+  await write(2.5e6)
+  expect(pin.state().hasGivenWay).toBe(true)
 })
 
 test('the statistics show for how long a sync has waited for the disk', async () => {

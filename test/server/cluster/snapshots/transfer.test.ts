@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, 
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Clock } from '../../../../lib/base/clock.ts'
+import { Database } from '../../../../lib/database/database.ts'
 import {
   batchesOf,
   becomeMember,
@@ -16,14 +17,14 @@ import { PeerCalls } from '../../../../server/base/peers/calls.ts'
 import { PeerDispatcher } from '../../../../server/base/peers/dispatcher.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import type { InstallSnapshot, Status } from '../../../../server/cluster/raft/types.ts'
-import type { SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
+import type { SnapshotEvent, SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
 import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
 import { scratch } from '../../../support/directory.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 
-// Without value files, each flush writes one file.
-const engine = { memtableBytes: 2 << 20, largeValueBytes: 0 }
+// Without value files, each flush writes one file. A compaction writes one for each key.
+const engine = { memtableBytes: 2 << 20, largeValueBytes: 0, tableBytes: 256 << 10 }
 const tableBytes = 600_000
 const bytesPerSecond = 1 << 20
 const [leader, follower, receiver] = [1, 2, 3]
@@ -49,6 +50,9 @@ const freshWorld = () => ({
   version: undefined as number | undefined,
   receiverKey: undefined as string | undefined,
   installed: [] as InstallSnapshot[],
+  events: [] as SnapshotEvent[],
+  /** Runs before each long chunk arrives, of which a table has two. */
+  onChunk: (): unknown => undefined,
   onSpooled: (_last: number | undefined): unknown => undefined,
   /** The member whose requests and answers are lost. */
   absent: 0,
@@ -82,6 +86,7 @@ async function* carried(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffe
   for await (const chunk of chunks) {
     if (world.stall !== undefined && chunk.length > 100_000)
       await world.stall.then(() => Promise.reject(new Error('cut')))
+    if (chunk.length > 100_000) await world.onChunk()
     const copy = Buffer.from(chunk)
     const midway = bytes > 1.2 * tableBytes ? world.midway : undefined
     if (midway !== undefined) world.midway = undefined
@@ -144,7 +149,7 @@ async function start(id: number): Promise<void> {
     store: storeOf(id, member),
     isOutdated: () => world.isOutdated,
     versionOf: () => world.version,
-    onEvent: () => {},
+    onEvent: (event) => void world.events.push(event),
     send: transfer
   })
   nodes.set(id, { member, dispatcher, calls, snapshots, counts })
@@ -158,10 +163,10 @@ async function stop(id: number): Promise<void> {
 }
 
 /** Applies an entry on the leader and the follower, which each write a table of their own. */
-async function addTable(): Promise<void> {
+async function addTable(keyNumber?: number): Promise<void> {
   const index = node(leader).member.applied.index + 1
   const entry = {
-    ...batchesOf((batch) => batch.put(1, `key ${index}`, noiseBytes(index, tableBytes)), 1),
+    ...batchesOf((batch) => batch.put(1, `key ${keyNumber ?? index}`, noiseBytes(index, tableBytes)), 1),
     index,
     term: 1
   }
@@ -189,6 +194,36 @@ async function expectReceived(tables: number): Promise<void> {
   const valuesOf = async (id: number) => Buffer.concat(await node(id).member.database.values({ limit: tables }).all())
   expect(node(receiver).member.applied.index).toBe(tables)
   expect((await valuesOf(receiver)).equals(await valuesOf(leader))).toBe(true)
+}
+
+/** Leaves out of the answers to a member's offers what members up to varve 0.6.0 neither send nor read. */
+function withFixedOrder(id: number): void {
+  const { calls } = node(id)
+  const call = calls.call.bind(calls)
+  calls.call = async (to, name, fields) =>
+    name === 'snapshot.offer'
+      ? call(to, name, { ...fields, index: undefined }).then(({ offsets }) => ({ offsets }))
+      : call(to, name, fields)
+}
+
+const source = () => Database.componentsOf(node(leader).member.database)
+
+/** The number of replaced tables on the disk of the leader. */
+async function keptTables(): Promise<number> {
+  await source().fileGc.collect()
+  return source().tree.obsolete.size
+}
+
+/** Replaces the table of the leader that has this key. */
+async function rewrite(keyNumber: number): Promise<void> {
+  await addTable(keyNumber)
+  const key = Buffer.from(`key ${keyNumber}`)
+  await node(leader).member.database.compact({ gte: key, lte: key })
+}
+
+async function giveWay(): Promise<void> {
+  expect(source().health.takeFromCopies(1)).toBe(true)
+  expect(await keptTables()).toBe(0)
 }
 
 const receivedTables = (): number => node(receiver).counts.receivedBytes / tableBytes
@@ -226,6 +261,81 @@ test('a transfer continues at its last byte after a restart of the receiver, alt
   await send()
   await expectReceived(2)
   expect(before + receivedTables()).toBeCloseTo(2, 1)
+})
+
+test('replaced tables are sent first, and each is removed when the receiver has it', async () => {
+  await node(leader).member.database.compact()
+  for (const key of [3, 4, 5]) await rewrite(key)
+  let chunks = 0
+  world.onChunk = async () => {
+    if (++chunks === 1) await rewrite(3)
+    if (chunks <= 4) expect(await keptTables()).toBe(1)
+    else await expect.poll(keptTables, { timeout: 20_000 }).toBe(0)
+  }
+  await send()
+  expect(await node(receiver).member.database.count()).toBe(5)
+})
+
+test('tables that the receiver had already are not kept', async () => {
+  await send()
+  await addTable()
+  world.onChunk = async () => {
+    await node(leader).member.database.compact()
+    expect(await keptTables()).toBe(1)
+  }
+  await send()
+  await expectReceived(3)
+})
+
+test.each(['any', 'a fixed'])('a transfer in %s order gives way, and ends with newer tables', async (order) => {
+  if (order !== 'any') withFixedOrder(leader)
+  await node(leader).member.database.compact()
+  for (const key of [3, 4, 5]) await rewrite(key)
+  let chunks = 0
+  // In both orders, this is the table that is being read.
+  world.onChunk = () => ++chunks === 5 && rewrite(3).then(giveWay)
+  await expect(send()).rejects.toThrow('room for writes')
+  await node(leader).member.damageChecked()
+  expect(node(leader).member.damage).toBeUndefined()
+  await send()
+  await expectReceived(6)
+  expect(receivedTables()).toBeLessThan(6)
+})
+
+test('an interrupted transfer gives way', async () => {
+  await interrupt()
+  await addTable()
+  await node(leader).member.database.compact()
+  await giveWay()
+  await send()
+  await expectReceived(3)
+})
+
+test('a receiver that has lost a released table gets newer tables', async () => {
+  await interrupt()
+  await addTable()
+  await node(leader).member.database.compact()
+  await expect.poll(keptTables).toBe(1)
+  rmSync(incoming(), { recursive: true })
+  await send()
+  await expectReceived(3)
+  expect(await keptTables()).toBe(0)
+})
+
+test('a transfer that is slower than the rewrites logs both rates, and ends when they stop', async () => {
+  await node(leader).member.database.compact()
+  world.onChunk = () =>
+    rewrite(1)
+      .then(() => rewrite(2))
+      .then(giveWay)
+  const logged = () => world.events.filter(({ kind }) => kind === 'outpaced')
+  for (let i = 0; i < 10 && logged().length === 0; i++) await expect(send()).rejects.toThrow('room for writes')
+  expect(logged()).toMatchObject([
+    { receiver, reason: expect.stringMatching(/copies [1-9].*\/s, but .* at [1-9].*\/s/) }
+  ])
+  world.onChunk = () => undefined
+  await send()
+  await expectReceived(node(leader).member.applied.index)
 })
 
 test('a follower sends the snapshot in the name of the leader', async () => {
@@ -342,6 +452,15 @@ test.each([
   }
 )
 
+test('fetched entries that a newer snapshot contains leave their room to it', async () => {
+  await fetchEntries()
+  await stop(leader).then(() => start(leader))
+  const hasEntries = () => existsSync(join(incoming(), 'log', '3-3'))
+  vi.spyOn(node(receiver).member, 'spaceBytes').mockImplementation(async () => (hasEntries() ? 2 : 4) * tableBytes)
+  await send()
+  await expectReceived(4)
+})
+
 test('fetched entries in a torn file are not applied', async () => {
   await fetchEntries()
   await stop(receiver)
@@ -375,6 +494,7 @@ test('no verification of a transfer waits for a compaction', async () => {
 
 test('members of cluster version 6 continue a transfer without a request that they do not know', async () => {
   Object.assign(world, { version: 6, isFollowerReady: true })
+  withFixedOrder(follower)
   const spies = [leader, receiver].map((id) => vi.spyOn(node(id).calls, 'call'))
   await interrupt()
   await send()

@@ -1,10 +1,13 @@
 import { describe, expect, test } from 'vitest'
+import native from '#native'
 import { allTimers } from '../../../../../lib/collections/structures/sub-entries.ts'
+import { Database } from '../../../../../lib/database/database.ts'
 import { mergeRanges } from '../../../../../server/base/topology/shards/map.ts'
 import type { ShardOperation } from '../../../../../server/base/topology/shards/operation.ts'
 import { deleteReplies } from '../../../../../server/core/services/sessions/member-session.ts'
 import { systemDatabase } from '../../../../../server/core/store/store.ts'
 import { campaign, seedOf } from '../../../../support/campaign.ts'
+import { noiseBytes } from '../../../../support/layouts.ts'
 import { randomOf } from '../../../../support/random.mjs'
 import type { Ask } from '../../../support/ask.ts'
 import { batchOf, type Call, endsScan, fillDisk, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
@@ -178,6 +181,24 @@ describe('the steps', () => {
     release()
     expect(await shards.end(order)).toMatchObject(abortedFor(cause))
     expect([await a('DBSIZE'), await shards.stored('b')]).toEqual([':21', nothing])
+  })
+
+  test('keep no table while they stall, and give up their log before the disk is full', async () => {
+    const { shards, a } = await filled({ engine: { memtableBytes: 2 ** 16, limits: { diskReserveBytes: 2 ** 17 } } })
+    const { database } = shards.store('a')
+    const { tree, fileGc, health, pins } = Database.componentsOf(database)
+    native.memoryCapacity(shards.members.node(1).fs, 3e6)
+    await database.flush()
+    const held = shards.hold(isSecondBatch)
+    const order = await shards.begin()
+    const release = await held
+    for (let i = 0; i < 200; i++)
+      expect(await a(`SET {b}${i % 5}`, Buffer.from(noiseBytes(i, 15_000)).toString('base64'))).toBe('+OK')
+    await database.compact()
+    await fileGc.collect()
+    expect([tree.obsolete.size, pins.live().length, health.counts.stops]).toEqual([0, 0, 0])
+    release()
+    expect(await shards.end(order)).toMatchObject(abortedFor(/lacks changes/))
   })
 
   test.each([true, false])('delay a removal for an element on its way, which arrives: %s', async (arrives) => {
