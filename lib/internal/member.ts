@@ -1,13 +1,13 @@
 // The storage of a cluster member.
 
-export { byUrgency } from '../backup/copies/transfer.ts'
-export { CopyAttempts } from '../engine/tree/copy-attempts.ts'
-export type { CopyPin } from '../engine/tree/version-pins.ts'
 export {
   type Batch,
   batchesOf,
   becomeMember,
   bodyOfBatch,
+  byUrgency,
+  CopyAttempts,
+  type CopyPin,
   type DirectoryOwner,
   decodeVersion,
   type EntryBody,

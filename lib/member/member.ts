@@ -50,12 +50,15 @@ import { type IncomingSnapshot, installSnapshot, replaceTables } from './incomin
 import { KeptLog } from './kept-log.ts'
 import { isNearLimit, logLimitsOf } from './log-limits.ts'
 
+export { byUrgency } from '../backup/copies/transfer.ts'
 export type { Batch } from '../bytes/batch.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { subBatchesOf, subBatchOperationsMax } from '../bytes/sub-batches.ts'
 export { type EntryBody, emptyBody, entriesOf, type LogEntry } from '../engine/log/entry.ts'
 export type { HardState } from '../engine/log/entry-log.ts'
+export { CopyAttempts } from '../engine/tree/copy-attempts.ts'
 export type { FlushedState, TableFile, Version } from '../engine/tree/version.ts'
+export type { CopyPin } from '../engine/tree/version-pins.ts'
 export type { IncomingSnapshot, IncomingTable } from './incoming.ts'
 
 /** A log file grows in steps of this size. */
