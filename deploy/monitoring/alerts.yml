@@ -11,6 +11,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           description: "A majority of the voters has to run for the cluster to take writes. The log of the node says why it ended."
+      # The other critical alerts need the metrics of a running node. absent() also holds if there is no target to scrape.
+      - alert: VarveNoNodeServes
+        expr: absent(up{job="varve"} == 1 unless on (job, instance) varve_starting == 1)
+        for: 1m
+        labels: { severity: critical, job: varve }
+        annotations:
+          summary: "No node serves: all are down, still starting, or unknown to Prometheus."
+          description: "Start the nodes, and read their logs. If they serve, check the targets of the job varve."
       - alert: VarveNoLeader
         expr: max by (job, shard) (varve_cluster_leader) == 0
         for: 30s
@@ -174,7 +182,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within three weeks or has expired."
-          description: "Replace the file. The server reads it without a restart."
+          description: "Replace the file. The server reads it without a restart, except under Docker Compose."
       - alert: VarveFollowerBehind
         expr: varve_cluster_peer_lag_records > 10000
         for: 5m

@@ -61,7 +61,7 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
               summary: "A certificate of a expires within three weeks or has expired."
-              description: "Replace the file. The server reads it without a restart."
+              description: "Replace the file. The server reads it without a restart, except under Docker Compose."
 
   - name: a disk that hangs, and one that stalls for a moment
     interval: 15s

@@ -1,6 +1,6 @@
 // deploy/monitoring: the alerts and the dashboard ask for metrics that a cluster has, and the alerts come when they should.
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
@@ -73,6 +73,55 @@ test('a stat panel asks for the present, because over a time range it would also
   expect(new Set(stats.flatMap(({ targets }) => targets.map(({ instant }) => instant)))).toEqual(new Set([true]))
 })
 
+/** The samples of a node in the five minutes after a good one. A series without samples ends. */
+const states = {
+  well: { up: '1x20', starting: '0x20', leader: '1x20' },
+  leaderless: { up: '1x20', starting: '0x20', leader: '0x20' },
+  down: { up: '0x20' },
+  gone: {},
+  opening: { up: '1x20', starting: '1x20' },
+  crashing: { up: '1 0 '.repeat(10), starting: '1 stale '.repeat(10), leader: '0 stale '.repeat(10) },
+  restarted: { up: '0 1x19', starting: 'stale 1 0x18', leader: 'stale _ 1x18' }
+}
+
+const outages: readonly [nodes: (keyof typeof states)[], critical?: string][] = [
+  [['well', 'well', 'well']],
+  [['down', 'well', 'well']],
+  [['gone', 'well', 'well']],
+  [['opening', 'well', 'well']],
+  [['restarted', 'restarted', 'restarted']],
+  [['down', 'down', 'leaderless'], 'VarveNoLeader'],
+  [['gone', 'gone', 'leaderless'], 'VarveNoLeader'],
+  [['leaderless', 'leaderless', 'leaderless'], 'VarveNoLeader'],
+  [['down', 'down', 'down'], 'VarveNoNodeServes'],
+  [['gone', 'gone', 'gone'], 'VarveNoNodeServes'],
+  [['down', 'gone', 'opening'], 'VarveNoNodeServes'],
+  [['opening', 'opening', 'opening'], 'VarveNoNodeServes'],
+  [['crashing', 'crashing', 'crashing'], 'VarveNoNodeServes'],
+  [['down'], 'VarveNoNodeServes'],
+  [[], 'VarveNoNodeServes']
+]
+
+function ruleTestOf([nodes, critical]: (typeof outages)[number]): string {
+  const series = nodes.flatMap((state, i) => {
+    const { up = 'stale', starting = 'stale', leader = 'stale' }: Record<string, string> = states[state]
+    const labels = `{job="varve", instance="varve${i}"}`
+    return [
+      { series: `up${labels}`, values: `1x3 ${up}` },
+      { series: `varve_starting${labels}`, values: `0x3 ${starting}` },
+      { series: `varve_cluster_leader${labels}`, values: `1x3 ${leader}` }
+    ]
+  })
+  return `
+  - name: "${nodes.join(', ')}"
+    interval: 15s
+    input_series: ${JSON.stringify([...series, { series: 'up{job="other"}', values: '1x24' }])}
+    promql_expr_test:
+      - expr: group by (alertname) (count_over_time(ALERTS{severity="critical", alertstate="firing"}[5m]))
+        eval_time: 5m
+        exp_samples: ${JSON.stringify(critical ? [{ labels: `{alertname="${critical}"}`, value: 1 }] : [])}`
+}
+
 describe.runIf(skipUnless('promtool', hasCommand('promtool'), 'needs the Debian package prometheus'))(
   'promtool',
   () => {
@@ -83,6 +132,14 @@ describe.runIf(skipUnless('promtool', hasCommand('promtool'), 'needs the Debian 
 
     test('takes the configuration, with its rules', () => {
       expect(promtool('check', 'config', join(monitoring, 'prometheus.yml'))).toEqual({ status: 0, said: '' })
+    })
+
+    test('each outage raises a critical alert, and no failure that the cluster survives does', () => {
+      using directory = temporaryDirectory()
+      const file = join(directory.path, 'outages.yml')
+      const rules = JSON.stringify(join(monitoring, 'alerts.yml'))
+      writeFileSync(file, `rule_files: [${rules}]\nevaluation_interval: 15s\ntests:${outages.map(ruleTestOf).join('')}`)
+      expect(promtool('test', 'rules', file)).toEqual({ status: 0, said: '' })
     })
 
     test('the alerts come when they should', { tags: 'long' }, () => {

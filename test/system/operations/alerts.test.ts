@@ -76,6 +76,14 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', { tags: 'long' }, () =>
     await prometheus.resolves(alerts)
   })
 
+  test('fire while all members are down', async () => {
+    const { cluster, members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    await prometheus.raises(['VarveNoNodeServes'], () => Promise.all(members.map((member) => cluster.kill(member))))
+    await Promise.all(members.map((member) => cluster.restart(member)))
+    await prometheus.resolves(['VarveNoNodeServes'])
+  })
+
   test('fire while one more failure would stop the cluster', async () => {
     const { cluster, members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
