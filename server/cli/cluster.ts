@@ -1,6 +1,7 @@
 // `varve cluster` with its subcommands `status` and `transfer`. The others are in cluster/.
 import { Command } from 'commander'
 import { drainSubcommand } from './cluster/drain.ts'
+import { Leader } from './cluster/leader.ts'
 import { memberSubcommands } from './cluster/members.ts'
 import { recoverSubcommand } from './cluster/recover.ts'
 import { askState, type ClusterState } from './cluster/state.ts'
@@ -73,16 +74,12 @@ function printStatus(state: ClusterState): void {
 
 const transferSubcommand = (): Command =>
   addClientFlags(new Command('transfer'))
-    .description(
-      'move leadership to another member, by default to the most up-to-date one; the command must be sent to the leader'
-    )
+    .description('move leadership to another member, by default to the most up-to-date one')
     .argument('[member]', 'name of the new leader')
     .addHelpText('after', examples('varve cluster transfer', 'varve cluster transfer node2 --user root'))
-    .action((member: string | undefined, flags: ClientFlags) =>
-      withClient(flags, async (wire) => {
-        const words = member === undefined ? [] : [member]
-        const leader = textIn(await wire.call('VARVE.CLUSTER', 'TRANSFER', ...words))
-        if (flags.json) printJson({ ok: true, leader })
-        else print(`${leader} leads`)
-      })
-    )
+    .action(async (member: string | undefined, flags: ClientFlags) => {
+      const words = member === undefined ? [] : [member]
+      const leader = textIn(await (await Leader.find(flags)).call('TRANSFER', ...words))
+      if (flags.json) printJson({ ok: true, leader })
+      else print(`${leader} leads`)
+    })

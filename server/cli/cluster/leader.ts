@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { changeDirectly, isRefusedByFollower } from '../connection/direct-write.ts'
 import { retry, temporaryExit } from '../connection/retry.ts'
 import { targetOfMember } from '../connection/shards.ts'
 import type { Target, Wire } from '../connection/wire.ts'
@@ -74,6 +75,22 @@ export class Leader {
     this.#last = state
     if (state.role === 'leader') this.#target = target
     return state.role === 'leader'
+  }
+}
+
+/** Makes a change on the wire to `target`. If that member refuses it as a follower, repeats it at the leader. */
+export async function changeAtAnyMember<T>(wire: Wire, target: Target, change: (wire: Wire) => Promise<T>): Promise<T> {
+  try {
+    return await changeDirectly(wire, change)
+  } catch (refusal) {
+    if (!isRefusedByFollower(refusal)) throw refusal
+    // The refusal names the leader, also to a user who may not ask for the state of the cluster.
+    const leader = await Leader.at(target).catch(() => Promise.reject(refusal))
+    const attempt = (next: Wire): Promise<T> =>
+      changeDirectly(next, change).catch((error: unknown) => {
+        throw isRefusedByFollower(error) ? temporaryExit(error.message) : error
+      })
+    return retry({ timeoutMs: electionMsMax, pauseMs: pollMs }, () => leader.use(attempt))
   }
 }
 

@@ -1,5 +1,6 @@
 // Users and functions, of which each shard has its own copy.
 
+import { changeAtAnyMember } from '../cluster/leader.ts'
 import { type Exit, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { print, printJson, say } from '../terminal/output.ts'
 import type { ClientFlags } from './address.ts'
@@ -15,8 +16,8 @@ interface Outcome<Result> {
 }
 
 function atEachShard<Result>(flags: ClientFlags, work: (wire: Wire) => Promise<Result>): Promise<Outcome<Result>[]> {
-  return withRouter<Outcome<Result>[]>(flags, async (wire, router) => {
-    if (router === undefined) return [{ result: await work(wire) }]
+  return withRouter<Outcome<Result>[]>(flags, async (wire, router, target) => {
+    if (router === undefined) return [{ result: await changeAtAnyMember(wire, target, work) }]
     return (await router.inEach(work)).map(([{ name }, outcome]) => {
       if (outcome.status === 'fulfilled') return { name, result: outcome.value }
       if (!isExit(outcome.reason)) throw outcome.reason

@@ -12,9 +12,10 @@ import {
   verificationOf
 } from '../../client/indexes/replies.ts'
 import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
-import { type ClientFlags, withClient } from '../connection/address.ts'
+import { changeAtAnyMember } from '../cluster/leader.ts'
+import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
 import { retry } from '../connection/retry.ts'
-import { isReplyError, type Wire } from '../connection/wire.ts'
+import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import type { IndexHost, KeyQuery } from './host.ts'
 
@@ -22,8 +23,10 @@ const pollMs = 100
 /** Reads outlast an election or the handover of slots. */
 const readPolicy = { timeoutMs: 20_000, pauseMs: pollMs }
 
-export const withServerHost = <T>(flags: ClientFlags, use: (host: IndexHost) => Promise<T>): Promise<T> =>
-  withClient(flags, (wire) => use(hostAt(wire)).catch(explain))
+export async function withServerHost<T>(flags: ClientFlags, use: (host: IndexHost) => Promise<T>): Promise<T> {
+  const target = await targetOf(flags)
+  return withTarget(target, (wire) => use(hostAt(wire, target)).catch(explain))
+}
 
 function explain(error: unknown): never {
   const word = isReplyError(error) ? error.word : codeOf(error)
@@ -33,23 +36,28 @@ function explain(error: unknown): never {
   throw error
 }
 
-function hostAt(wire: Wire): IndexHost {
-  // A read may pass over all entries, so it has no time limit.
-  const read = (...args: RequestArgument[]): Promise<ReplyValue> =>
-    retry(readPolicy, () => wire.wait(args, new AbortController().signal))
+/** A read may pass over all entries, so it has no time limit. */
+const readAt = (wire: Wire, ...args: RequestArgument[]): Promise<ReplyValue> =>
+  retry(readPolicy, () => wire.wait(args, new AbortController().signal))
+
+function hostAt(wire: Wire, target: Target): IndexHost {
+  const change = <T>(work: (member: Wire) => Promise<T>): Promise<T> =>
+    changeAtAnyMember(wire, target, (member) => work(member).catch(explain))
+  const read = (...args: RequestArgument[]): Promise<ReplyValue> => readAt(wire, ...args)
   return {
     list: async () => statusesOf(await read('VARVE.INDEX', 'LIST')),
-    async create(name, declaration, onProgress) {
-      await wire.request(createRequestOf(name, declaration))
-      const report = progressReporter(onProgress)
-      for (; onProgress !== undefined; await sleep(pollMs)) {
-        const [status] = statusesOf(await read('VARVE.INDEX', 'LIST', name))
-        if (status?.state === 'ready') return
-        if (status?.state !== 'building') throw exit(exitCodes.failed, String(status?.error))
-        report(status)
-      }
-    },
-    drop: async (name) => (await wire.call('VARVE.INDEX', 'DROP', name)) === 1,
+    create: (name, declaration, onProgress) =>
+      change(async (member) => {
+        await member.request(createRequestOf(name, declaration))
+        const report = progressReporter(onProgress)
+        for (; onProgress !== undefined; await sleep(pollMs)) {
+          const [status] = statusesOf(await readAt(member, 'VARVE.INDEX', 'LIST', name))
+          if (status?.state === 'ready') return
+          if (status?.state !== 'building') throw exit(exitCodes.failed, String(status?.error))
+          report(status)
+        }
+      }),
+    drop: async (name) => (await change((member) => member.call('VARVE.INDEX', 'DROP', name))) === 1,
     verify: async (name) => verificationOf(await read('VARVE.INDEX', 'VERIFY', name), (key) => key),
     async page(query, hasValues) {
       const reply = await read('VARVE.QUERY', ...wordsOf(query), ...(hasValues ? [] : ['KEYS']))

@@ -1,9 +1,12 @@
 // Tests `varve cluster` with three servers in this process.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
+import { Users } from '../../../server/core/auth/users.ts'
 import { scratch } from '../../support/directory.ts'
 import { ids, type ServedMembers } from '../cluster/support/served-members.ts'
-import { startCluster } from '../cluster/support/steered-cluster.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { run as varve } from './support/in-process.ts'
 import { startServer } from './support/local-server.ts'
 
@@ -72,9 +75,6 @@ test('transfer moves leadership to a named or any other member, and refuses impo
   })
   await group.members.quiet()
   expect(group.members.leader?.id).toBe(3)
-  const said = `answered: node3 is the leader; send the command to 127.0.0.1:${group.port(3)}`
-  const elsewhere = await runAt(group, 1, 'cluster', 'transfer')
-  expect([elsewhere.code, elsewhere.stderr]).toEqual([1, expect.stringContaining(said)])
   const twice = await runAt(group, 3, 'cluster', 'transfer', 'node3')
   expect([twice.code, twice.stderr]).toEqual([1, expect.stringContaining('node3 leads already')])
   const nobody = await runAt(group, 3, 'cluster', 'transfer', 'node9')
@@ -82,7 +82,7 @@ test('transfer moves leadership to a named or any other member, and refuses impo
     1,
     expect.stringContaining('there is no member node9, there are node1')
   ])
-  const any = await runAt(group, 3, 'cluster', 'transfer', '--json')
+  const any = await runAt(group, 1, 'cluster', 'transfer', '--json')
   await group.members.quiet()
   expect([any.code, JSON.parse(any.stdout)]).toEqual([0, { ok: true, leader: `node${group.members.leader?.id}` }])
   expect(group.members.leader?.id).not.toBe(3)
@@ -101,6 +101,36 @@ test('a write to a follower is rejected with the address of the leader', async (
   const said = `can't write against a read only replica. The leader is 127.0.0.1:${group.port(1)}`
   expect([code, stderr]).toEqual([1, expect.stringContaining(said)])
 })
+
+test.each([true, false])(
+  'a former leader takes changes of users, functions and indexes (forwarding: %s)',
+  async (forwardsWrites) => {
+    const { group } = await startCluster(async (_, store) => ({
+      forwardsWrites,
+      users: await Users.open({ records: store.records })
+    }))
+    await lead(group, 2)
+    const library = join(scratch(), 'one.lua')
+    writeFileSync(library, "#!lua name=one\nredis.register_function('one', function() return 1 end)")
+    const expectDone = async (args: string[], input = '', login = {}): Promise<void> => {
+      const { code, stderr } = await varve([...args, '--port', String(group.port(1))], {
+        env: { ...env, ...login },
+        input
+      })
+      expect(code, `${args.join(' ')}: ${stderr}`).toBe(0)
+      await group.members.quiet()
+    }
+    const asRoot = (line: string, input = '') =>
+      expectDone([...line.split(' '), '--user', 'root'], input, { VARVE_PASSWORD: 'secret' })
+    await expectDone(['function', 'load', library])
+    await expectDone(['function', 'delete', 'one'])
+    await expectDone(['index', 'create', 'byAge', 'age', '--no-wait'])
+    await expectDone(['index', 'drop', 'byAge'])
+    await expectDone(['user', 'add', 'root', '--role', 'admin'], 'secret\n')
+    await asRoot('import - --users', 'user ann on >password ~* +@read\n')
+    await asRoot('user del ann')
+  }
+)
 
 test('status on a server without a cluster fails', async () => {
   await using alone = await startServer()
