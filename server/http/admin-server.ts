@@ -3,6 +3,7 @@
 //
 //   /livez     200 as long as the event loop runs
 //   /readyz    200 while the server accepts requests, else 503 with the reasons; ?verbose lists every check as JSON
+//              ?serving turns the checks of `excusedChecks` into warnings
 //   /canstop   like /readyz: 200 if the cluster can do without this member
 //   /clusterz  like /readyz: 200 if each slot has one owner, which all shards reach
 //   /metrics   all metrics in the text format of Prometheus
@@ -23,6 +24,8 @@ export interface AdminOptions {
   readonly checks?: () => Checks
   /** Faults that /readyz and /clusterz name, but that do not change their status. */
   readonly warnings?: () => Checks
+  /** The names of the checks that /readyz?serving takes as warnings. */
+  readonly excusedChecks?: () => readonly string[]
   /** The checks of /canstop. Left out: nothing speaks against a stop. */
   readonly stopChecks?: () => Promise<Checks>
   /** The checks of /clusterz. Left out: `checks`. */
@@ -165,12 +168,20 @@ export class AdminServer {
     if (headers.authorization !== undefined && isForRest(request)) return { status: 404, type: json, body: restIsOff }
     if (method !== 'GET' && method !== 'HEAD') return { status: 405, type: plain, body: 'GET or HEAD\n' }
     const [path, query = ''] = url.split('?', 2)
-    const isVerbose = new URLSearchParams(query).has('verbose')
+    const parameters = new URLSearchParams(query)
+    const isVerbose = parameters.has('verbose')
     switch (path) {
       case '/livez':
         return isVerbose ? verbose({ loop: undefined }) : { status: 200, type: plain, body: 'ok\n' }
-      case '/readyz':
-        return (isVerbose ? verbose : brief)(checks(), this.#options.warnings?.())
+      case '/readyz': {
+        const [faults, warnings] = [{ ...checks() }, { ...this.#options.warnings?.() }]
+        const excused = parameters.has('serving') ? this.#options.excusedChecks?.() : undefined
+        for (const name of excused ?? []) {
+          warnings[name] = faults[name]
+          delete faults[name]
+        }
+        return (isVerbose ? verbose : brief)(faults, warnings)
+      }
       case '/canstop':
         return (isVerbose ? verbose : brief)((await this.#options.stopChecks?.()) ?? {})
       case '/clusterz': {

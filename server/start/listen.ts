@@ -108,7 +108,9 @@ export async function listenHttp(
   const { host, port } = config.http
   if (port === undefined) return undefined
   const { AdminServer } = await import('../http/admin-server.ts')
-  const { checksOf, clusterChecksOf, exposeAll, stopChecksOf, warningsOf } = await import('../http/metrics/all.ts')
+  const { checksOf, clusterChecksOf, excusedChecksOf, exposeAll, stopChecksOf, warningsOf } = await import(
+    '../http/metrics/all.ts'
+  )
   const { ProcessMetrics } = await import('../http/metrics/process.ts')
   const { answerConsole } = await import('../http/console/routes.ts')
   const { refuse } = await import('../http/rest/response.ts')
@@ -139,6 +141,7 @@ export async function listenHttp(
       port,
       checks: () => checksOf(sources()),
       warnings: () => warningsOf(sources()),
+      excusedChecks: () => excusedChecksOf(sources()),
       clusterChecks: () => clusterChecksOf(sources()),
       assessment: () => started.server?.cluster?.assess(),
       stopChecks: () => stopChecksOf(sources()),

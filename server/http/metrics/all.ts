@@ -112,6 +112,15 @@ export function checksOf({
 export const warningsOf = ({ database, view }: Pick<MetricSources, 'database' | 'view'>): Checks =>
   view === undefined && database?.stats().damage !== undefined ? { tables: damagedAlone } : {}
 
+/**
+ * A server with a full disk answers reads and deletes, so it should keep its clients unless other members can take their
+ * writes. If those can, it must not count as ready, because a disruption budget would let one of them stop.
+ */
+export function excusedChecksOf({ server, database }: Pick<MetricSources, 'server' | 'database'>): string[] {
+  if (server === undefined || database?.health !== 'stopped') return []
+  return server.cluster === undefined || server.cluster.assess?.().verdict === 'unavailable' ? ['disk'] : []
+}
+
 /** For monitoring. Unlike readiness, these checks also fail because of another shard. */
 export function clusterChecksOf(sources: Parameters<typeof checksOf>[0]): Checks {
   const { accepting, leader, reads } = checksOf(sources)

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { VarveError } from '../../../lib/base/errors.ts'
 import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { AdminServer } from '../../../server/http/admin-server.ts'
-import { checksOf, exposeAll } from '../../../server/http/metrics/all.ts'
+import { checksOf, excusedChecksOf, exposeAll } from '../../../server/http/metrics/all.ts'
 import { Exposition } from '../../../server/http/metrics/exposition.ts'
 import { ProcessMetrics } from '../../../server/http/metrics/process.ts'
 import type { ServerFigures, StatisticsView } from '../../../server/http/metrics/server.ts'
@@ -54,6 +54,8 @@ beforeAll(async () => {
     host: '127.0.0.1',
     port: 0,
     checks: () => checksOf({ server: figures, database: { stats: () => database.stats(), health: healthNow() } }),
+    excusedChecks: () =>
+      excusedChecksOf({ server: figures, database: { stats: () => database.stats(), health: healthNow() } }),
     metrics: async () => {
       if (failure !== undefined) throw failure
       return exposeAll({ server: figures, database, process: processMetrics, nodeId: 7, version: '1.2.3' })
@@ -97,6 +99,24 @@ describe('health', () => {
     health = undefined
     expect([ready[0], ready[1], live[0], verbose[0]]).toEqual([503, said, 200, 503])
     expect(JSON.parse(verbose[1])).toMatchObject({ ok: false, checks: { [check]: { ok: false } } })
+  })
+
+  test.each([
+    ['ok', 200, 'ok'],
+    ['stopped', 200, 'warning: disk: the disk is full: puts are refused until there is space'],
+    ['poisoned', 503, 'log: a write of the log failed: start the server again']
+  ])('a server that is %s answers ?serving with %i', async (state, status, text) => {
+    health = state
+    const [brief, verbose] = await Promise.all([get('/readyz?serving'), get('/readyz?serving&verbose')])
+    health = undefined
+    expect([brief[0], brief[1], verbose[0]]).toEqual([status, `${text}\n`, status])
+  })
+
+  test('a full member keeps its clients only while no majority stores writes', () => {
+    const database = { stats: () => store.database.stats(), health: 'stopped' } as const
+    const excusedAt = (verdict: string) =>
+      excusedChecksOf({ server: { ...figures, cluster: { assess: () => ({ verdict }) } as never }, database })
+    expect(['unavailable', 'at-risk', 'degraded'].map(excusedAt)).toEqual([['disk'], [], []])
   })
 
   test('a server without descriptors does not blame a full disk', () => {
