@@ -8,6 +8,8 @@ spec:
   replicas: 3
   serviceName: varve-etcd
   podManagementPolicy: Parallel
+  # ../k8s/rollout.sh replaces the pods.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   ordinals: { start: 1 }
   selector:
     matchLabels: { app.kubernetes.io/name: varve-etcd }

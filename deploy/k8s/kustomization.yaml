@@ -6,7 +6,7 @@ resources:
   - services.yaml
   - disruption-budget.yaml
   - network-policy.yaml
-# The name of the ConfigMap contains a hash of config.yaml. So Kubernetes replaces the pods, one by one, when a changed
+# The name of the ConfigMap contains a hash of config.yaml. So rollout.sh replaces the pods, one by one, after a changed
 # file is applied.
 configMapGenerator:
   - name: varve-config

@@ -10,6 +10,9 @@ spec:
   serviceName: varve-members
   # A member becomes ready only after it has connected to other members, so all pods have to start at the same time.
   podManagementPolicy: Parallel
+  # A rolling update ignores the disruption budget, and would stop a healthy pod while another one is down. So rollout.sh
+  # replaces the pods. The null removes a default from an existing StatefulSet.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   # Node ids begin at 1.
   ordinals: { start: 1 }
   selector:
@@ -74,8 +77,9 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
             timeoutSeconds: 5
+          # Equal volumes fill together. With "serving", the Service then keeps its endpoints for reads and deletes.
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: "/readyz?serving", port: http }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -77,9 +77,18 @@ export class ControlPlane {
     })
   }
 
+  get #flags() {
+    return [`--kubeconfig=${this.#at('kubeconfig')}`, `--cache-dir=${this.#at('cache')}`]
+  }
+
   kubectl(args, input) {
-    const own = [`--kubeconfig=${this.#at('kubeconfig')}`, `--cache-dir=${this.#at('cache')}`]
-    return spawnSync(program('kubectl'), [...own, ...args], { cwd: this.directory, input, encoding: 'utf8' })
+    return spawnSync(program('kubectl'), [...this.#flags, ...args], { cwd: this.directory, input, encoding: 'utf8' })
+  }
+
+  /** Starts a script that passes its last arguments on to kubectl. */
+  startScript(path, args) {
+    const env = { ...process.env, PATH: `${program('')}:${process.env.PATH}` }
+    return spawn(path, [...args, ...this.#flags], { env, stdio: ['ignore', 'pipe', 'inherit'] })
   }
 
   /** Throws if a program ends, or if the condition does not hold in time. */

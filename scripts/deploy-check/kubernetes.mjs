@@ -7,6 +7,7 @@ import { parseAllDocuments } from 'yaml'
 import { makeCertificates, makeDocumentedCertificates } from '../support/certificates.mjs'
 import { inRoot } from '../support/project.mjs'
 import { ControlPlane } from './api-server.mjs'
+import { reapplyFaults, rolloutFaults } from './rollout.mjs'
 
 const directory = inRoot('deploy', 'k8s')
 const strictly = ['--validate=strict', '--warnings-as-errors']
@@ -70,6 +71,8 @@ function ruleFaults(manifests) {
   ]
   const rules = {
     'all members start at once': spec.podManagementPolicy === 'Parallel',
+    'only evictions replace pods': spec.updateStrategy?.type === 'OnDelete',
+    'rollout.sh finds the budget': all('PodDisruptionBudget').some((budget) => budget.metadata.name === metadata.name),
     'node ids begin at 1': spec.ordinals?.start === 1,
     'no service links': pod.enableServiceLinks === false,
     'the members have names of their own, also before they are ready':
@@ -195,6 +198,7 @@ async function* checkShards(plane) {
     if (group !== groups.at(-1))
       yield [`${group}: the configuration of each pod`, configurationFaults(list('pods', '-l', group))]
   }
+  yield ['shards: the manifests apply to changed StatefulSets', reapplyFaults(plane, 'shards', 'k8s-shards')]
 }
 
 export async function* checkKubernetes() {
@@ -217,6 +221,8 @@ export async function* checkKubernetes() {
     yield ['the volumes of each pod', volumeFaults(pods, list('secrets,configmaps,pvc'))]
     yield ['the configuration of each pod', configurationFaults(pods)]
     yield* findMistakes(plane, manifests)
+    yield ['a rollout stops no ready pod while another one is down', await rolloutFaults(plane)]
+    yield ['the manifests apply to a changed StatefulSet', reapplyFaults(plane, 'default', 'k8s')]
     yield* checkShards(plane)
   } finally {
     await plane.stop()

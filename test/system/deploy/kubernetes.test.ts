@@ -40,6 +40,8 @@ async function operator() {
   const functions = [
     `kubectl() { "${process.execPath}" "${kubectl}" "${path}" "$@"; }`,
     `npx() { shift 2; "${process.execPath}" "${program}" "$@"; }`,
+    // No pod is outdated here, so the script would only wait. scripts/deploy-check/rollout.mjs checks it.
+    'deploy/k8s/rollout.sh() { kubectl rollout status; }',
     blocksAfter('Procedures')[0]
   ].join('\n')
   const shell = async (script = ''): Promise<string> => {
@@ -90,6 +92,7 @@ test.runIf(skipUnless(...needs))('a cluster grows, shrinks, and gets a new volum
   expect((await voters())['2']).not.toBe(before['2'])
 
   const old = password()
+  if (JSON.parse(await shell('admin cluster status --json')).leader === '1') await shell('admin cluster transfer')
   await follow('Changing the password')
   expect(await getAt(2, password())).toMatchObject(found)
   await Promise.all([1, 2, 3].map((index) => set.kubectl(['delete', 'pod', `varve-${index}`])))
@@ -100,4 +103,19 @@ test.runIf(skipUnless(...needs))('a cluster grows, shrinks, and gets a new volum
   // The member was removed with its volume, so it can be added again.
   await follow('Adding a member')
   await expectMembers('1', '2', '3', '4')
+})
+
+test.runIf(skipUnless(...needs))('a cluster returns to a point in time', async () => {
+  const { shell } = await operator()
+  const url = `file://${scratch()}`
+  await shell(`printf %s ${url} > url; printf true > restores
+    kubectl create secret generic varve-archive --from-file=VARVE_ARCHIVE_URL=url --from-file=VARVE_ARCHIVE_RESTORE_IF_MISSING=restores`)
+  await shell(blocksAfter('Kubernetes').slice(0, 2).join(''))
+  await shell('admin set order paid; admin backup --archive')
+  const moment = new Date().toISOString()
+  await shell('admin set order lost')
+  const steps = blocksAfter('Restoring a point in time').join('')
+  await shell(steps.replace('s3://bucket/orders', url).replace('2026-01-31 14:05 UTC', moment))
+  expect(await shell('admin get order')).toBe('paid\n')
+  await shell('admin cluster verify')
 })

@@ -37,6 +37,8 @@ const restartMs = 2_000
 
 const podName = (index: number): string => `${metadata.name}-${index}`
 const indexIn = (name = ''): number => Number(name.split('-').at(-1))
+const commandIn = (patchFile = ''): string[] =>
+  parse(readFileSync(join(root, patchFile), 'utf8')).spec.template.spec.containers[0].command
 const printed = (stdout = ''): Outcome => ({ code: 0, stdout, stderr: '' })
 
 export async function outcomeOf(child: ChildProcess, input = ''): Promise<Outcome> {
@@ -53,6 +55,8 @@ export class StatefulSet {
   readonly #secrets = new Map<string, Secret>()
   /** The claims that are deleted as soon as their pods are. */
   readonly #terminating = new Set<number>()
+  /** The command of new pods. */
+  #command: readonly string[] = container.command
 
   /** File names in the arguments of kubectl are relative to `directory`. */
   constructor(directory: string) {
@@ -70,13 +74,21 @@ export class StatefulSet {
       return outcomeOf(this.#spawn(indexIn(args[end - 1]), args.slice(end + 1)), input)
     }
     if (verb === 'create' && kind === 'secret') return this.#createSecret(args, input)
+    if (verb === 'apply') this.#command = container.command
     if (verb === 'replace') this.#store(...(JSON.parse(input) as [string, Secret]))
     else if (verb === 'apply') await this.#scale(spec.replicas)
+    else if (verb === 'patch' && kind === 'statefulset') this.#command = commandIn(args.at(-1))
     else if (verb === 'scale') await this.#scale(Number(name?.replace('--replicas=', '')))
     else if (verb === 'rollout' && kind === 'status') await this.#ready()
     else if (verb === 'delete' && kind === 'secret') expect(this.#secrets.delete(name ?? '')).toBe(true)
     else if (verb === 'delete' && kind === 'pvc') this.#deleteClaim(name ?? '', !args.includes('--wait=false'))
-    else if (verb === 'delete' && kind === 'pod') await this.#stop(indexIn(name)).then(() => this.#start(indexIn(name)))
+    else if (verb === 'delete' && kind === 'pod')
+      await Promise.all(
+        args
+          .slice(2)
+          .map(indexIn)
+          .map((index) => this.#stop(index).then(() => this.#start(index)))
+      )
     else throw new Error(`The rehearsal does not know "kubectl ${args.join(' ')}".`)
     return printed()
   }
@@ -142,9 +154,10 @@ export class StatefulSet {
 
   #start(index: number): void {
     const pod: Pod = { log: '', isDeleted: false }
+    const command = this.#command
     const run = async (): Promise<void> => {
       while (!pod.isDeleted) {
-        pod.process = this.#spawn(index, container.command, '2>&1')
+        pod.process = this.#spawn(index, command, '2>&1')
         pod.process.stdout?.on('data', (chunk) => (pod.log += chunk))
         await once(pod.process, 'close')
         if (!pod.isDeleted) await sleep(restartMs)
