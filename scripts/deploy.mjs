@@ -28,6 +28,7 @@ const help = `Usage: scripts/deploy.sh <command> [--dry-run]
     --sequence <n>          up to this write
     --backup <name>         or by this backup, such as one that a node of varve 0.2.0 has copied to S3
     --allow-plain           on nodes with a key: also accept copies from before the encryption
+    --delete-data           delete the present data instead of keeping it, for volumes without room for both
   destroy                   remove the cluster, but keep its data volumes and its backups
     --delete-data           and delete the volumes, after you typed the name of the cluster
 
@@ -55,7 +56,8 @@ const verbs = {
       backup: { type: 'string' },
       time: { type: 'string' },
       sequence: { type: 'string' },
-      'allow-plain': { type: 'boolean' }
+      'allow-plain': { type: 'boolean' },
+      'delete-data': { type: 'boolean' }
     }
   },
   status: { run: status },

@@ -50,6 +50,7 @@ locals {
       client_port     = var.client_port
       cluster_port    = var.cluster_port
       peer_port       = var.peer_port
+      http_host       = length(var.metrics_cidrs) > 0 ? "0.0.0.0" : "127.0.0.1"
       insecure        = !var.tls
       log_level       = var.log_level
       backup_hours    = var.backup_hours

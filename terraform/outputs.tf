@@ -18,6 +18,11 @@ output "client_endpoints" {
   ]
 }
 
+output "metrics_targets" {
+  description = "Targets for a Prometheus in metrics_cidrs."
+  value       = [for node in local.nodes : "${node.private_ip}:9080"]
+}
+
 output "leader_public_ip" {
   description = "Public address of node1, which leads first. Every node takes writes and hands them to the current leader. Null without public_access."
   value       = var.public_access ? aws_eip.node["node1"].public_ip : null

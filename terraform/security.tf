@@ -34,6 +34,17 @@ resource "aws_vpc_security_group_ingress_rule" "cluster_client" {
   to_port           = var.cluster_port
 }
 
+resource "aws_vpc_security_group_ingress_rule" "metrics" {
+  for_each = toset(var.metrics_cidrs)
+
+  security_group_id = aws_security_group.node.id
+  description       = "Prometheus"
+  cidr_ipv4         = each.key
+  ip_protocol       = "tcp"
+  from_port         = 9080
+  to_port           = 9080
+}
+
 resource "aws_vpc_security_group_ingress_rule" "peer" {
   security_group_id            = aws_security_group.node.id
   description                  = "Other nodes"
@@ -50,6 +61,25 @@ resource "aws_vpc_security_group_egress_rule" "peer" {
   ip_protocol                  = "tcp"
   from_port                    = var.peer_port
   to_port                      = var.peer_port
+}
+
+# On a follower, commands such as "varve-admin user add" connect to the leader.
+resource "aws_vpc_security_group_ingress_rule" "admin" {
+  security_group_id            = aws_security_group.node.id
+  description                  = "The command line of the nodes"
+  referenced_security_group_id = aws_security_group.node.id
+  ip_protocol                  = "tcp"
+  from_port                    = var.client_port
+  to_port                      = var.client_port
+}
+
+resource "aws_vpc_security_group_egress_rule" "admin" {
+  security_group_id            = aws_security_group.node.id
+  description                  = "The command line of the nodes"
+  referenced_security_group_id = aws_security_group.node.id
+  ip_protocol                  = "tcp"
+  from_port                    = var.client_port
+  to_port                      = var.client_port
 }
 
 resource "aws_vpc_security_group_egress_rule" "endpoint" {

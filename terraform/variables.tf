@@ -182,6 +182,18 @@ variable "client_cidrs" {
   }
 }
 
+variable "metrics_cidrs" {
+  description = "IPv4 ranges that may connect to port 9080, which has the metrics, the health routes and the console. Two of them use as much of the quota as one of client_cidrs."
+  type        = list(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for cidr in var.metrics_cidrs : can(cidrnetmask(cidr)) && !endswith(cidr, "/0")])
+    error_message = "Each entry is an IPv4 range, for example 10.42.0.20/32. The metrics need no login, so it must not end in /0."
+  }
+}
+
 variable "client_port" {
   description = "Port for clients."
   type        = number

@@ -12,6 +12,13 @@ export const mistakes = [
     /opens something else/
   ],
   [
+    'the metrics open to clients',
+    'security.tf',
+    'toset(var.metrics_cidrs)',
+    'toset(var.client_cidrs)',
+    /opens something else/
+  ],
+  [
     'all ports open to clients',
     'security.tf',
     'to_port           = var.client_port',

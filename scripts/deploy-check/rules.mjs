@@ -6,28 +6,35 @@ import { jsonArgument } from './module.mjs'
 const first = (blocks) => [blocks ?? {}].flat()[0]
 const isTrue = (value) => value === true || value === 'true'
 
+const portsByRanges = {
+  '${toset(var.client_cidrs)}': ['${var.client_port}', '${var.cluster_port}'],
+  '${toset(var.metrics_cidrs)}': [9080]
+}
+
 /** The rules by name. `all(kind)` returns the resources of a kind. */
 const rules = {
-  'clients reach only the client ports, from the given ranges': ({ all }) =>
+  'clients and Prometheus reach only their ports, from the given ranges': ({ all }) =>
     all('aws_vpc_security_group_ingress_rule')
       .filter(({ body }) => body.referenced_security_group_id === undefined)
       .filter(
         ({ body }) =>
-          body.for_each !== '${toset(var.client_cidrs)}' ||
           body.cidr_ipv4 !== '${each.key}' ||
           body.ip_protocol !== 'tcp' ||
           body.from_port !== body.to_port ||
-          !['${var.client_port}', '${var.cluster_port}'].includes(body.from_port)
+          !portsByRanges[body.for_each]?.includes(body.from_port)
       )
-      .map(({ address }) => `${address} opens something else than a client port for client_cidrs`),
+      .map(
+        ({ address }) => `${address} opens something else than a client port for client_cidrs or 9080 for metrics_cidrs`
+      ),
 
-  'nodes reach each other on the peer port, and endpoints on 443': ({ all }) =>
+  'nodes reach each other on the peer and client ports, and endpoints on 443': ({ all }) =>
     ['ingress', 'egress'].flatMap((direction) =>
       all(`aws_vpc_security_group_${direction}_rule`)
         .filter(({ body }) => body.referenced_security_group_id !== undefined)
-        .filter(({ body }) => {
+        .filter(({ address, body }) => {
           const isPeer = body.security_group_id === body.referenced_security_group_id
-          const port = isPeer ? '${var.peer_port}' : 443
+          const nodePort = address.endsWith('.admin') ? '${var.client_port}' : '${var.peer_port}'
+          const port = isPeer ? nodePort : 443
           return body.ip_protocol !== 'tcp' || body.from_port !== port || body.to_port !== port
         })
         .map(({ address }) => `${address} opens another port than its group needs`)

@@ -29,6 +29,7 @@ export function sampleValues(id, changes = {}) {
     client_port: 9000,
     cluster_port: 19000,
     peer_port: 9100,
+    http_host: '127.0.0.1',
     insecure: false,
     log_level: 'info',
     backup_hours: 6,

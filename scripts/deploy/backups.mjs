@@ -1,5 +1,5 @@
 // The commands backups and restore. The command line of varve does the work, on a node.
-import { nodeNames, readOutputs } from './cluster.mjs'
+import { healthLine, nodeNames, readOutputs } from './cluster.mjs'
 import { DeployError } from './commands.mjs'
 import { ask, untilServing } from './lifecycle.mjs'
 import { inRegion, runOnNodes } from './ssm.mjs'
@@ -7,6 +7,7 @@ import { inRegion, runOnNodes } from './ssm.mjs'
 const volume = '/var/lib/varve'
 const downloadSeconds = 12 * 3_600
 const serviceSeconds = 180
+const roomFactor = 1.1
 
 const quoted = (word) => `'${word.replaceAll("'", "'\\''")}'`
 const varveLine = (verb, ...words) => `varve ${verb} ${words.map(quoted).join(' ')} -f /etc/varve/config.yaml`
@@ -65,57 +66,116 @@ function sourceOf(commands, outputs, options) {
   return [backup.url, `--backup=${backup.id}`]
 }
 
-/** The cluster keeps running until the backup is downloaded and verified. Its data is renamed, not deleted. */
+const [first, ...others] = nodeNames
+const data = `${volume}/data`
+const restored = `${volume}/restored`
+
+/**
+ * The cluster keeps running until the backup is downloaded and verified. Its data is then renamed. With --delete-data it
+ * is deleted, and that of the first node already before the download.
+ */
+class Restore {
+  #commands
+  #outputs
+  /** What a failure leaves behind. */
+  #state = 'The cluster is unchanged.'
+
+  constructor(commands, outputs) {
+    this.#commands = commands
+    this.#outputs = outputs
+  }
+
+  /** A node that misses a step would return with the data of the old cluster. */
+  checkNodes() {
+    return this.#step('Checking the nodes.', nodeNames, `mountpoint ${volume}`, 'A restore needs all nodes.')
+  }
+
+  async emptyFirstNode() {
+    if (!(await this.#confirms(`${first} will stop and delete its data, to make room for the backup.`)))
+      throw new DeployError(this.#state)
+    const advice = `The others may lack its data. Enlarge the volumes, or stop varve on ${first} and delete ${data} yourself.`
+    await this.#step(
+      `Checking that ${first} can stop.`,
+      [first],
+      `test ! -e ${data} || ${healthLine('canstop')}`,
+      advice
+    )
+    this.#state = `${first} is stopped, and the others keep their data. Run this command again, or on ${first}: sudo rm -rf ${restored} ${data} && sudo systemctl start varve`
+    await this.#step(`Emptying ${first}.`, [first], `systemctl stop varve && rm -rf ${data}`)
+  }
+
+  /** `varve restore` continues an incomplete download, which has the file RESTORE.tmp. */
+  async download(url, flags) {
+    const line = `test -e ${restored}/RESTORE.tmp || rm -rf ${restored} && ${varveLine('restore', url, restored, ...flags)} && chown -R varve:varve ${restored}`
+    const advice = `What has arrived may be left in ${restored} for the next attempt. If the volume is too small, use --delete-data.${olderNodes(this.#outputs)}`
+    const answers = await this.#step(`${first} downloads and verifies ${url}.`, [first], line, advice, downloadSeconds)
+    this.#say(answers.get(first).text)
+  }
+
+  /** The other nodes receive the backup beside their old data, and need some room to work with it. */
+  async checkRoom() {
+    const bytesIn = ({ output }) => Number(/\d+/.exec(output)?.[0])
+    const sizes = await this.#step('Measuring the backup.', [first], `du --summarize --block-size=1 ${restored}`)
+    const rooms = await this.#step('Measuring the free space.', others, `df --output=avail --block-size=1 ${volume}`)
+    const small = others.filter((name) => bytesIn(rooms.get(name)) < roomFactor * bytesIn(sizes.get(first)))
+    if (small.length > 0)
+      await this.#giveUp(
+        `${small.join(', ')}: no room for the backup beside the data. Enlarge the volumes, or use --delete-data. `
+      )
+  }
+
+  async confirm() {
+    if (!(await this.#confirms('This backup will replace all data of the cluster.'))) await this.#giveUp()
+  }
+
+  async replaceData(deletesData) {
+    const before = `${data}-before-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
+    this.#state = 'Nodes are stopped. Remove the cause and run this command again.'
+    await this.#step('Stopping the nodes.', nodeNames, 'systemctl stop varve')
+    await this.#step(`Moving their data to ${before}.`, nodeNames, `test ! -e ${data} || mv -T ${data} ${before}`)
+    await this.#step(`${first} takes the backup.`, [first], `mv -T ${restored} ${data}`)
+    if (deletesData) await this.#step('Deleting the old data.', nodeNames, `rm -rf ${before}`)
+    await this.#step('Starting the nodes as a new cluster.', nodeNames, 'systemctl start varve')
+    await untilServing(this.#commands, this.#outputs)
+    this.#say(
+      `The backup is restored.${deletesData ? '' : ` Delete ${before} on each node when you have checked the data.`}`
+    )
+  }
+
+  async #giveUp(cause = '') {
+    await this.#step('Removing the download.', [first], `rm -r ${restored}`)
+    throw new DeployError(cause + this.#state)
+  }
+
+  async #confirms(warning) {
+    const { name } = this.#outputs.settings
+    return this.#commands.isDry || (await ask(`${warning} Type the cluster's name (${name}) to go on: `)) === name
+  }
+
+  async #step(title, nodes, line, advice = '', seconds = serviceSeconds) {
+    this.#say(title)
+    const answers = await runOnNodes(this.#commands, this.#outputs, nodes, line, { seconds })
+    const causes = [...answers].filter(([, { ok }]) => !ok).map(([node, { text }]) => `${node}: ${text}`)
+    if (causes.length === 0 || this.#commands.isDry) return answers
+    throw new DeployError([...causes, advice, this.#state].filter(Boolean).join('\n'))
+  }
+
+  #say(text) {
+    if (!this.#commands.isDry) console.log(text)
+  }
+}
+
 export async function restore(commands, options) {
   const outputs = readArchiveOutputs(commands)
   const [url, ...flags] = sourceOf(commands, outputs, options)
   if (options['allow-plain']) flags.push('--allow-plain')
-  const step = async (title, nodes, line, advice, seconds = serviceSeconds) => {
-    if (!commands.isDry) console.log(title)
-    const answers = await runOnNodes(commands, outputs, nodes, line, { seconds })
-    const failed = [...answers].filter(([, { ok }]) => !ok && !commands.isDry)
-    if (failed.length > 0)
-      throw new DeployError([...failed.map(([node, { text }]) => `${node}: ${text}`), advice].join('\n'))
-    return answers
-  }
-  const [first] = nodeNames
-  const { name: cluster } = outputs.settings
-  const restored = `${volume}/restored`
-  const fetch = `rm -rf ${restored} && ${varveLine('restore', url, restored, ...flags)} && chown -R varve:varve ${restored}`
-  const unchanged = 'The cluster is unchanged.'
-  // A node that misses a step would return with the data of the old cluster.
-  const checkNodes = () =>
-    step('Checking the nodes.', nodeNames, `mountpoint ${volume}`, `A restore needs all nodes. ${unchanged}`)
-  await checkNodes()
-  const fetched = await step(
-    `${first} downloads and verifies ${url}.`,
-    [first],
-    fetch,
-    unchanged + olderNodes(outputs),
-    downloadSeconds
-  )
-  if (!commands.isDry) {
-    console.log(fetched.get(first).text)
-    if (
-      (await ask(`This backup will replace all data of the cluster. Type its name (${cluster}) to go on: `)) !== cluster
-    ) {
-      await step('Removing the download.', [first], `rm -r ${restored}`, unchanged)
-      throw new DeployError(unchanged)
-    }
-  }
-  await checkNodes()
-  const before = `${volume}/data-before-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
-  const again = 'Nodes are stopped, and no data is deleted. Remove the cause and run this command again.'
-  await step('Stopping the nodes.', nodeNames, 'systemctl stop varve', again)
-  await step(
-    `Moving their data to ${before}.`,
-    nodeNames,
-    `test ! -e ${volume}/data || mv -T ${volume}/data ${before}`,
-    again
-  )
-  await step(`${first} takes the backup.`, [first], `mv -T ${restored} ${volume}/data`, again)
-  await step('Starting the nodes as a new cluster.', nodeNames, 'systemctl start varve', again)
-  await untilServing(commands, outputs)
-  if (!commands.isDry)
-    console.log(`The backup is restored. Delete ${before} on each node when you have checked the data.`)
+  const deletesData = options['delete-data']
+  const steps = new Restore(commands, outputs)
+  await steps.checkNodes()
+  if (deletesData) await steps.emptyFirstNode()
+  await steps.download(url, flags)
+  if (!deletesData) await steps.checkRoom()
+  await steps.confirm()
+  await steps.checkNodes()
+  await steps.replaceData(deletesData)
 }

@@ -29,19 +29,34 @@ export function readOutputs(commands) {
   return outputs
 }
 
-const stateLine =
-  'systemctl is-active varve; test -e /etc/varve/setup-failed && echo setup failed; timeout 10 varve-admin cluster status --json'
+/** A shell command that prints the answer of a node's health route, and fails unless its status is good. */
+export const healthLine = (route) =>
+  `curl --silent --show-error --fail-with-body --max-time 5 http://127.0.0.1:9080/${route}`
+
+const stateLine = [
+  'systemctl is-active varve',
+  'test -e /etc/varve/setup-failed && echo setup failed',
+  `timeout 10 varve-admin cluster status --json || ${healthLine('readyz')}`
+].join('; ')
 
 function stateOf({ isReached, output, text }) {
   const rows = output.split('\n')
   const json = rows.find((row) => row.startsWith('{'))
   const service = rows.includes('setup failed') ? 'not set up' : rows[0] || text
-  return { isReached, service, hasFailedSetup: rows.includes('setup failed'), cluster: json && JSON.parse(json) }
+  const progress = /^accepting: .*?(\d+ %)/m.exec(output)?.[1]
+  return {
+    isReached,
+    service,
+    progress,
+    hasFailedSetup: rows.includes('setup failed'),
+    cluster: json && JSON.parse(json)
+  }
 }
 
 /**
- * Asks each node for its state: name → { isReached, service, hasFailedSetup, cluster }. `cluster` is undefined if varve
- * does not answer. Does not wait for the other nodes once `isEnough` holds for a state.
+ * Asks each node for its state: name → { isReached, service, progress, hasFailedSetup, cluster }. `cluster` is undefined
+ * if varve does not answer. `progress` is the share of a snapshot or archive that a starting node has received.
+ * Does not wait for the other nodes once `isEnough` holds for a state.
  */
 export async function askNodes(commands, outputs, isEnough = () => false) {
   const options = { seconds: 20, isEnough: (answer) => isEnough(stateOf(answer)) }

@@ -59,9 +59,13 @@ function ensureArtefact(commands, terraform) {
 const startMs = 15 * 60_000
 const pollMsMax = 10_000
 
-/** Waits until all nodes answer and there is a leader. Otherwise shows the boot logs, and throws. */
+/**
+ * Waits until all nodes answer and there is a leader. After `startMs` in which no node has received more of its data,
+ * it shows the boot logs, and throws.
+ */
 export async function untilServing(commands, outputs) {
-  const deadline = Date.now() + startMs
+  let deadline = Date.now() + startMs
+  const shares = new Map()
   const giveUp = async (names, message) => {
     for (const name of names) console.error(`${await bootLogOf(commands, outputs, name)}\n`)
     throw new DeployError(message)
@@ -77,6 +81,12 @@ export async function untilServing(commands, outputs) {
       const options = failed.map((name) => `'${replacing(name)}'`).join(' ')
       const advice = `Remove the cause, then run: scripts/deploy.sh apply ${options}`
       await giveUp(failed, `The setup of ${failed.join(', ')} has failed. ${advice}`)
+    }
+    for (const [name, { progress }] of states) {
+      if (progress === undefined || progress === shares.get(name)) continue
+      shares.set(name, progress)
+      deadline = Date.now() + startMs
+      console.log(`${name} has ${progress} of the data.`)
     }
     const state = silent.length > 0 ? `${silent.join(', ')} not serving yet` : 'no node leads'
     if (Date.now() > deadline)
@@ -188,10 +198,16 @@ async function deleteVolumes(commands, volumes) {
   console.log('The next apply restores the data from the bucket, unless you delete its folder archive/.')
 }
 
+/** A pipe can deliver the answers to several questions at once. */
+const answers = []
+
 /** Reads a line from standard input; empty at its end. */
 export async function ask(question) {
   process.stdout.write(question)
-  const lines = createInterface({ input: process.stdin })
-  for await (const line of lines) return line.trim()
-  return ''
+  if (answers.length === 0 && !process.stdin.readableEnded) {
+    const lines = createInterface({ input: process.stdin }).on('line', (line) => answers.push(line.trim()))
+    await new Promise((resolve) => lines.once('line', resolve).once('close', resolve))
+    lines.close()
+  }
+  return answers.shift() ?? ''
 }

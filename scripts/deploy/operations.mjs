@@ -46,7 +46,7 @@ export async function tunnel(commands, { node: word, port, console: isConsole })
   await startSession(commands, word, ({ node, settings, secret_arn: secret }) => {
     const local = port ?? (isConsole ? consolePort : String(settings.client_port))
     if (!commands.isDry) console.log((isConsole ? consoleUsageOf : usageOf)({ local, secret, ...settings }))
-    // The console listens only on the loopback address of the node, which is where this document connects.
+    // The console always listens on the loopback address of the node, which is where this document connects.
     if (isConsole)
       return {
         name: 'AWS-StartPortForwardingSession',

@@ -320,6 +320,8 @@ describe('restore', () => {
     const steps = [
       ...all('mountpoint'),
       '^i-1: .*varve restore .s3:..bucket.archive. ',
+      '^i-1: du ',
+      ...all('df ').slice(1),
       ...all('mountpoint'),
       ...all('systemctl stop'),
       ...all('data-before'),
@@ -328,6 +330,48 @@ describe('restore', () => {
       ...all('cluster status')
     ]
     expect([status, onNodes(calls)]).toEqual([0, steps.map((step) => expect.stringMatching(step))])
+  })
+
+  test('leaves the cluster running if a node has no room for a second copy', () => {
+    writeNodes(`*'"du '*) echo 1000 restored ;; i-2*'"df '*) echo Avail 2000 ;; i-3*'"df '*) echo Avail 900 ;;`)
+    const { stderr, calls } = deploy('restore', { input: 'varve\n' })
+    expect(stderr).toMatch(/^node3: no room.*--delete-data.*The cluster is unchanged/)
+    expect(calls.join()).not.toContain('systemctl')
+  })
+
+  test('with --delete-data, empties the first node before the download, and the others after it', () => {
+    const { status, calls } = deploy('restore --delete-data', { input: 'varve\nvarve\n' })
+    expect(status).toBe(0)
+    expect(onNodes(calls).join()).toMatch(
+      /canstop,i-1: systemctl stop varve && rm -rf .*varve restore .*i-1: mv -T .*i-3: rm -rf \S+data-before.*systemctl start/
+    )
+  })
+
+  test.each([
+    ['the name is not typed', '', '', []],
+    ['the cluster needs the first node', '*canstop*) exit 22 ;;', 'varve\nvarve\n', []],
+    ['the download fails', `*'varve restore '*) exit 1 ;;`, 'varve\nvarve\n', ['i-1']],
+    ['the backup is not confirmed', '', 'varve\n', ['i-1']]
+  ])('with --delete-data, keeps a majority if %s', (_, cases, input, touched) => {
+    writeNodes(cases)
+    const { status, calls } = deploy('restore --delete-data', { input })
+    const changes = onNodes(calls).filter((line) => /systemctl|rm -rf \S+data/.test(line))
+    expect([status, changes.map((line) => line.slice(0, 3))]).toEqual([1, touched])
+  })
+
+  test.each([
+    ['waits for a snapshot that advances', '$count', 0],
+    ['gives up on a snapshot that stands still', '7', 1]
+  ])('%s', (_, share, status) => {
+    write('count', '0')
+    writeNodes(`i-3*'cluster status'*)
+      count=$(($(cat "$STATE/count") + 1)); echo $count >"$STATE/count"
+      if ((count > 15)); then cat "$STATE/i-3.state"
+      else echo active; echo "accepting: Member 3 receives a snapshot: ${share} % of 99.0 GiB"; exit 22; fi ;;`)
+    expect(deploy('restore', { input: 'varve\n' })).toMatchObject({
+      status,
+      stdout: expect.stringContaining('node3 has 7 % of the data.')
+    })
   })
 
   test.each([

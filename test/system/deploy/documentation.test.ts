@@ -50,3 +50,11 @@ test('outputs that the page names exist', () => {
   expect(named.length).toBeGreaterThanOrEqual(3)
   for (const name of named) expect(outputs).toContain(`output "${name}"`)
 })
+
+test('the systemd unit lets a server write to the disks that the manual names', () => {
+  const unit = readFileSync(join(root, 'deploy', 'systemd', 'varve.service'), 'utf8')
+  const writable = unit.match(/(?<=^ReadWritePaths=.*)\/\S+/gm)
+  const named = pageAt('docs/backup/servers.md').match(/\/mnt\/\w+/g) ?? []
+  expect(named).not.toEqual([])
+  expect(writable).toEqual(expect.arrayContaining(named))
+})
