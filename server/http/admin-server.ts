@@ -174,7 +174,8 @@ export class AdminServer {
       case '/livez':
         return isVerbose ? verbose({ loop: undefined }) : { status: 200, type: plain, body: 'ok\n' }
       case '/readyz': {
-        const [faults, warnings] = [{ ...checks() }, { ...this.#options.warnings?.() }]
+        const faults = { ...checks() }
+        const warnings = { ...this.#options.warnings?.() }
         const excused = parameters.has('serving') ? this.#options.excusedChecks?.() : undefined
         for (const name of excused ?? []) {
           warnings[name] = faults[name]

@@ -2,11 +2,11 @@
 import { Command } from 'commander'
 import { parseCount } from '../backup.ts'
 import { addClientFlags, type ClientFlags } from '../connection/address.ts'
+import { Leader } from '../connection/leader.ts'
 import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
 import { isReplyError, type Wire } from '../connection/wire.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
-import { Leader } from './leader.ts'
 
 interface DrainFlags extends ClientFlags {
   readonly cancel?: boolean

@@ -3,12 +3,12 @@
 import { Command } from 'commander'
 import { parseCount } from '../backup.ts'
 import { addClientFlags, type ClientFlags } from '../connection/address.ts'
+import type { ClusterState, MemberState } from '../connection/cluster-state.ts'
+import { Leader } from '../connection/leader.ts'
 import { textIn } from '../connection/replies.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
-import { Leader } from './leader.ts'
-import type { ClusterState, MemberState } from './state.ts'
 
 interface InvitationFlags extends ClientFlags {
   readonly replica?: boolean

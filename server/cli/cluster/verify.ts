@@ -4,13 +4,13 @@ import { Command } from 'commander'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { MemberDigest } from '../../base/topology/verification.ts'
 import { addClientFlags, type ClientFlags, withClient } from '../connection/address.ts'
+import { Leader } from '../connection/leader.ts'
 import { itemsIn, mapIn, textIn } from '../connection/replies.ts'
 import { mapAt } from '../connection/shards.ts'
 import type { Wire } from '../connection/wire.ts'
 import { type Exit, exit, exitCodes } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
-import { Leader } from './leader.ts'
 
 const pollMs = 200
 const shownDigits = 16

@@ -1,9 +1,9 @@
 // Users and functions, of which each shard has its own copy.
 
-import { changeAtAnyMember } from '../cluster/leader.ts'
 import { type Exit, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { print, printJson, say } from '../terminal/output.ts'
 import type { ClientFlags } from './address.ts'
+import { changeAtAnyMember } from './leader.ts'
 import { bytesIn } from './replies.ts'
 import { withRouter } from './shard-routing.ts'
 import type { Wire } from './wire.ts'

@@ -3,8 +3,8 @@
 
 import { type Assessment, concernsOf } from '../../base/topology/health/assessment.ts'
 import { NodeMetadata } from '../../cluster/member/node-metadata.ts'
-import { askState } from '../cluster/state.ts'
 import { withTarget } from '../connection/address.ts'
+import { askState } from '../connection/cluster-state.ts'
 import { ownServer } from '../connection/own-server.ts'
 import { messageOf } from '../terminal/exit.ts'
 import { type Finding, warning, well } from './finding.ts'

@@ -12,8 +12,8 @@ import {
   verificationOf
 } from '../../client/indexes/replies.ts'
 import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
-import { changeAtAnyMember } from '../cluster/leader.ts'
 import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { changeAtAnyMember } from '../connection/leader.ts'
 import { retry } from '../connection/retry.ts'
 import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'

@@ -11,8 +11,8 @@ import {
   type Obstacle,
   uniqueIndexText
 } from '../../base/topology/shards/cross-slots.ts'
-import { askState } from '../cluster/state.ts'
 import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { askState } from '../connection/cluster-state.ts'
 import { targetOfMember } from '../connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
 import { parseDuration } from '../local/duration.ts'

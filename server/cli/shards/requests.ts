@@ -10,8 +10,8 @@ import {
   type ShardChange,
   type ShardsStatus
 } from '../../base/topology/shards/status.ts'
-import { Leader } from '../cluster/leader.ts'
 import { withTarget } from '../connection/address.ts'
+import { Leader } from '../connection/leader.ts'
 import { textIn } from '../connection/replies.ts'
 import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
 import { type Membership, ShardRouter } from '../connection/shard-routing.ts'

@@ -1,6 +1,6 @@
 // What differs between shards besides their keys, when one is added or removed. A failure here is only a warning, because
 // a lost shard has to be removable, and the command line may not reach every shard.
-import type { Leader } from '../cluster/leader.ts'
+import type { Leader } from '../connection/leader.ts'
 import { bytesIn, itemsIn, mapIn, pairsIn } from '../connection/replies.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'
 import type { Wire } from '../connection/wire.ts'

@@ -4,8 +4,8 @@ import type { CatchUpObstacle } from '../../base/topology/catch-up.ts'
 import type { Assessment, Verdict } from '../../base/topology/health/assessment.ts'
 import type { MemberFinding } from '../../base/topology/health/findings.ts'
 import type { Shortage } from '../../base/topology/shortage.ts'
-import { itemsIn, mapIn, pairsIn, textIn } from '../connection/replies.ts'
-import type { Wire } from '../connection/wire.ts'
+import { itemsIn, mapIn, pairsIn, textIn } from './replies.ts'
+import type { Wire } from './wire.ts'
 
 /** The rates are bytes per second. The fields from `source` on describe a snapshot. */
 export interface CatchUpState {

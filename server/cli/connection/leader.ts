@@ -2,13 +2,13 @@
 // ShardRouter it needs no map, so it also serves clusters without shards, and it never uses a follower.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
-import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
-import { changeDirectly, isRefusedByFollower } from '../connection/direct-write.ts'
-import { retry, temporaryExit } from '../connection/retry.ts'
-import { targetOfMember } from '../connection/shards.ts'
-import type { Target, Wire } from '../connection/wire.ts'
 import { exitCodes } from '../terminal/exit.ts'
-import { askState, type ClusterState } from './state.ts'
+import { type ClientFlags, targetOf, withTarget } from './address.ts'
+import { askState, type ClusterState } from './cluster-state.ts'
+import { changeDirectly, isRefusedByFollower } from './direct-write.ts'
+import { retry, temporaryExit } from './retry.ts'
+import { targetOfMember } from './shards.ts'
+import type { Target, Wire } from './wire.ts'
 
 const pollMs = 200
 const electionMsMax = 15_000
