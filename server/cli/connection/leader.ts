@@ -2,12 +2,13 @@
 // ShardRouter it needs no map, so it also serves clusters without shards, and it never uses a follower.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
-import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
-import { retry, temporaryExit } from '../connection/retry.ts'
-import { targetOfMember } from '../connection/shards.ts'
-import type { Target, Wire } from '../connection/wire.ts'
 import { exitCodes } from '../terminal/exit.ts'
-import { askState, type ClusterState } from './state.ts'
+import { type ClientFlags, targetOf, withTarget } from './address.ts'
+import { askState, type ClusterState } from './cluster-state.ts'
+import { changeDirectly, isRefusedByFollower } from './direct-write.ts'
+import { retry, temporaryExit } from './retry.ts'
+import { targetOfMember } from './shards.ts'
+import type { Target, Wire } from './wire.ts'
 
 const pollMs = 200
 const electionMsMax = 15_000
@@ -74,6 +75,22 @@ export class Leader {
     this.#last = state
     if (state.role === 'leader') this.#target = target
     return state.role === 'leader'
+  }
+}
+
+/** Makes a change on the wire to `target`. If that member refuses it as a follower, repeats it at the leader. */
+export async function changeAtAnyMember<T>(wire: Wire, target: Target, change: (wire: Wire) => Promise<T>): Promise<T> {
+  try {
+    return await changeDirectly(wire, change)
+  } catch (refusal) {
+    if (!isRefusedByFollower(refusal)) throw refusal
+    // The refusal names the leader, also to a user who may not ask for the state of the cluster.
+    const leader = await Leader.at(target).catch(() => Promise.reject(refusal))
+    const attempt = (next: Wire): Promise<T> =>
+      changeDirectly(next, change).catch((error: unknown) => {
+        throw isRefusedByFollower(error) ? temporaryExit(error.message) : error
+      })
+    return retry({ timeoutMs: electionMsMax, pauseMs: pollMs }, () => leader.use(attempt))
   }
 }
 
