@@ -8,12 +8,13 @@ import type { CopyPin, CopyPinState } from '../../engine/tree/version-pins.ts'
 
 /** A pin that another process may hold. */
 export interface SourcePin extends Omit<CopyPin, 'state'> {
-  readonly state: () => CopyPinState | Promise<CopyPinState>
+  /** The state may be late, unless the copy asks because it has not found a file. */
+  readonly state: (isFileMissing?: boolean) => CopyPinState | Promise<CopyPinState>
 }
 
 export interface CopySource {
   readonly directory: string
-  /** The directory is a temporary copy, so it does not tell where the database runs. */
+  /** The directory is a temporary copy or that of a server, so this process cannot tell where the database runs. */
   readonly isTemporary?: boolean
   /** The disk that is bound to the database's directory. */
   readonly disk: Disk

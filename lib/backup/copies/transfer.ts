@@ -52,7 +52,7 @@ export async function transferTables(
     try {
       if (await isTransferred(pin)) return pin.version
     } catch (error) {
-      if (!isNotFound(error) || !(await pin.state()).hasGivenWay) throw error
+      if (!isNotFound(error) || !(await pin.state(true)).hasGivenWay) throw error
     } finally {
       pin.unpin()
     }
@@ -64,7 +64,7 @@ async function pinOf(source: CopySource, cancellation: Cancellation): Promise<So
   const pinning = Promise.resolve(source.pin())
   try {
     const pin = await cancellation.race(pinning)
-    return { ...pin, state: () => cancellation.race(Promise.resolve(pin.state())) }
+    return { ...pin, state: (isFileMissing) => cancellation.race(Promise.resolve(pin.state(isFileMissing))) }
   } catch (error) {
     pinning.then(({ unpin }) => unpin(), noop)
     throw error
