@@ -103,19 +103,42 @@ export class RemoteAdmin implements Admin {
 
   async #pin(): Promise<SourcePin> {
     const copy = this.#nextCopy++
-    const manifest = await this.#askAfterWrites({ type: 'pin', copy, givesWay: true })
+    const unpin = (): void => void this.#process.ask({ type: 'unpin', copy }).catch(noop)
+    try {
+      const manifest = await this.#askAfterWrites({ type: 'pin', copy, givesWay: true })
+      return { version: readManifest(this.#directory, manifest).version, unpin, ...this.#followPin(copy) }
+    } catch (error) {
+      // An owner that has paused still pins when it continues.
+      unpin()
+      throw error
+    }
+  }
+
+  // The copy waits for the owner only if it lacks a file, so a busy or paused owner neither slows nor ends it.
+  #followPin(copy: number): Pick<SourcePin, 'release' | 'state'> {
     const { ownership } = this.#process
-    const released: number[] = []
-    const state = async (): Promise<CopyPinState> => {
-      const answer = await this.#process.ask({ type: 'release', copy, tables: released.splice(0) })
-      if (answer.length > 0) return JSON.parse(answer.toString())
-      return { replaced: [], hasGivenWay: ownership !== this.#process.ownership }
+    const released = new Set<number>()
+    let known: CopyPinState = { replaced: [], hasGivenWay: false }
+    let telling = Promise.resolve()
+    let isQueued = false
+    const exchange = async (): Promise<CopyPinState> => {
+      const tables = [...released]
+      const answer = await this.#process.ask({ type: 'release', copy, tables })
+      for (const number of tables) released.delete(number)
+      const hasGivenWay = ownership !== this.#process.ownership
+      known = answer.length > 0 ? JSON.parse(answer.toString()) : { replaced: [], hasGivenWay }
+      return known
     }
     const release = (number: number): void => {
-      if (released.push(number) === 1) queueMicrotask(() => void state().catch(noop))
+      released.add(number)
+      if (isQueued) return
+      isQueued = true
+      telling = telling.then(() => {
+        isQueued = false
+        return exchange().then(noop, noop)
+      })
     }
-    const unpin = (): void => void this.#process.ask({ type: 'unpin', copy }).catch(noop)
-    return { version: readManifest(this.#directory, manifest).version, release, state, unpin }
+    return { release, state: (isFileMissing) => (isFileMissing ? exchange() : known) }
   }
 
   get health(): HealthState {

@@ -233,8 +233,8 @@ class SharingProcess implements AccessRules, MirrorUser {
 
   /** Resolves when the owner has done the task, and the mirror shows its effect. */
   async ask(task: Task): Promise<Buffer> {
-    // A timeout of these tasks would fail all later queries of the index, or leave a cache without its bound.
-    const outlastsPause = (): boolean => ['declare', 'build', 'cacheBound'].includes(task.type)
+    // A timeout of these tasks would fail all later queries of the index, leave a cache without its bound, or keep tables.
+    const outlastsPause = (): boolean => ['declare', 'build', 'cacheBound', 'unpin'].includes(task.type)
     const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task }, outlastsPause)
     this.checkView()
     return bytes
