@@ -14,6 +14,15 @@ import { openComponents } from './open.ts'
 
 export type Copies = Pick<Database, 'backup' | 'checkpoint'>
 
+/** For a database that this process does not write. */
+export function copiesOf(files: Omit<CopySource, 'flush' | 'requestCount'>): Copies {
+  const source: CopySource = { ...files, isTemporary: true, flush: async () => {}, requestCount: undefined }
+  return {
+    backup: (dest, options) => backup(source, dest, options),
+    checkpoint: (target, options) => checkpoint(source, target, options)
+  }
+}
+
 /** REQUIRES: nothing was written to the checkpoint at `path`, so that all its entries are in tables. */
 export async function withCopiesOf<Result>(
   path: string,
@@ -27,16 +36,7 @@ export async function withCopiesOf<Result>(
       components.now().sequence === components.tree.version.flushed.sequence,
       'a checkpoint has all its entries in tables'
     )
-    const source: CopySource = {
-      ...copySourceOf(components),
-      isTemporary: true,
-      flush: async () => {},
-      requestCount: undefined
-    }
-    return await use({
-      backup: (dest, options) => backup(source, dest, options),
-      checkpoint: (target, options) => checkpoint(source, target, options)
-    })
+    return await use(copiesOf(copySourceOf(components)))
   } finally {
     await closeComponents(components)
   }

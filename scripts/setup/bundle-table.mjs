@@ -91,7 +91,7 @@ const rules = [
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],
   ['s3', /^lib\/backup\/buckets\/aws\//],
   ['buckets', /^lib\/(backup\/buckets\/|options\/bucket$|disk\/blinding$)/],
-  ['copies', /^lib\/(backup\/|repair\/|components\/copying$|database\/(checkpoint-copies|describe|other-stores)$)/],
+  ['copies', /^lib\/(backup\/|repair\/|components\/copying$|database\/(\w+-copies|describe|other-stores)$)/],
   ['processes', /^lib\/sharing\/processes\//],
   ['sharing', /^lib\/(sharing\/|database\/inspector$|disk\/watch$|engine\/(read\/kept-view|tree\/manifest-tail)$)/],
   ['member', /^lib\/(member\/|engine\/(log\/entry-log|write\/applier)$)/],

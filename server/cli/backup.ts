@@ -6,7 +6,7 @@ import { Command, InvalidArgumentError } from 'commander'
 import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import { slotsText } from '../base/topology/shards/slot-set.ts'
-import { below, folderOfShard } from '../cluster/shards/copies/folders.ts'
+import { below } from '../cluster/shards/copies/folders.ts'
 import { refusePlainFolder } from '../cluster/shards/copies/plain-folders.ts'
 import type { BackupStatus } from '../core/backup/backups.ts'
 import { addClientFlags, type ClientFlags } from './connection/address.ts'
@@ -96,9 +96,9 @@ async function backUpDirectory(dir: string, place: string, flags: BackupFlags): 
   let dest = place
   const { full, keep, json } = flags
   const bucket = await bucketOptionsOf(dest, flags)
-  const made = await copyingFromServed('backup', dir, async (db, options, shard) => {
-    if (shard !== undefined) dest = below(place, folderOfShard(shard))
-    if (shard !== undefined && (await keyFor(dir)).encryptionKey === undefined)
+  const made = await copyingFromServed('backup', dir, async (db, options, shardFolder) => {
+    if (shardFolder !== undefined) dest = below(place, shardFolder)
+    if (shardFolder !== undefined && (await keyFor(dir)).encryptionKey === undefined)
       await refusePlainFolder(dir, place, dest, { ...bucket, signal: options.signal })
     return db.backup(dest, { ...options, ...bucket, incremental: full !== true })
   })

@@ -14,7 +14,7 @@ import { type ClusterView, leaderOf, memberOf, ownOf } from '../base/topology/vi
 import type { Sharding } from '../cluster/shards/sharding.ts'
 import type { Users } from '../core/auth/users.ts'
 import { type BackupOutcome, type BackupSource, Backups } from '../core/backup/backups.ts'
-import { answerRequests } from '../core/backup/checkpoint-requests.ts'
+import { answerRequests } from '../core/backup/copy-requests.ts'
 import { logEngineEvents } from '../core/logging/engine-events.ts'
 import type { Log } from '../core/logging/log.ts'
 import { StallWatch } from '../core/store/stall-watch.ts'
@@ -91,13 +91,13 @@ export async function runServer(host: Host): Promise<void> {
       onRestoring: (share) => (components.restoredShare = share)
     })
     components.served = served
-    const { store, database } = served
+    const { store, database, shardFolder } = served
     components.stopLogging = logEngineEvents(database, log)
     components.stalls = watchStalls(database, store.cluster, log)
     const opening = openUsers(store.records, config.auth, signal)
     const users = await untilAborted(Promise.race([opening, served.failed]), signal)
     if (host.trustsDirectory !== true) reportDataDirectory(dataDir, restrictsClients(config, users.isOpen), log)
-    const source: BackupSource = { database, catchUp: async () => store.reads.barrier() }
+    const source: BackupSource = { database, catchUp: async () => store.reads.barrier(), shardFolder }
     const onUnanswered = (err: unknown): void => log.warn({ err }, 'requests of "varve backup" cannot be answered')
     components.stopRequests = await answerRequests(source, onUnanswered)
     components.plainPaths = new PlainPaths({ archive: config.archive, database, onFound: (text) => log.warn(text) })

@@ -11,9 +11,9 @@ import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
 import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
-import { groupPlace } from '../cluster/shards/copies/folders.ts'
+import { groupPlace, shardFolderOf } from '../cluster/shards/copies/folders.ts'
 import { refusePlainFolder } from '../cluster/shards/copies/plain-folders.ts'
-import type { PlaceCheck } from '../core/backup/backups.ts'
+import type { BackupSource, PlaceCheck } from '../core/backup/backups.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { DatabaseStoreOptions } from '../core/store/stand-alone.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
@@ -28,6 +28,7 @@ export interface ServedStore {
   readonly node?: ClusterNode
   /** Where a member keeps its copies, in a place that shards may share. */
   readonly placeIn?: (place: string) => Promise<string>
+  readonly shardFolder?: BackupSource['shardFolder']
   /** Keeps a group without a key from beginning a folder among encrypted ones. */
   readonly checkPlace?: PlaceCheck
   /** Rejects after an error that ends the store, so that the server has to stop. */
@@ -159,6 +160,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
       node,
       events,
       placeIn,
+      shardFolder: () => shardFolderOf(store.database),
       checkPlace,
       database: store.database,
       failed,

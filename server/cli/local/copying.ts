@@ -1,10 +1,10 @@
 // Shared by the commands that copy or rewrite a data directory: opening it, a progress bar in bytes, and Ctrl-C.
 
 import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
-import { type Copies, withCopiesOf } from '../../../lib/internal/tools.ts'
-import type { ShardRecord } from '../../base/topology/shards/record.ts'
+import { type Copies, withCopiesOf, withServedCopies } from '../../../lib/internal/tools.ts'
 import { recordAt } from '../../cluster/shards/copies/directory.ts'
-import { RequestError, takesRequests, withRequestedCheckpoint } from '../../core/backup/checkpoint-requests.ts'
+import { folderOfShard } from '../../cluster/shards/copies/folders.ts'
+import { RequestError, takesRequests, withRequests } from '../../core/backup/copy-requests.ts'
 import { codeOf, exit, exitCodes, interruptedExitCode } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
@@ -58,7 +58,7 @@ export function copyingFrom<Result>(
 export function copyingFromServed<Result>(
   title: string,
   dir: string,
-  work: (copies: Copies, options: Required<CopyOptions>, shard?: ShardRecord) => Promise<Result>
+  work: (copies: Copies, options: Required<CopyOptions>, shardFolder?: string) => Promise<Result>
 ): Promise<Result | undefined> {
   return copying(title, async (_, options) => {
     let isMember = false
@@ -71,28 +71,22 @@ export function copyingFromServed<Result>(
     const workAt = async (path: string): Promise<Result> => {
       const key = await keyFor(path)
       const record = await recordAt(path, key)
-      return withCopiesOf(path, (copies) => work(copies, options, record), key)
+      return withCopiesOf(path, (copies) => work(copies, options, record && folderOfShard(record)), key)
     }
-    return await (isMember ? withStoppedMember(dir, workAt) : withRunningServer(dir, options.signal, workAt))
+    if (isMember) return await withStoppedMember(dir, workAt)
+    return await withRequests(dir, options.signal, async (provided) => {
+      if ('checkpoint' in provided) return workAt(provided.checkpoint)
+      const { nextPin, folder } = provided
+      return withServedCopies(dir, nextPin, (copies) => work(copies, options, folder), await keyFor(dir))
+    }).catch((error: unknown) => {
+      throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error
+    })
   })
 }
 
-// These two are functions of their own, because tsc does not rewrite the `.ts` of an import() in a block that
-// has a `using` declaration.
-
+// This is a function of its own, because tsc does not rewrite the `.ts` of an import() in a block that has a `using`
+// declaration.
 async function withStoppedMember<Result>(dir: string, work: (path: string) => Promise<Result>): Promise<Result> {
   const { withWorkingCopy } = await import('../../cluster/member/recovery/working-copy.ts')
   return await withWorkingCopy(dir, await keyFor(dir), work)
-}
-
-async function withRunningServer<Result>(
-  dir: string,
-  signal: AbortSignal,
-  work: (path: string) => Promise<Result>
-): Promise<Result> {
-  try {
-    return await withRequestedCheckpoint(dir, signal, work)
-  } catch (error) {
-    throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error
-  }
 }

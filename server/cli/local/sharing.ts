@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
 import { openShared } from '../../../lib/internal/tools.ts'
-import { takesRequests } from '../../core/backup/checkpoint-requests.ts'
+import { takesRequests } from '../../core/backup/copy-requests.ts'
 import { codeOf } from '../../start/errors.ts'
 import { keyFor } from './storage-key.ts'
 

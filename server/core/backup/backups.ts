@@ -13,15 +13,18 @@ import {
   pruneBackups
 } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
+import { checkedBackup } from '../../../lib/internal/tools.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { BaseRequests } from './base-requests.ts'
 
 /** The database of a server. */
 export interface BackupSource {
-  readonly database: Pick<Database, 'backup' | 'backupToArchive' | 'checkpoint' | 'path' | 'stats'>
+  readonly database: Database<unknown, unknown>
   /** Resolves when the database has every acknowledged write. A member of a cluster has to ask the leader for that. */
   catchUp(): Promise<unknown>
+  /** The folder for the copies of a shard; undefined if the database is none. */
+  readonly shardFolder?: (() => Promise<string | undefined>) | undefined
 }
 
 /** `folder` is the place of this server in the configured `dir`. */
@@ -97,6 +100,9 @@ const otherWriter = (place: string, others: readonly BackupInfo[]): string =>
   `The backups ${others.map(({ id }) => id).join(', ')} in ${place} come from a copy of this database on another host or ` +
   'path, and are kept. Unless this server has moved, give the copy its own backup.dir: a restore takes the newest backup of either.'
 
+export const changedShardText =
+  'The server has become a shard, or has ceased to be one, so its data belongs in another folder. Make the copy again.'
+
 export class Backups {
   readonly bases: BaseRequests
   readonly #options: BackupsOptions
@@ -153,7 +159,7 @@ export class Backups {
     return this.#latest
   }
 
-  /** Cancels the current run, whose files are removed, and ends the schedule. */
+  /** Cancels the current run, and ends the schedule. A bucket keeps the tables of that run for the next one. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)
@@ -205,11 +211,9 @@ export class Backups {
       this.#update({ running: { done, total } })
       if (done < total) checkSpace(source, dir).catch((error: unknown) => abort.abort(error))
     }
-    const backup = await source.database.backup(dir, {
-      ...bucket,
-      incremental: !isFull,
-      onProgress,
-      signal: abort.signal
+    const options = { ...bucket, incremental: !isFull, onProgress, signal: abort.signal }
+    const backup = await checkedBackup(source.database, dir, options, async () => {
+      if (((await placeIn?.(root)) ?? root) !== dir) throw new Error(changedShardText)
     })
     await this.#prune(dir, backup).catch((error: unknown) => {
       throw new Error(`Backup ${backup.id} was made, but older ones cannot be removed: ${messageOf(error)}`)

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, test } from 'vitest'
-import { type Database, open, verify } from '../../../lib/index.ts'
-import { releases } from '../../../scripts/support/releases.mjs'
+import { type Database, open, restore, verify } from '../../../lib/index.ts'
+import { lastRelease, releases } from '../../../scripts/support/releases.mjs'
 import { scratch } from '../../support/directory.ts'
 import { program, tracked, varve } from '../../support/varve.ts'
 import { built, releasesSince, tierOf } from './support/builds.ts'
@@ -48,6 +48,23 @@ for (const release of releases) {
     expect(await verify(restored)).toMatchObject({ ok: true })
   })
 }
+
+test('the last release and this version back up the running server of each other', async () => {
+  const { program: released } = await built(lastRelease.version)
+  const [directory, backups] = [scratch(), scratch()]
+  for (const serving of [released, program]) {
+    await using db = await open(directory)
+    await db.put('server', serving)
+    await db.close()
+    const server = await serveAlone(serving, directory)
+    expect(await commandLineOf(serving === program ? released : program)('backup', directory, backups)).toMatch(/^0 /)
+    await server.end('SIGTERM')
+    const path = scratch()
+    await restore(backups, path)
+    await using restored = await open(path)
+    expect(await restored.get('server')).toBe(serving)
+  }
+})
 
 /** Makes 100 writes of each kind at once, and returns what it reads afterwards. Both versions run its source text. */
 async function work(db: Database, name: string): Promise<unknown[]> {
@@ -99,6 +116,7 @@ for (const release of releasesSince('0.3.0')) {
     expect(await owner.work('a')).toEqual(after(1))
     await Promise.all([owner.work('b'), work(db, 'c')])
     expect(await work(db, 'd')).toEqual(after(4))
+    expect(await db.backup(scratch())).toMatchObject({ id: 1 })
 
     owner.child.kill('SIGKILL')
     await expect.poll(() => db.stats().shared?.ownerPid).toBe(process.pid)

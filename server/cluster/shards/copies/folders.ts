@@ -26,6 +26,11 @@ export const folderOfShard = (record: ShardRecord): string =>
     ? `empty-${short(record.shardId)}`
     : `shards-${short(record.map.id)}/${fileNameOf(record)}-${short(record.shardId)}`
 
+export async function shardFolderOf(db: Database<Buffer, Buffer>): Promise<string | undefined> {
+  const record = await recordIn(db)
+  return record && folderOfShard(record)
+}
+
 export function below(place: string, folder: string): string {
   return isUrl(place) ? `${place.trim().replace(/\/+$/, '')}/${folder}` : join(place, folder)
 }

@@ -11,11 +11,12 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { Database } from '../../../../lib/database/database.ts'
 import { backups, open, restore } from '../../../../lib/index.ts'
 import { becomeMember, openMember } from '../../../../lib/member/member.ts'
 import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { type BackupSource, Backups, type BackupsOptions } from '../../../../server/core/backup/backups.ts'
-import { answerRequests } from '../../../../server/core/backup/checkpoint-requests.ts'
+import { answerRequests } from '../../../../server/core/backup/copy-requests.ts'
 import { newMember } from '../../../lib/support/members.ts'
 import { run } from '../../cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../cli/support/local-server.ts'
@@ -129,12 +130,12 @@ describe('on request', () => {
 
   test('the status gives the start of a running backup as a date', async () => {
     vi.useFakeTimers({ toFake: ['Date'], now: 1_800_000_000_000 })
-    const { database } = server.store
-    const { backup } = database
+    const { admin } = Database.componentsOf(source.database)
+    const { copy } = admin
     let status: unknown
-    vi.spyOn(database, 'backup').mockImplementationOnce(async (...args) => {
+    vi.spyOn(admin, 'copy').mockImplementationOnce(async (...args) => {
       status = server.server.view.backups?.status
-      return backup.apply(database, args)
+      return copy.apply(admin, args)
     })
     await wire.call('SAVE')
     expect(status).toMatchObject({ beganMs: 1_800_000_000_000 })

@@ -1,0 +1,105 @@
+// The copies of a database that a server has open. For a copy by another process, the server pins a version and writes its
+// *outline*: a checkpoint without the tables. That process reads them from the server's directory. It neither links them nor
+// keeps them open, so their space is free as soon as the server removes them.
+
+import native from '#native'
+import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
+import { withDatabase } from '../backup/copies/environment.ts'
+import type { SourcePin } from '../backup/copies/source.ts'
+import { Target } from '../backup/copies/target.ts'
+import { unlessAborted } from '../base/abort.ts'
+import { VarveError } from '../base/errors.ts'
+import { join, tableName } from '../disk/files.ts'
+import { Disk } from '../disk/fs.ts'
+import { filesOf } from '../engine/tree/version.ts'
+import { systemClock } from '../options/options.ts'
+import type { KeyOption } from '../options/values.ts'
+import { loadVersion } from '../repair/inspect.ts'
+import { type Copies, copiesOf } from './checkpoint-copies.ts'
+import { Database } from './database.ts'
+
+export interface OutlinedPin extends Omit<SourcePin, 'version'> {
+  /** The directory of the outline. */
+  readonly path: string
+}
+
+/** Pins everything that is visible at the call, and writes the outline to the absolute `path`. */
+export function pinWithOutline(
+  db: Database<unknown, unknown>,
+  path: string,
+  signal: AbortSignal
+): Promise<OutlinedPin> {
+  return Database.componentsOf(db).admin.copy(async (source) => {
+    await unlessAborted('The copy', AbortSignal.any([signal, source.closing]), source.flush())
+    const pin = await source.pin()
+    let target: Target | undefined
+    try {
+      target = await Target.make(source.outside, path, 'checkpoint', source.disk.key)
+      await target.finish(pin.version, source.random(16))
+      return { ...pin, path }
+    } catch (error) {
+      pin.unpin()
+      await target?.discard()
+      throw error
+    }
+  })
+}
+
+/** Copies the database in `path` with the pins of its server. Their states may be late, and end with that server. */
+export function withServedCopies<Result>(
+  path: string,
+  nextPin: () => Promise<OutlinedPin>,
+  use: (copies: Copies) => Promise<Result>,
+  key: KeyOption
+): Promise<Result> {
+  return withDatabase(path, key, async (disk, directory, { fs, executor, random }) => {
+    let missing = new Set<number>()
+    const pin = async (): Promise<SourcePin> => {
+      const held = await nextPin()
+      const { version } = await withDatabase(held.path, key, loadVersion)
+      const numbers = filesOf(version.levels).map(({ number }) => number)
+      const lost = numbers.find((number) => missing.has(number))
+      if (lost !== undefined) {
+        const file = join(directory, tableName(lost))
+        throw new VarveError('VARVE_CORRUPTION', `A table is missing (${file} at 0).`, { file, offset: 0 })
+      }
+      const state: SourcePin['state'] = async (isFileMissing) => {
+        if (!isFileMissing) return held.state()
+        const names = new Set(await disk.list(directory))
+        missing = new Set(numbers.filter((number) => !names.has(tableName(number))))
+        return { replaced: [], hasGivenWay: missing.size > 0 }
+      }
+      return { ...held, version, state }
+    }
+    const engine = native.createEngine(executor, disk.fs, 0)
+    const [outside, closing] = [new Disk(fs, executor), new AbortController().signal]
+    try {
+      return await use(copiesOf({ directory, disk, outside, engine, pin, random, clock: systemClock, closing }))
+    } finally {
+      native.release(engine)
+    }
+  })
+}
+
+/** `db.backup` that continues with a newer version only if `checkNewer` resolves after that version was pinned. */
+export function checkedBackup(
+  db: Database<unknown, unknown>,
+  dest: string,
+  options: BackupOptions,
+  checkNewer: () => Promise<void>
+): Promise<Backup> {
+  return Database.componentsOf(db).admin.copy((source) => {
+    let count = 0
+    const pin = async (): Promise<SourcePin> => {
+      const pinned = await source.pin()
+      try {
+        if (++count > 1) await checkNewer()
+        return pinned
+      } catch (error) {
+        pinned.unpin()
+        throw error
+      }
+    }
+    return backup({ ...source, pin }, dest, options)
+  })
+}
