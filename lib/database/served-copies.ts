@@ -4,7 +4,7 @@
 
 import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
-import { withDatabase } from '../backup/copies/environment.ts'
+import { loadVersion, withDatabase } from '../backup/copies/environment.ts'
 import type { SourcePin } from '../backup/copies/source.ts'
 import { Target } from '../backup/copies/target.ts'
 import { unlessAborted } from '../base/abort.ts'
@@ -14,7 +14,6 @@ import { Disk } from '../disk/fs.ts'
 import { filesOf } from '../engine/tree/version.ts'
 import { systemClock } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
-import { loadVersion } from '../repair/inspect.ts'
 import { type Copies, copiesOf } from './checkpoint-copies.ts'
 import { Database } from './database.ts'
 
@@ -72,7 +71,8 @@ export function withServedCopies<Result>(
       return { ...held, version, state }
     }
     const engine = native.createEngine(executor, disk.fs, 0)
-    const [outside, closing] = [new Disk(fs, executor), new AbortController().signal]
+    const outside = new Disk(fs, executor)
+    const closing = new AbortController().signal
     try {
       return await use(copiesOf({ directory, disk, outside, engine, pin, random, clock: systemClock, closing }))
     } finally {

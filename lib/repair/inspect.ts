@@ -1,15 +1,12 @@
 // Prints the files of a database without opening it, for `varve inspect` and `varve doctor`.
 
 import native from '#native'
-import { withDatabase, withDisk } from '../backup/copies/environment.ts'
+import { loadVersion, withDatabase, withDisk } from '../backup/copies/environment.ts'
 import { VarveError } from '../base/errors.ts'
 import { describeVersion, keyText } from '../database/describe.ts'
-import { noDatabase } from '../disk/directory.ts'
 import { join, parseName, tableName } from '../disk/files.ts'
-import { type Disk, isNotFound } from '../disk/fs.ts'
+import { isNotFound } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
-import { currentManifest, readManifest } from '../engine/tree/manifest.ts'
-import type { Version } from '../engine/tree/version.ts'
 import type { KeyOption } from '../options/values.ts'
 
 type Write = (line: string) => void
@@ -24,18 +21,6 @@ export interface SyncMethod {
 /** Tests direct I/O with a temporary file in the directory. */
 export const inspectSyncs = (directory: string): Promise<SyncMethod> =>
   withDisk((disk, { executor, fs }) => outcome(native.syncMethod(executor, fs, disk.absolute(directory))))
-
-/** @internal */
-export async function loadVersion(
-  disk: Disk,
-  directory: string
-): Promise<{ name: string; version: Version; bytes: Buffer }> {
-  const name = await currentManifest(disk, directory)
-  if (name === undefined) throw noDatabase(directory)
-  const path = join(directory, name)
-  const bytes = await disk.readFile(path)
-  return { name, version: readManifest(path, bytes).version, bytes }
-}
 
 /**
  * Writes one line for each record of the log.

@@ -1,7 +1,7 @@
 // verify: checks every byte of the files of a closed or shared database, and then the collections and indexes in them.
 
 import native from '#native'
-import { withDatabase } from '../backup/copies/environment.ts'
+import { loadVersion, withDatabase } from '../backup/copies/environment.ts'
 import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
 import { features } from '../base/features.ts'
 import type { Components } from '../components/components.ts'
@@ -20,7 +20,6 @@ import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
 import { checkIndexes, type UncheckedIndex, type VerifiedIndex } from './indexes.ts'
-import { loadVersion } from './inspect.ts'
 
 /** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
 export interface VerifiedFile {

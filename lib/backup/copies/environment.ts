@@ -3,9 +3,12 @@
 
 import native from '#native'
 import { noDatabase } from '../../disk/directory.ts'
+import { join } from '../../disk/files.ts'
 import { Disk, isNotFound } from '../../disk/fs.ts'
 import { findKey } from '../../disk/key-files.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
+import { currentManifest, readManifest } from '../../engine/tree/manifest.ts'
+import type { Version } from '../../engine/tree/version.ts'
 import { type Environment, realEnvironment } from '../../options/options.ts'
 import { type KeyOption, keyOf } from '../../options/values.ts'
 
@@ -60,4 +63,15 @@ export async function withDatabase<Result>(
     return stored.withKey(found, (disk) => use(disk, path, environment))
   }
   return withDirectory(directory, useWithKey, environmentOf)
+}
+
+export async function loadVersion(
+  disk: Disk,
+  directory: string
+): Promise<{ name: string; version: Version; bytes: Buffer }> {
+  const name = await currentManifest(disk, directory)
+  if (name === undefined) throw noDatabase(directory)
+  const path = join(directory, name)
+  const bytes = await disk.readFile(path)
+  return { name, version: readManifest(path, bytes).version, bytes }
 }

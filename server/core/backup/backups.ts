@@ -13,7 +13,7 @@ import {
   pruneBackups
 } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
-import { checkedBackup } from '../../../lib/internal/tools.ts'
+import { checkedBackup } from '../../../lib/internal/store.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { BaseRequests } from './base-requests.ts'

@@ -16,8 +16,7 @@ import { copyFile, mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, noop, onAbort } from '../../../lib/internal/base.ts'
-import { afterChange } from '../../../lib/internal/store.ts'
-import { pinWithOutline } from '../../../lib/internal/tools.ts'
+import { afterChange, pinWithOutline } from '../../../lib/internal/store.ts'
 import { type BackupSource, changedShardText } from './backups.ts'
 import { HeldPin, publish, type RequestedPin, requestedPin } from './pin-files.ts'
 

@@ -8,9 +8,11 @@
 import { constants } from 'node:fs'
 import { appendFile, readFile, rename, writeFile } from 'node:fs/promises'
 import { noop } from '../../../lib/internal/base.ts'
-import type { CopyPinState, OutlinedPin } from '../../../lib/internal/tools.ts'
+import type { OutlinedPin } from '../../../lib/internal/store.ts'
 
-interface PinFile extends CopyPinState {
+type PinState = Awaited<ReturnType<OutlinedPin['state']>>
+
+interface PinFile extends PinState {
   /** The folder for the backups of a shard. */
   readonly folder: string | undefined
 }
@@ -66,6 +68,6 @@ export async function requestedPin(path: string, unpin: () => void): Promise<Req
     appending = appending.then(() => appendFile(`${path}.released`, lines.splice(0).join(''), { flag })).catch(noop)
   }
   // When the server has stopped, the copy goes on for as long as it finds its tables.
-  const state = (): Promise<CopyPinState> => read().catch(() => ({ replaced: [], hasGivenWay: false }))
+  const state = (): Promise<PinState> => read().catch(() => ({ replaced: [], hasGivenWay: false }))
   return { path, folder: (await read()).folder, release, state, unpin }
 }
