@@ -178,7 +178,7 @@ export class Components {
       onRefreshed: () => void this.fileGc.collect()
     })
     this.fileGc = new FileGc(recovered.disk, directory, this.tree, recovered.lock)
-    this.tree.pins.onRelease = () => void this.fileGc.collect().then(() => this.health.check())
+    this.tree.pins.onRelease = () => this.health.noteRelease()
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer, this)

@@ -155,12 +155,12 @@ class BackupRun implements TableSink {
     const repository = this.#repository
     const files = new Map<TableFile, TableFile>()
     for (const table of filesOf(version.levels)) files.set(table, await storedTable(this.#source, table))
-    await repository.collectBefore([...files.values()])
     const { listed, tables: catalogued } = await repository.inventory()
     // The log of an archive is newer than its bases, so the uploader decides there.
     if (this.#base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.wrapped)
       await refusePlainCopy(this.#source, repository.place)
     this.#id = this.#base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
+    await repository.collectBefore([...files.values()])
     const faultOf = await repository.tableFaults()
     const missing: TableFile[] = []
     this.#planned.clear()

@@ -1,7 +1,7 @@
 // CopyAttempts: decides whether a copy that has given way (version-pins.ts) goes on with a newer version.
 //
 // A copy that is faster than its tables are rewritten lacks less of each version than of the one before. Compactions come
-// in bursts, so it gives up only when several versions in a row have brought it no closer to its end.
+// in bursts, so it gives up only when that has failed several times since the version of which it lacked least.
 
 import { VarveError } from '../../base/errors.ts'
 import { sizeText } from '../../base/size-text.ts'
@@ -11,7 +11,7 @@ const attemptsWithoutGainMax = 6
 
 export class CopyAttempts {
   readonly #what: string
-  #version: Version | undefined
+  #last: { readonly version: Version; readonly missingBytes: number } | undefined
   /** What has happened since the version of which the copy lacked least. */
   #since = { missingBytes: Number.POSITIVE_INFINITY, ms: 0, attempts: 0, copiedBytes: 0, writtenBytes: 0 }
 
@@ -22,16 +22,16 @@ export class CopyAttempts {
 
   /** The copy begins with a version. Throws VARVE_DISK_FULL with both rates if it does not keep up. */
   begin(version: Version, missingBytes: number, nowMs: number): void {
-    const before = this.#version
+    const before = this.#last
     const since = this.#since
-    this.#version = version
+    this.#last = { version, missingBytes }
     if (before === undefined || missingBytes < since.missingBytes) {
       this.#since = { missingBytes, ms: nowMs, attempts: 0, copiedBytes: 0, writtenBytes: 0 }
       return
     }
-    const older = new Set(filesOf(before.levels).map(({ number }) => number))
+    const older = new Set(filesOf(before.version.levels).map(({ number }) => number))
     since.writtenBytes += bytesOf(filesOf(version.levels).filter(({ number }) => !older.has(number)))
-    if (++since.attempts < attemptsWithoutGainMax) return
+    if (missingBytes < before.missingBytes || ++since.attempts < attemptsWithoutGainMax) return
     const rateOf = (bytes: number): string =>
       `${sizeText(Math.round((1000 * bytes) / Math.max(1, nowMs - since.ms)))}/s`
     throw new VarveError(

@@ -99,8 +99,8 @@ export class Health {
   #checkingLock: Promise<void> | undefined
   #reported: HealthState = 'ok'
   #isClosed = false
-  /** A copy has given way, and its files are not removed yet. */
-  #isFreeing = false
+  /** How often copies have let go of files, and how many of those times the measured free space includes. */
+  readonly #releases = { noted: 0, measured: 0 }
   /** Set in a member. It gives way if no copy does. */
   keptLog: YieldingLog | undefined = undefined
   readonly counts = { stops: 0 }
@@ -191,7 +191,7 @@ export class Health {
     this.#checkingLock ??= afterwards(startTask(this.#checkLock()), () => {
       this.#checkingLock = undefined
     })
-    if (this.#reserveBytes === 0 && this.#stop === undefined && !this.#isFreeing) return
+    if (this.#reserveBytes === 0 && this.#stop === undefined) return
     this.#measuring ??= afterwards(startTask(this.#measure(slackShare)), () => {
       this.#measuring = undefined
     })
@@ -222,19 +222,32 @@ export class Health {
     }
   }
 
+  get #isFreeing(): boolean {
+    return this.#releases.noted !== this.#releases.measured
+  }
+
+  *#readFreeBytes(slack: number): Task<void> {
+    const { disk, directory, collectFiles } = this.#context
+    do {
+      const { noted } = this.#releases
+      if (this.#isFreeing) {
+        yield collectFiles()
+        if (this.keptLog !== undefined) yield* this.keptLog.drop()
+      }
+      const free = yield* ignoringError(disk.freeBytes(directory))
+      if (this.#isClosed) return
+      this.#freeBytes = free
+      this.#releases.measured = noted
+      if (free === undefined) return
+      this.#reserveBytes ??= this.#reserveOf(free)
+      if (!this.#isFreeing) this.#takeFromCopiesIfShort(free, slack)
+    } while (this.#isFreeing)
+  }
+
   *#measure(slack: number): Task<void> {
-    const { disk, directory } = this.#context
-    const free = yield* ignoringError(disk.freeBytes(directory))
+    yield* this.#readFreeBytes(slack)
     if (this.#isClosed) return
-    this.#freeBytes = free
-    if (free !== undefined) this.#reserveBytes ??= this.#reserveOf(free)
-    if (free !== undefined) this.#takeFromCopiesIfShort(free, slack)
-    if (this.#isFreeing) {
-      yield this.#context.collectFiles()
-      if (this.keptLog !== undefined) yield* this.keptLog.drop()
-      this.#isFreeing = false
-      return yield* this.#measure(slack)
-    }
+    const free = this.#freeBytes
     this.#context.onMeasured()
     if (this.#stop === undefined) {
       if (free !== undefined && free < this.#requiredBytes(0)) this.#stopPuts(reserveError(free, this.reserveBytes), 0)
@@ -260,16 +273,23 @@ export class Health {
     const lacking = Math.max(this.#requiredBytes(stop === undefined ? 0 : slack), stop?.neededBytes ?? 0) - free
     if (lacking <= 0) return
     const { pins } = this.#context.tree
-    if (pins.keptForCopiesBytes > Math.min(lacking, this.spaceBytes) && pins.giveWay(lacking)) this.#isFreeing = true
-    else if (this.keptLog?.giveWay(lacking) === true) this.#isFreeing = true
+    const hasGivenWay = pins.keptForCopiesBytes > Math.min(lacking, this.spaceBytes) && pins.giveWay(lacking)
+    if (hasGivenWay || this.keptLog?.giveWay(lacking) === true) this.#releases.noted++
   }
 
   /** Lets copies give way for work that lacks so many bytes. Returns whether space is being freed. */
   takeFromCopies(bytes: number): boolean {
-    if (!this.#context.tree.pins.giveWay(bytes) && this.keptLog?.giveWay(bytes) !== true) return this.#isFreeing
-    this.#isFreeing = true
+    const hasGivenWay = this.#context.tree.pins.giveWay(bytes) || this.keptLog?.giveWay(bytes) === true
+    if (hasGivenWay) this.noteRelease()
+    return hasGivenWay || (this.#isFreeing && this.#measuring !== undefined)
+  }
+
+  /** A pin has let go of files. Puts are not refused for their space while they are being removed. */
+  noteRelease(): void {
+    void this.#context.collectFiles()
+    if (this.#reserveBytes === 0 && this.#stop === undefined) return
+    this.#releases.noted++
     void startTask(this.measure())
-    return true
   }
 
   // The basis is the space that is used by the database or free. So the reserve is the same at each open, however full

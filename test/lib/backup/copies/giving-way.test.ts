@@ -7,6 +7,7 @@ import { restoreIn } from '../../../../lib/backup/copies/restore.ts'
 import { transferTables } from '../../../../lib/backup/copies/transfer.ts'
 import { copySourceOf } from '../../../../lib/components/copying.ts'
 import { Database } from '../../../../lib/database/database.ts'
+import { CopyAttempts } from '../../../../lib/engine/tree/copy-attempts.ts'
 import { filesOf, type TableFile, type Version } from '../../../../lib/engine/tree/version.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { contentOf, namesIn, openAt } from '../../support/copies-world.ts'
@@ -83,6 +84,12 @@ test('a copy that stalls gives way before a write fails, and ends with a newer v
 test('a copy that is slower than the rewrites says so with both rates', async () => {
   await expect(transfer(() => write(200))).rejects.toThrow(/The copy cannot end: it copies .*\/s, but .* at .*\/s/)
   expect(componentsOf(db).health.counts.stops).toBe(0)
+})
+
+test('a copy that catches up after a setback goes on', () => {
+  const attempts = new CopyAttempts('The copy')
+  for (const missing of [1, 256, 128, 64, 32, 16, 8, 4, 2])
+    expect(() => attempts.begin(componentsOf(db).tree.version, missing, 0)).not.toThrow()
 })
 
 test('a copy does not give way for tables that an iterator keeps too', async () => {
