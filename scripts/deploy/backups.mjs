@@ -134,7 +134,10 @@ class Restore {
     await this.#step('Stopping the nodes.', nodeNames, 'systemctl stop varve')
     await this.#step(`Moving their data to ${before}.`, nodeNames, `test ! -e ${data} || mv -T ${data} ${before}`)
     await this.#step(`${first} takes the backup.`, [first], `mv -T ${restored} ${data}`)
-    if (deletesData) await this.#step('Deleting the old data.', nodeNames, `rm -rf ${before}`)
+    if (deletesData) {
+      this.#state = `${first} has the backup. Do not repeat this command, but run on each node: sudo rm -rf ${before} && sudo systemctl start varve`
+      await this.#step('Deleting the old data.', nodeNames, `rm -rf ${before}`)
+    }
     await this.#step('Starting the nodes as a new cluster.', nodeNames, 'systemctl start varve')
     await untilServing(this.#commands, this.#outputs)
     this.#say(

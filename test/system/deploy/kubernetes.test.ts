@@ -96,7 +96,7 @@ test.runIf(skipUnless(...needs))('a cluster grows, shrinks, and gets a new volum
   await follow('Changing the password')
   expect(await getAt(2, password())).toMatchObject(found)
   await Promise.all([1, 2, 3].map((index) => set.kubectl(['delete', 'pod', `varve-${index}`])))
-  await shell('kubectl rollout status statefulset/varve')
+  await shell('deploy/k8s/rollout.sh varve')
   expect(await getAt(3, password())).toMatchObject(found)
   expect((await getAt(3, old)).code).not.toBe(0)
 
