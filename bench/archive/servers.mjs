@@ -51,28 +51,54 @@ function listOf(objects, query) {
   return xml('ListBucketResult', xml('IsTruncated', false), ...contents)
 }
 
-/** Receives all bytes, but keeps only the start of each object. */
-export function startSink() {
+/** The reply to a GET of an object that is kept whole. */
+function rangeOf({ size, pieces }, range) {
+  const [first, last] = range.match(/\d+/g).map(Number)
+  const end = Math.min(size, last + 1)
+  let offset = 0
+  const body = pieces.flatMap((piece) => {
+    const start = offset
+    offset += piece.length
+    return offset > first && start < end ? piece.subarray(Math.max(0, first - start), end - start) : []
+  })
+  return [206, body, { 'content-range': `bytes ${first}-${end - 1}/${size}`, 'content-length': end - first }]
+}
+
+/**
+ * Receives all bytes, but keeps only the start of each object, unless `keepsAll` is set. `msFor` gives the least duration
+ * of a request that carries so many bytes.
+ */
+export function startSink({ keepsAll = false, msFor = () => 0 } = {}) {
   const objects = new Map()
   return serve('s3://sink', async (request, response) => {
     const { pathname, searchParams: query } = new URL(request.url, 'http://sink')
+    const startMs = performance.now()
     const key = pathname.slice('/sink/'.length)
     const [known, received] = [objects.get(key), { size: 0, pieces: [] }]
     request.on('data', (piece) => {
-      if (received.size < keptBytes) received.pieces.push(piece)
+      if (keepsAll || received.size < keptBytes) received.pieces.push(piece)
       received.size += piece.length
     })
     await once(request, 'end')
-    const reply = (status, body) => response.writeHead(status, { etag: '"0"' }).end(body)
+    const reply = async (status, body = [], headers = {}) => {
+      const leftMs = startMs + msFor(headers['content-length'] ?? received.size) - performance.now()
+      if (leftMs > 0) await sleep(leftMs)
+      response.writeHead(status, { etag: '"0"', ...headers })
+      for (const piece of [body].flat()) response.write(piece)
+      response.end()
+    }
     if (key === '') return reply(200, listOf(objects, query))
     if (query.has('uploads')) return reply(200, xml('InitiateMultipartUploadResult', xml('UploadId', 1)))
     if (request.method === 'POST') return reply(200, xml('CompleteMultipartUploadResult', xml('ETag', 0)))
+    if (request.method === 'GET' && known && keepsAll) return reply(...rangeOf(known, request.headers.range))
     if (request.method === 'GET')
       return known ? reply(200, Buffer.concat(known.pieces)) : reply(404, xml('Error', xml('Code', 'NoSuchKey')))
     if (known && request.headers['if-none-match']) return reply(412)
     if (request.method === 'DELETE') objects.delete(key)
-    else if (query.get('partNumber') > 1) known.size += received.size
-    else objects.set(key, received)
+    else if (query.get('partNumber') > 1) {
+      known.size += received.size
+      if (keepsAll) known.pieces.push(...received.pieces)
+    } else objects.set(key, received)
     return reply(request.method === 'DELETE' ? 204 : 200)
   })
 }

@@ -18,15 +18,15 @@ import { Link } from './link.mjs'
  * @property {(text: string) => void} [say]
  */
 
-const steps = new URL('process.mjs', import.meta.url)
-const sizes = { keyBytes: 16, valueBytes: 984 }
+export const steps = new URL('process.mjs', import.meta.url)
+export const sizes = { keyBytes: 16, valueBytes: 984 }
 export const entryBytes = sizes.keyBytes + sizes.valueBytes
 const overwritesPerMs = 3
 /** The shares of the entries that are overwritten before the backup, to fill the upper levels, and at most in all. */
 const overwritten = { before: 0.05, most: 0.25 }
 const tickMs = 50
 
-const rateOf = (bytes, ms) => Math.round((1000 * bytes) / ms / 2 ** 20)
+export const rateOf = (bytes, ms) => Math.round((1000 * bytes) / ms / 2 ** 20)
 
 class Drill {
   fullestBytes = 0
@@ -85,17 +85,6 @@ class Drill {
     })
   }
 
-  /** Resolves to the rate of a backup without requests, over a fifth of the data. */
-  quietRate() {
-    return this.#stage('backup without writes', async (child) => {
-      const { url, options } = this.#store
-      await this.#open(child)
-      const startMs = performance.now()
-      await Promise.race([this.#link.goDownAt(this.#bytes / 5), child.call('backup', { url: `${url}/quiet`, options })])
-      return rateOf(this.#link.bytes, performance.now() - startMs)
-    })
-  }
-
   /** `transfer` has to resolve when it is complete, or soon after the promise that it gets. */
   async #interrupted(name, transfer) {
     const link = this.#link
@@ -111,9 +100,9 @@ class Drill {
     })
     await this.#stage(name, (child) => transfer(child, killed))
     link.isDown = false
-    const result = await this.#stage(`${name}, after the kill`, (child) => transfer(child, new Promise(() => {})))
+    await this.#stage(`${name}, after the kill`, (child) => transfer(child, new Promise(() => {})))
     const seconds = Math.round((performance.now() - startMs) / 1000)
-    return { result, figures: { rate, seconds, sentBytes: link.bytes, repeatedBytes: link.repeatedBytes } }
+    return { rate, seconds, sentBytes: link.bytes, repeatedBytes: link.repeatedBytes }
   }
 
   backup() {
@@ -155,12 +144,11 @@ export async function drill(plan) {
   try {
     const run = new Drill(plan, link, store)
     await run.load()
-    const quietRate = await run.quietRate()
-    const { figures: backup } = await run.backup()
-    const { figures: restore, result } = await run.restore()
+    const backup = await run.backup()
+    const restore = await run.restore()
     const checked = await run.check()
     const { fullestBytes, peakBytes } = run
-    return { quietRate, backup, restore, baseBytes: result.bytes, checked, fullestBytes, peakBytes }
+    return { backup, restore, baseBytes: restore.sentBytes - restore.repeatedBytes, checked, fullestBytes, peakBytes }
   } finally {
     store.stop()
   }

@@ -4,8 +4,8 @@
 import { Transform } from 'node:stream'
 import { startProxy } from '../archive/servers.mjs'
 
-const latencyMs = 50
-const bytesPerMs = 60_000
+export const latencyMs = 50
+export const bytesPerMs = 60_000
 /** A connection may be this far ahead of its rate, because timers are coarse. */
 const burstMs = 4
 

@@ -1,6 +1,6 @@
 // PowerDisk: an ext4 file system on a loop device that can lose all data that was not synced. It needs Linux and root.
 
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { cutPower } from '../../scripts/support/power-cut.mjs'
 
@@ -38,6 +38,8 @@ export class PowerDisk {
   // Another mount namespace may still hold the old file system. `mount -o loop` would then use that again.
   #mount() {
     const device = String(run('losetup', '--find', '--show', this.#image)).trim()
+    // The page cache would otherwise hold each block twice. Not every file system allows this.
+    spawnSync('losetup', ['--direct-io=on', device])
     try {
       run('mount', device, this.#path)
     } finally {
