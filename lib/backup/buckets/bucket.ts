@@ -44,7 +44,7 @@ export interface CallOptions {
 }
 
 interface UploadOptions extends CallOptions {
-  /** The caller gives up the chunks, so they need not wait for the garbage collector. */
+  /** The caller gives up the chunks, so they need not wait for the garbage collector. `size` must then be exact. */
   readonly mayFree?: boolean
 }
 
@@ -168,7 +168,7 @@ export class Bucket {
     return this.#run(options, (call) => store.write(this.#prefix + name, storedSize, stored, call, options.mayFree))
   }
 
-  /** Whether the store confirms, without a download, that an object has this content. False proves nothing. */
+  /** Whether the store confirms, without a download, that an object has this content. False proves nothing. It frees the chunks. */
   hasDigestOf(name: string, size: number, content: Chunks, options: CallOptions = {}): Promise<boolean> {
     const { store, key } = this.#root
     const path = this.#prefix + name

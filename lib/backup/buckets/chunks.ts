@@ -48,6 +48,33 @@ export async function* inParts(content: Chunks, size: number, firstSize = size):
   yield { chunks, isLast: true }
 }
 
+/**
+ * `inParts` for content that its producer gives up. It copies each part into the same buffer, so a part is valid only until
+ * the next is requested. Chunks that lived as long as a request would cause a major garbage collection for each 64 MiB.
+ */
+export async function* inBufferedParts(content: Chunks, size: number): AsyncGenerator<Part> {
+  const buffer = Buffer.allocUnsafeSlow(size)
+  let length = 0
+  try {
+    for await (const chunk of content) {
+      for (let offset = 0; offset < chunk.length; ) {
+        if (length === size) {
+          yield { chunks: [buffer], isLast: false }
+          length = 0
+        }
+        const piece = chunk.subarray(offset, offset + size - length)
+        buffer.set(piece, length)
+        offset += piece.length
+        length += piece.length
+      }
+      freeChunk(chunk)
+    }
+    yield { chunks: [buffer.subarray(0, length)], isLast: true }
+  } finally {
+    freeChunk(buffer)
+  }
+}
+
 /** Encrypting this many bytes takes about a millisecond. */
 const turnBytes = 512 << 10
 

@@ -4,7 +4,7 @@ import native from '#native'
 import { noop } from '../../base/empty.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import { type Chunks, freeChunk } from './chunks.ts'
+import { type Chunks, inBufferedParts } from './chunks.ts'
 
 const writeBytes = 1 << 20
 /** Pages that are not synced count against the memory of a container. */
@@ -13,32 +13,18 @@ const writesPerSync = 8
 /** Creates the file, and resolves when its content is on disk. It frees the chunks. */
 export async function saveDownload({ executor, fs }: Disk, path: string, content: Chunks): Promise<void> {
   const file = await outcome(native.openAppend(executor, fs, path, 1))
-  const buffer = Buffer.allocUnsafeSlow(writeBytes)
-  let length = 0
   let writes = 0
   let writing = Promise.resolve()
-  const write = async (syncs: boolean): Promise<void> => {
-    await writing
-    writing = outcome(native.append(executor, file, buffer.subarray(0, length), syncs))
-    writing.catch(noop)
-    length = 0
-  }
   try {
-    for await (const chunk of content) {
-      for (let offset = 0; offset < chunk.length; ) {
-        const piece = chunk.subarray(offset, offset + writeBytes - length)
-        buffer.set(piece, length)
-        offset += piece.length
-        length += piece.length
-        if (length === writeBytes) await write(++writes % writesPerSync === 0)
-      }
-      freeChunk(chunk)
+    for await (const { chunks, isLast } of inBufferedParts(content, writeBytes)) {
+      await writing
+      const syncs = isLast || ++writes % writesPerSync === 0
+      writing = outcome(native.append(executor, file, chunks[0] as Uint8Array, syncs))
+      writing.catch(noop)
     }
-    await write(true)
     await writing
   } finally {
     await writing.catch(noop)
     native.release(file)
-    freeChunk(buffer)
   }
 }

@@ -2,9 +2,9 @@
 
 import { availableMemoryBytes } from '../../base/memory.ts'
 
-/** Each transfer holds a part of 8 MiB, and leaves further ones to the garbage collector. */
-const memoryPerTransfer = 40 << 20
-const transfersMax = 6
+/** Each transfer holds a part of 8 MiB, so together they take at most a quarter of the memory. */
+const memoryPerTransfer = 32 << 20
+const transfersMax = 8
 
 /** How many tables travel to or from a bucket at once. */
 export const transfersAtOnce = (): number =>

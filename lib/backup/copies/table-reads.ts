@@ -17,10 +17,10 @@ import type { CopySource } from './source.ts'
 import { checkTableSize, verifyTableOn } from './tables.ts'
 
 const stretchBytes = 4 << 20
-const periodMs = 250
+const periodMs = 500
 /** The disk is busy if reads take this share of a period. */
 const busyShare = 0.7
-const growthPerPeriod = 1.02
+const growthPerPeriod = 1.04
 const bytesPerMsMin = 32_000
 /** Reads may be this far ahead of their rate, or make up for this much. */
 const burstMs = 20
@@ -30,6 +30,8 @@ export class ReadRate {
   readonly #hadRequests: () => boolean
   #period: { readonly startMs: number; readingMs: number; bytes: number } | undefined
   #nextMs = 0
+  /** The rate of the period before. A period with a single long stall says little about the disk. */
+  #reached = 0
 
   constructor(hadRequests: () => boolean) {
     this.#hadRequests = hadRequests
@@ -45,7 +47,8 @@ export class ReadRate {
     if (ms >= periodMs) {
       if (!this.#hadRequests()) this.bytesPerMs = Number.POSITIVE_INFINITY
       else if (period.readingMs < busyShare * ms) this.bytesPerMs *= growthPerPeriod
-      else this.bytesPerMs = Math.max(bytesPerMsMin, period.bytes / ms / 2)
+      else this.bytesPerMs = Math.max(bytesPerMsMin, this.#reached / 2, period.bytes / ms / 2)
+      this.#reached = period.bytes / ms
     }
     this.#nextMs = Math.max(this.#nextMs, startMs - burstMs) + bytes / this.bytesPerMs
     return Math.max(0, this.#nextMs - endMs - burstMs)

@@ -3,7 +3,7 @@
 // proxy is never taken for an empty bucket.
 
 import { createHash } from 'node:crypto'
-import { type Chunks, freeChunk, inParts, sizeOf } from '../chunks.ts'
+import { type Chunks, inBufferedParts, inParts, type Part, sizeOf } from '../chunks.ts'
 import { coldCode, coldError } from '../cold.ts'
 import {
   bucketError,
@@ -25,6 +25,9 @@ const partsMax = 10_000
 const abortTimeoutMs = 1000
 
 export const partSizeFor = (size: number): number => Math.max(partBytes, Math.ceil(size / partsMax))
+
+const partsOf = (content: Chunks, size: number, mayFree: boolean): AsyncIterable<Part> =>
+  mayFree ? inBufferedParts(content, Math.min(size, partSizeFor(size))) : inParts(content, partSizeFor(size))
 
 const etagOf = ({ status, headers }: HttpReply): string | undefined => (status === 200 ? headers.etag : undefined)
 
@@ -63,11 +66,10 @@ export class S3Store implements ObjectStore {
     const etags: string[] = []
     let uploadId: string | undefined
     try {
-      for await (const { chunks: body, isLast } of inParts(content, partSizeFor(size))) {
+      for await (const { chunks: body, isLast } of partsOf(content, size, mayFree)) {
         if (!isLast) uploadId ??= await this.#beginUpload(key, call)
         const query = uploadId === undefined ? {} : { partNumber: String(etags.length + 1), uploadId }
         etags.push(await this.#client.request({ method: 'PUT', key, query, body, read: etagOf }, call))
-        if (mayFree) body.forEach(freeChunk)
       }
       if (uploadId !== undefined) await this.#completeUpload(name, uploadId, etags, call)
     } catch (error) {
@@ -78,7 +80,7 @@ export class S3Store implements ObjectStore {
 
   async digestOf(size: number, content: Chunks): Promise<string> {
     const digests: Buffer[] = []
-    for await (const { chunks } of inParts(content, partSizeFor(size))) digests.push(await this.#client.md5Of(chunks))
+    for await (const { chunks } of partsOf(content, size, true)) digests.push(await this.#client.md5Of(chunks))
     return (digests.length > 1 ? await this.#client.md5Of(digests) : Buffer.concat(digests)).toString('hex')
   }
 
