@@ -93,7 +93,6 @@ export async function backup(
 }
 
 class BackupRun implements TableSink {
-  readonly tablesAtOnce: number
   readonly #source: CopySource
   readonly #repository: BackupRepository
   readonly #options: BackupOptions
@@ -101,6 +100,7 @@ class BackupRun implements TableSink {
   readonly #planned = new Map<TableFile, Planned>()
   /** The tables that are in the repository, by the identities of their files. */
   readonly #done = new Map<string, { readonly checksum: number; readonly isCopied: boolean }>()
+  readonly #requestsAtStart: number | undefined
   #id = 0
 
   constructor(source: CopySource, repository: BackupRepository, options: BackupOptions, base: BaseOptions) {
@@ -108,7 +108,13 @@ class BackupRun implements TableSink {
     this.#repository = repository
     this.#options = options
     this.#base = base
-    this.tablesAtOnce = repository.tablesAtOnce
+    this.#requestsAtStart = source.requestCount?.()
+  }
+
+  get tablesAtOnce(): number {
+    const { quiet, busy } = this.#repository.tablesAtOnce
+    const requests = this.#source.requestCount?.()
+    return requests !== undefined && requests === this.#requestsAtStart ? quiet : busy
   }
 
   async run(cancellation: Cancellation): Promise<Backup> {

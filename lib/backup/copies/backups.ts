@@ -232,7 +232,7 @@ export async function verifyListed(
   }
   const progress = new Progress(bytesOf([...tables.values()].map(({ table }) => table)), options)
   const firstTable = files.length
-  await inParallel([...tables.values()].entries(), repository.tablesAtOnce, async ([at, one]) => {
+  await inParallel([...tables.values()].entries(), repository.tablesAtOnce.quiet, async ([at, one]) => {
     cancellation.check()
     let found: unknown
     try {

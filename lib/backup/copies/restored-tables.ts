@@ -37,7 +37,7 @@ export class RestoredTables {
   /** Afterwards, the directory has exactly the tables of this backup. */
   async load(catalogue: Catalogue, progress: Progress): Promise<void> {
     const found = await this.#removeOthers(catalogue)
-    await inParallel(this.lacking(catalogue).values(), this.#repository.tablesAtOnce, async (one) => {
+    await inParallel(this.lacking(catalogue).values(), this.#repository.tablesAtOnce.quiet, async (one) => {
       const { table } = one
       this.#cancellation.check()
       this.#complete.delete(table.number)

@@ -21,7 +21,7 @@ const periodMs = 500
 /** The disk is busy if reads take this share of a period. */
 const busyShare = 0.7
 const growthPerPeriod = 1.04
-const bytesPerMsMin = 32_000
+const bytesPerMsMin = 48_000
 /** Reads may be this far ahead of their rate, or make up for this much. */
 const burstMs = 20
 

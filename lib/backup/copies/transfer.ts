@@ -37,12 +37,16 @@ export async function transferTables(
       progress.add(table.fileBytes)
     }
     for (const table of filesOf(version.levels)) if (!missing.has(table)) finish(table)
-    await inParallel(byUrgency(pin, [...missing]), sink.tablesAtOnce, async (table) => {
-      cancellation.check()
-      await sink.add(table)
-      attempts.noteCopied(table.fileBytes)
-      finish(table)
-    })
+    await inParallel(
+      byUrgency(pin, [...missing]),
+      () => sink.tablesAtOnce,
+      async (table) => {
+        cancellation.check()
+        await sink.add(table)
+        attempts.noteCopied(table.fileBytes)
+        finish(table)
+      }
+    )
     return missing.size === 0
   }
   await cancellation.race(source.flush())

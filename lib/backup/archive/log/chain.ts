@@ -19,7 +19,7 @@ import {
   type LogObject,
   type LogObjectHeader
 } from './log-object.ts'
-import { isSealedBodyIntact, sealLogObject, unsealLogObject } from './sealing.ts'
+import { freeIfLong, isSealedBodyIntact, sealLogObject, unsealLogObject } from './sealing.ts'
 
 export interface ListedObject {
   readonly number: number
@@ -275,7 +275,13 @@ export class Chain {
     const object = disk?.key
       ? await sealLogObject(disk.executor, disk.key, header, packed)
       : encodeLogObject(header, packed)
-    await this.bucket.checkConditionalWrites(options)
-    return (await this.bucket.create(logObjectName(header.number), object.bytes, options)) ? object : undefined
+    try {
+      await this.bucket.checkConditionalWrites(options)
+      return (await this.bucket.create(logObjectName(header.number), object.bytes, options)) ? object : undefined
+    } catch (error) {
+      // Each attempt in an outage packs the records again. An aborted request may still be reading them.
+      if ((error as VarveError).code === 'VARVE_BUCKET') freeIfLong(object.bytes)
+      throw error
+    }
   }
 }

@@ -28,7 +28,7 @@ import {
   idText,
   storedOf
 } from '../catalogue.ts'
-import { inParallel, transfersAtOnce } from '../parallel.ts'
+import { inParallel, type TransferCounts, transfersAtOnce } from '../parallel.ts'
 import type { CopySource } from '../source.ts'
 import type { Target } from '../target.ts'
 import { BucketFiles } from './bucket.ts'
@@ -123,7 +123,7 @@ export class BackupRepository {
   /** The path or URL. */
   readonly place: string
   readonly isLocal: boolean
-  readonly tablesAtOnce: number
+  readonly tablesAtOnce: TransferCounts
   readonly #files: RepositoryFiles
   readonly #cache: CatalogueCache
   /** The unreadable catalogues, by name. Such a fault may pass, so the next user of the cache tries them again. */
@@ -134,7 +134,7 @@ export class BackupRepository {
     this.#files = files
     this.place = files.place
     this.isLocal = files.isLocal
-    this.tablesAtOnce = files.isLocal ? 1 : transfersAtOnce()
+    this.tablesAtOnce = files.isLocal ? { quiet: 1, busy: 1 } : transfersAtOnce()
   }
 
   /** The oldest comes first. This reads none of them. */

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
+import { inParallel, transfersAtOnce } from '../../../../lib/backup/copies/parallel.ts'
 import { ReadRate } from '../../../../lib/backup/copies/table-reads.ts'
 import { type Database, open, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
 import { encryptionKey } from '../../../support/buckets/contract.ts'
@@ -125,4 +126,24 @@ test.each([
   }
   expect((8 * reads) / nowMs).toBeGreaterThan(least)
   expect((8 * reads) / nowMs).toBeLessThan(most)
+})
+
+test.each([
+  [1024, 300, { quiet: 8, busy: 8 }],
+  [256, 100, { quiet: 8, busy: 3 }],
+  [1024, 1020, { quiet: 1, busy: 1 }]
+])('with %i MiB of which %i are used, the transfers are %j', (limit, used, counts) => {
+  expect(transfersAtOnce(limit << 20, used << 20)).toEqual(counts)
+})
+
+test('fewer transfers run once their count has fallen', async () => {
+  const seen: number[] = []
+  let running = 0
+  const work = async () => {
+    seen.push(++running)
+    await new Promise(setImmediate)
+    running--
+  }
+  await inParallel(Array(9).keys(), () => (seen.length < 4 ? 4 : 1), work)
+  expect([seen.length, Math.max(...seen), seen.at(-1)]).toEqual([9, 4, 1])
 })
