@@ -2,6 +2,7 @@
 // those that are on disk, and in a cluster those that are committed.
 
 import native from '#native'
+import { availableMemoryBytes } from '../../../base/memory.ts'
 import type { History } from '../../../changes/history.ts'
 import { isFull } from '../../../disk/fs.ts'
 import { outcome } from '../../../disk/jobs.ts'
@@ -24,10 +25,13 @@ export interface LocalLogContext {
 }
 
 /** The uncompressed size at which a log object ends. A record is never divided. */
-const logObjectBytes = 16 << 20
+const logObjectBytesMax = 16 << 20
+/** The allocator keeps the memory of a log object for each thread that has packed one. */
+const logObjectMemoryShare = 1 / 64
 
 export class LocalLog {
   readonly #context: LocalLogContext
+  readonly #logObjectBytes = Math.min(logObjectBytesMax, Math.floor(availableMemoryBytes() * logObjectMemoryShare))
   readonly dates: Dates
 
   constructor(context: LocalLogContext) {
@@ -91,11 +95,13 @@ export class LocalLog {
   }
 
   /** Resolves to undefined if the log has dropped the first record, which may also happen during the read. */
-  async pack(firstIndex: number, lastIndex: number): Promise<native.PackedRecords | undefined> {
+  async pack(
+    firstIndex: number,
+    lastIndex: number,
+    bytesMax: number = this.#logObjectBytes
+  ): Promise<native.PackedRecords | undefined> {
     try {
-      return await outcome(
-        native.packRecords(this.#context.engine, firstIndex, lastIndex, logObjectBytes, headerBytesMax)
-      )
+      return await outcome(native.packRecords(this.#context.engine, firstIndex, lastIndex, bytesMax, headerBytesMax))
     } catch (error) {
       if (this.isDropped(firstIndex)) return undefined
       throw error
@@ -121,7 +127,7 @@ export class LocalLog {
     const { end } = this
     if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence))
       return false
-    const all = isSealed ? undefined : records && (await this.pack(records.firstIndex, last.index))
+    const all = isSealed ? undefined : records && (await this.pack(records.firstIndex, last.index, logObjectBytesMax))
     if (all?.last.index === last.index) return all.contentsCrc === records?.contentsCrc
     const own = (await this.pack(last.index, last.index))?.last ?? last
     return own.term === last.term && own.timeMs === last.timeMs
