@@ -97,10 +97,12 @@ test('the times on disk are encrypted if the database is', async () => {
   const pass = stopClock()
   await store.write(Array.from({ length: 50 }, (_, i) => put(`marked-key-${i}`, 1_000)))
   const { expired } = listen(store, 1)
-  await expect.poll(() => existsSync(join(store.database.path, 'expiries', 'KEY')), patiently).toBe(true)
+  await expect.poll(() => existsSync(join(store.database.path, 'expiries', 'CURRENT')), patiently).toBe(true)
+  expect(existsSync(join(store.database.path, 'expiries', 'KEY'))).toBe(true)
   pass(10_000)
   await expect.poll(() => expired.length, patiently).toBe(50)
-  expect(findMarks(store.database.path, ['marked-key'])).toEqual([])
+  // The search is repeated only if it throws, which a temporary file that is renamed meanwhile can cause.
+  expect(await vi.waitFor(() => findMarks(store.database.path, ['marked-key']), patiently)).toEqual([])
 })
 
 test('deleted ranges hide exactly the earlier keys, before, during and after pruning', () => {
