@@ -110,8 +110,16 @@ class Drill {
     return this.#interrupted('backup', async (child, killed) => {
       await this.#open(child, { archive: { url: `${url}/archive`, ...options } })
       const startMs = performance.now() - this.#overwrites / overwritesPerMs
-      while (!(await this.#overwriteUpTo(child, overwritesPerMs * (performance.now() - startMs))).hasBase)
+      for (let said; ; ) {
+        const { bases, state, error } = await this.#overwriteUpTo(
+          child,
+          overwritesPerMs * (performance.now() - startMs)
+        )
+        if (bases > 0) break
+        if (error !== said) this.#plan.say?.(`  the archive is ${state}: ${error ?? 'no error'}`)
+        said = error
         if ((await Promise.race([killed, sleep(tickMs, 'tick')])) !== 'tick') return
+      }
       await child.call('close')
     })
   }

@@ -32,7 +32,7 @@ export async function write({ start, end, version }) {
     })
     await db.batch(puts)
   }
-  return { hasBase: db.stats().archive?.bases > 0 }
+  return db.stats().archive
 }
 
 export const drain = () => db.drain()

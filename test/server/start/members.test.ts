@@ -86,7 +86,10 @@ test('the database of a member has the settings of that of a single server', asy
       const { components } = served.database as unknown as { components: Components }
       // Only a single server listens for 'time-ahead', because a cluster keeps expiring.
       const { given: _, durability: __, events: ___, archive, ...settings } = components.settings
-      return { ...settings, archive: { ...archive, url: undefined, onProgress: undefined } }
+      return {
+        ...settings,
+        archive: { ...archive, url: undefined, onProgress: undefined, onWait: typeof archive?.onWait }
+      }
     })
   const member = await settingsOf(true)
   expect(member).toEqual(await settingsOf(false))

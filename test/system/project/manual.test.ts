@@ -48,6 +48,7 @@ test.each([
   ['```console\n$ echo a | varve shell --fly > b\nvarve output\n```', 'unknown option'],
   ['`npm start -- --fly`', 'unknown option'],
   ['```sh\nadmin cluster fly\n```', 'unknown command'],
+  ['```sh\nfor a in b; do varve fly; done\n```', 'unknown command'],
   ['`npm run fly`', 'no script fly'],
   ['`npm run bench --out=a`', 'precede "--"'],
   ['`npm run bench -- fly`', 'There is no bench fly'],

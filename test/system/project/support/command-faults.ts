@@ -15,6 +15,8 @@ type Fault = string | undefined
 /** Programs that are not part of the project. Of their lines, the syntax and the paths into the clone are checked. */
 const foreign = new Set([
   ...'cat cd chmod cp echo export kill ls mkdir printf rm set sleep source true umask wait { }'.split(' '),
+  // The page on Docker defines the function `empty`.
+  ...'for done break empty'.split(' '),
   ...'git openssl redis-cli pnpm yarn bun deno'.split(' '),
   // manual.test.ts runs these against a server.
   ...['nc', 'curl'],

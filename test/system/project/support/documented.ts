@@ -31,7 +31,7 @@ function commandsOf(line: string): string[][] {
   for (const word of line.match(token) ?? []) {
     const words = commands.at(-1) as string[]
     if (/^[|;&()]/.test(word)) commands.push([])
-    else if (!/^(#|\d?>|<)/.test(word) && (words.length > 0 || !/^\w+=/.test(word)))
+    else if (!/^(#|\d?>|<)/.test(word) && (words.length > 0 || !/^(\w+=|(do|until)$)/.test(word)))
       words.push(word.replace(/'([^']*)'|"([^"]*)"/g, '$1$2'))
   }
   return commands.filter((words) => words.length > 0)
