@@ -15,10 +15,11 @@ export function configOf({ url, options: { endpoint, region, credentials } }, mo
   return { archive: { url, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey, ...more } }
 }
 
-async function serve(url, answer) {
+async function serve({ url, options: given }, answer) {
   const server = createServer((request, response) => answer(request, response).catch(() => response.destroy()))
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const options = optionsOf(`http://127.0.0.1:${server.address().port}`)
+  const endpoint = `http://127.0.0.1:${server.address().port}`
+  const options = { ...optionsOf(endpoint), ...given, endpoint }
   return { url, options, stop: () => server.close().closeAllConnections() }
 }
 
@@ -70,7 +71,7 @@ function rangeOf({ size, pieces }, range) {
  */
 export function startSink({ keepsAll = false, msFor = () => 0 } = {}) {
   const objects = new Map()
-  return serve('s3://sink', async (request, response) => {
+  return serve({ url: 's3://sink' }, async (request, response) => {
     const { pathname, searchParams: query } = new URL(request.url, 'http://sink')
     const startMs = performance.now()
     const key = pathname.slice('/sink/'.length)
@@ -108,7 +109,7 @@ export function startSink({ keepsAll = false, msFor = () => 0 } = {}) {
  * and of its reply each pass through a stream that `carrierOf` makes for the request.
  */
 export function startProxy(store, faultOf, slowMs, carrierOf = () => new PassThrough()) {
-  return serve(store.url, async (request, response) => {
+  return serve(store, async (request, response) => {
     const fault = faultOf(request)
     if (fault === 'down') return response.destroy()
     if (fault === '503') return response.writeHead(503).end(xml('Error', xml('Code', 'SlowDown')))
