@@ -3,8 +3,8 @@
 import { availableMemoryBytes } from '../../base/memory.ts'
 
 /**
- * Each transfer holds a part of 8 MiB. It needs this much of the memory that is unused at the start, and of all memory.
- * Beside requests it needs more, because the cache, the memtables and the uploads of the log grow meanwhile.
+ * Each transfer holds a part of 8 MiB. `unused` is what it needs of the memory that is free at the start, and `quiet` of the
+ * limit. Beside requests it needs `busy`, because the cache, the memtables and the uploads of the log grow meanwhile.
  */
 const memoryPerTransfer = { unused: 14 << 20, quiet: 32 << 20, busy: 80 << 20 } as const
 const transfersMax = 8

@@ -67,7 +67,7 @@ export interface HealthContext {
 
 /** The flushed log that a member keeps for the others (member/kept-log.ts). */
 export interface YieldingLog {
-  /** Returns whether it has given up further entries, whose files `drop` removes. */
+  /** Marks old entries for removal, and returns whether there were any. `drop` removes their files. */
   giveWay(bytes: number): boolean
   drop(): Task<void>
 }

@@ -11,7 +11,7 @@ const tableBytesPerObject = (0.05 / requestsMax) * (110 << 20)
 const logObjects = {
   /** A replay of half a minute justifies a base that stores no more than that log does. */
   forCheapBase: 10_000,
-  /** One of five minutes justifies a base whose upload takes no longer. A day of uploads in each second stays below. */
+  /** A replay of five minutes justifies a base that uploads as quickly. One log object a second makes 86 400 a day. */
   forQuickBase: 100_000,
   /** An audit holds the listing of the log in memory. */
   forAnyBase: 250_000

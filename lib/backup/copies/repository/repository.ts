@@ -53,7 +53,7 @@ export type Listed = CatalogueFile & Reading<Summary>
 export interface Inventory {
   /** All backups, the oldest first. */
   readonly listed: Listed[]
-  /** The tables of those whose catalogues are readable. */
+  /** The tables that the readable catalogues name. */
   readonly tables: KnownTables
 }
 
