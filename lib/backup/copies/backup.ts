@@ -100,6 +100,8 @@ class BackupRun implements TableSink {
   readonly #planned = new Map<TableFile, Planned>()
   /** The tables that are in the repository, by the identities of their files. */
   readonly #done = new Map<string, { readonly checksum: number; readonly isCopied: boolean }>()
+  /** The identities of the files that this backup has added to the repository, also for an earlier version. */
+  readonly #made = new Set<string>()
   readonly #requestsAtStart: number | undefined
   #id = 0
 
@@ -149,8 +151,8 @@ class BackupRun implements TableSink {
       return { id: this.#id, tables: tables.length, bytes: bytesOf(files), ...counts, sequence: flushed.sequence }
     } catch (error) {
       const made = [...this.#planned.values()]
-        .filter(({ stored, known, isStored }) => known === undefined && !isStored && this.#isCopied(stored))
         .map(({ stored }) => stored)
+        .filter(({ id }) => this.#made.has(idText(id)))
       // Files that are not removed here are used or removed by a later backup.
       if (made.length > 0) await this.#repository.discard(this.#id, made).catch(() => undefined)
       throw error
@@ -189,6 +191,7 @@ class BackupRun implements TableSink {
     const found = isLeftOver ? await this.#repository.compareTable(this.#source, table, stored) : undefined
     const checksum = found ?? (await this.#repository.addTable(this.#source, table, known, stored))
     this.#done.set(idText(stored.id), { checksum, isCopied: found === undefined })
+    if (known === undefined && !isStored) this.#made.add(idText(stored.id))
   }
 
   #isCopied({ id }: TableFile): boolean {

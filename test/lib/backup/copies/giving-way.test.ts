@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { beforeEach, expect, test } from 'vitest'
 import native from '#native'
+import { backup } from '../../../../lib/backup/copies/backup.ts'
 import { Cancellation } from '../../../../lib/backup/copies/cancellation.ts'
 import { restoreIn } from '../../../../lib/backup/copies/restore.ts'
 import { transferTables } from '../../../../lib/backup/copies/transfer.ts'
@@ -136,4 +137,25 @@ test.each(['backup', 'checkpoint'] as const)('a %s that has given way has exactl
   expect(names.filter((name) => name.includes('.sst'))).toHaveLength(tables)
   if (call === 'backup') await machine.run(restoreIn('/backup', '/checkpoint', {}, machine.environment))
   expect(await contentOf(machine, '/checkpoint')).toEqual(await machine.run(db.iterator().all()))
+})
+
+test('a backup to a directory that fails after it has given way removes all its tables', async () => {
+  native.memoryCapacity(machine.fs, 1e8)
+  const components = componentsOf(db)
+  const source = copySourceOf(components)
+  let looks = 0
+  const pin = () => {
+    const pinned = components.tree.pins.pinForCopy()
+    const state = async () => {
+      if (++looks === 10) {
+        await write(100, (n) => keys - 1 - (n % 100)).then(() => db.compact({ gt: 'key101900' }))
+        expect(components.tree.pins.giveWay(1)).toBe(true)
+      }
+      if (looks === 20) throw new Error('The disk fails.')
+      return pinned.state()
+    }
+    return { ...pinned, state }
+  }
+  await expect(machine.run(backup({ ...source, pin }, '/backup'))).rejects.toThrow('The disk fails.')
+  expect(await namesIn(machine, '/backup/tables')).toEqual([])
 })
