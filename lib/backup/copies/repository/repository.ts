@@ -97,12 +97,18 @@ export async function withRepository<Result>(
     )
     // A mistyped prefix must not pass for a repository without damage.
     const isChecked = place === dest || files.isLocal || access === 'add'
-    if (!isChecked && (await gather(files.list('backups'))).length === 0) throw noBackups(files.place)
+    if (!isChecked && (await isEmpty(files, access))) throw noBackups(files.place)
     return await use(repository)
   } finally {
     await files?.close()
     if (place !== dest && typeof place !== 'string') place.close()
   }
+}
+
+// Pruning also removes the tables of a first backup that was abandoned.
+async function isEmpty(files: RepositoryFiles, access: Access): Promise<boolean> {
+  if ((await gather(files.list('backups'))).length > 0) return false
+  return access !== 'remove' || (await gather(files.list('tables'))).length === 0
 }
 
 // The path and the URL of a directory lead to the same kind of repository, so that both use the same lock.

@@ -68,11 +68,13 @@ test('tables that were stored with another key of the bucket are replaced', asyn
   expect(await db.backup(url, { ...s3.options, encryptionKey })).toMatchObject({ tablesCopied: 1 })
 })
 
-test('pruning spares the tables of an interrupted backup until it is abandoned', async () => {
+test.each(['first', 'later'])('pruning spares an interrupted %s backup until it is abandoned', async (which) => {
   const db = await databaseWith([1])
-  await db.backup(url, s3.options)
-  time.advance(2000)
-  await db.put('later', 'value')
+  if (which === 'later') {
+    await db.backup(url, s3.options)
+    time.advance(2000)
+    await db.put('later', 'value')
+  }
   await interruptBackup(db)
   const removed = []
   for (const days of [1, 1.1]) {
