@@ -7,7 +7,7 @@ import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { VarveError } from '../base/errors.ts'
 import { wrap } from '../disk/data-key.ts'
-import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
+import { incompleteRestore, lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {
   currentName,
   holdsData,
@@ -335,10 +335,7 @@ export async function loadState(
 ): Promise<State> {
   const name = await currentManifest(disk, directory)
   if (name === undefined) {
-    if (names.includes(restoringName)) {
-      const text = `The restore into ${directory} is not complete. Repeat it, or open the directory with archive.restoreIfMissing.`
-      throw new VarveError('VARVE_NOT_FOUND', text, { file: directory })
-    }
+    if (names.includes(restoringName)) throw incompleteRestore(directory)
     const left = names.filter((one) => ['table', 'manifest'].includes(parseName(one).kind))
     // If there are no tables, the creation of the database was interrupted before CURRENT existed, and nothing is lost.
     // Tables contain data, so CURRENT must have existed and was lost.

@@ -30,6 +30,13 @@ async function makeWithParents(disk: Disk, directory: string): Promise<string[]>
 export const noDatabase = (directory: string): VarveError =>
   new VarveError('VARVE_NOT_FOUND', `There is no database in ${directory}.`, { file: directory })
 
+export const incompleteRestore = (directory: string): VarveError =>
+  new VarveError(
+    'VARVE_NOT_FOUND',
+    `The restore into ${directory} is not complete. Repeat it, or open the directory with archive.restoreIfMissing. To give it up, empty the directory.`,
+    { file: directory }
+  )
+
 const lockPauseMs = 10
 
 /**

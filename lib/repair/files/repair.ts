@@ -18,8 +18,18 @@ import { withDatabase } from '../../backup/copies/environment.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { features } from '../../base/features.ts'
-import { lockDirectory, noDatabase } from '../../disk/directory.ts'
-import { clusterFileName, identityName, join, keyName, keyNames, parseName, walName } from '../../disk/files.ts'
+import { incompleteRestore, lockDirectory, noDatabase } from '../../disk/directory.ts'
+import {
+  clusterFileName,
+  currentName,
+  identityName,
+  join,
+  keyName,
+  keyNames,
+  parseName,
+  restoringName,
+  walName
+} from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { checkIdentity } from '../../disk/identity.ts'
 import { applyKey, checkKeyCopy } from '../../disk/key-files.ts'
@@ -117,6 +127,7 @@ function checkIsNoMember(directory: string, names: readonly string[], { version 
 
 async function checkIsDatabase(disk: Disk, directory: string): Promise<void> {
   const names = await disk.list(directory)
+  if (names.includes(restoringName) && !names.includes(currentName)) throw incompleteRestore(directory)
   if (names.some((name) => ['table', 'wal', 'manifest', 'current'].includes(parseName(name).kind))) return
   throw noDatabase(directory)
 }

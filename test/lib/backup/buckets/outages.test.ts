@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { type Database, open, restore, verify, verifyBackup } from '../../../../lib/index.ts'
+import { type Database, open, repair, restore, verify, verifyBackup } from '../../../../lib/index.ts'
 import { keyOption } from '../../../../lib/options/values.ts'
 import { errorReply, type MockRequest } from '../../../support/buckets/mock-s3.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
@@ -167,6 +167,7 @@ describe('a restore', () => {
     world.s3.fault = undefined
     world.s3.requests.length = 0
     await expect(open(path)).rejects.toThrow('is not complete')
+    await expect(repair(path)).rejects.toThrow('is not complete')
   }
 
   const restoreIt = (options = {}) => restore(world.url, path, { ...world.bucket, ...options })
