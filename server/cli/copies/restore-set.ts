@@ -80,8 +80,9 @@ export async function restoreSet(
   try {
     await rm(join(staging, '.record'), removal)
     const copies = await copiesOf(set, join(staging, '.record'), flags, options)
+    const assignments = assignmentsOf(copies, flags)
     hasBegun = true
-    const restored = await restoreCopies(copies, staging, flags, options)
+    const restored = await restoreCopies(copies, assignments, staging, flags, options)
     await moveEntries(staging, dir)
     await removeStaging()
     await syncDirectory(dir)
@@ -183,12 +184,8 @@ function idOf(copies: readonly Copy[], given: string | undefined): string {
   )
 }
 
-async function restoreCopies(
-  copies: readonly Copy[],
-  dir: string,
-  { shard, clusterId, acceptLoss }: SetFlags,
-  options: ListBackupsOptions
-): Promise<RestoredShard[]> {
+/** The slots of each copy in the new cluster. It throws if the copies or the flags do not fit. */
+function assignmentsOf(copies: readonly Copy[], { shard, clusterId, acceptLoss }: SetFlags): readonly Assignment[] {
   const records = copies.map(({ record }) => record)
   const { shards, faults } = assignSlotsInSet(records, idOf(copies, clusterId))
   if (faults.length > 0 && !acceptLoss) throw exit(exitCodes.failed, [...faults, advice].join('\n'))
@@ -199,12 +196,22 @@ async function restoreCopies(
     if (!records.some(({ shardId }) => shardId === id))
       say(`Warning: The set has no copy of "${name}" for this moment. The new cluster lacks that shard and its writes.`)
   }
-  await keepOnly(dir, shard === undefined ? records.map(fileNameOf) : 'files')
+  return shards
+}
+
+async function restoreCopies(
+  copies: readonly Copy[],
+  assignments: readonly Assignment[],
+  dir: string,
+  { shard }: SetFlags,
+  options: ListBackupsOptions
+): Promise<RestoredShard[]> {
+  await keepOnly(dir, shard === undefined ? copies.map(({ record }) => fileNameOf(record)) : 'files')
   const restored = new Map<Assignment, RestoredShard>()
   for (const [at, copy] of copies.entries()) {
     if (shard !== undefined && shard !== shardNameOf(copy.record)) continue
     const path = shard === undefined ? join(dir, fileNameOf(copy.record)) : dir
-    const assignment = shards[at] as Assignment
+    const assignment = assignments[at] as Assignment
     restored.set(assignment, await restoreShard(copy, assignment, path, options))
   }
   // This comes last, because its compactions replace tables with which an interrupted restore could continue.

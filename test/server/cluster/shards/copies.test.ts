@@ -237,7 +237,7 @@ test('a restored shard appears only when all are complete, and the remains of a 
   expect(readdirSync(dir)).toEqual(['.snapshot', 'a', 'b', 'lost+found'])
 })
 
-test('the restore of a set shows its wait for the bucket, and the next one keeps the complete shard', async () => {
+test('the restore of a set shows its wait for the bucket, and later attempts keep the complete shard', async () => {
   await using s3 = await startMockS3()
   const [url, dir] = [`${s3.url}/set`, scratch()]
   const dataTables: string[] = []
@@ -254,6 +254,8 @@ test('the restore of a set shows its wait for the bucket, and the next one keeps
   holdTime()
   s3.fault = ({ key }) => (key === dataTables[1] ? 503 : undefined)
   expect(await run(['restore', url, dir], { env: s3.env })).toMatchObject(failure('Waiting up to five minutes'))
+  s3.fault = undefined
+  expect(await run(['restore', url, dir, '--shard', 'typo'], { env: s3.env })).toMatchObject({ code: 2 })
   s3.fault = ({ key }) => (key === dataTables[0] ? 503 : undefined)
   expect(await run(['restore', url, dir], { env: s3.env })).toMatchObject({ code: 0 })
   expect([await keysAt(join(dir, 'a')), await keysAt(join(dir, 'b'))]).toEqual([['{b}'], ['{a}']])
