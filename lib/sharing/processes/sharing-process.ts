@@ -235,7 +235,9 @@ class SharingProcess implements AccessRules, MirrorUser {
   async ask(task: Task): Promise<Buffer> {
     // A timeout of these tasks would fail all later queries of the index, leave a cache without its bound, or keep tables.
     const outlastsPause = (): boolean => ['declare', 'build', 'cacheBound', 'unpin'].includes(task.type)
-    const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task }, outlastsPause)
+    // The owner ends the pins of a process that has gone.
+    const keepsAlive = task.type !== 'unpin'
+    const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task }, outlastsPause, keepsAlive)
     this.checkView()
     return bytes
   }

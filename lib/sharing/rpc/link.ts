@@ -137,13 +137,13 @@ export class Link {
   /** Sends a question, after the earlier requests. The thread may end while it only waits for a write or closes a reader. */
   ask<Answer, Asked extends { readonly type: string } = SourceCall>(
     call: Asked,
-    outlastsPause?: () => boolean
+    outlastsPause?: () => boolean,
+    keepsAlive = call.type !== 'wait' && call.type !== 'close'
   ): Promise<[result: Answer, bytes: Buffer]> {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
     const { carrier } = this.#options
     this.#send()
     const message = { question: this.#nextQuestion++, call }
-    const keepsAlive = call.type !== 'wait' && call.type !== 'close'
     if (keepsAlive) carrier.keepAlive(true)
     this.#post(message, noBytes, outlastsPause)
     const answer = new Promise((resolve, reject) => this.#asked.set(message.question, { resolve, reject, keepsAlive }))

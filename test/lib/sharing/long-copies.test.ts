@@ -70,10 +70,16 @@ test.each(['before', 'during'])('an owner that pauses %s a copy keeps no table a
     expect(await codeOf(call)).toBe('VARVE_OWNER_TIMEOUT')
     calm()
   }
+  const sockets = () => process.getActiveResourcesInfo().filter((name) => name === 'PipeWrap').length
+  const idleSockets = sockets()
   const pause = (call: () => Promise<unknown>) => thread.hang().then(() => passTimeout(call))
   if (when === 'before') await pause(() => transfer(db, async () => {}))
   else expect(await transfer(db, async (added) => added === 0 && pause(() => db.flush()))).toEqual([3])
   await passTimeout(() => db.flush())
+  // Once the other questions have timed out, nothing keeps the process from ending.
+  const calm = hurry()
+  await expect.poll(sockets).toBeLessThanOrEqual(idleSockets)
+  calm()
   await thread.resume()
   await replaceTables(db)
   await untilTables(db, 1)
