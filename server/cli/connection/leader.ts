@@ -1,14 +1,14 @@
 // Leader: sends the requests of one command to the leader of a cluster, whichever member the flags name. Unlike
 // ShardRouter it needs no map, so it also serves clusters without shards, and it never uses a follower.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { readOnlyText } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { askState, type ClusterState } from './cluster-state.ts'
-import { changeDirectly, isRefusedByFollower } from './direct-write.ts'
 import { retry, temporaryExit } from './retry.ts'
 import { targetOfMember } from './shards.ts'
-import type { Target, Wire } from './wire.ts'
+import { isReplyError, type ReplyFault, type Target, type Wire } from './wire.ts'
 
 const pollMs = 200
 const electionMsMax = 15_000
@@ -78,19 +78,33 @@ export class Leader {
   }
 }
 
-/** Makes a change on the wire to `target`. If that member refuses it as a follower, repeats it at the leader. */
+/** Makes a change on the wire to `target`. If that member neither leads nor forwards it, repeats it at the leader. */
 export async function changeAtAnyMember<T>(wire: Wire, target: Target, change: (wire: Wire) => Promise<T>): Promise<T> {
   try {
-    return await changeDirectly(wire, change)
+    return await changeAt(wire, change)
   } catch (refusal) {
     if (!isRefusedByFollower(refusal)) throw refusal
     // The refusal names the leader, also to a user who may not ask for the state of the cluster.
     const leader = await Leader.at(target).catch(() => Promise.reject(refusal))
     const attempt = (next: Wire): Promise<T> =>
-      changeDirectly(next, change).catch((error: unknown) => {
+      changeAt(next, change).catch((error: unknown) => {
         throw isRefusedByFollower(error) ? temporaryExit(error.message) : error
       })
     return retry({ timeoutMs: electionMsMax, pauseMs: pollMs }, () => leader.use(attempt))
+  }
+}
+
+const isRefusedByFollower = (error: unknown): error is ReplyFault =>
+  isReplyError(error) && (error.word === 'READONLY' || error.word === 'MOVED')
+
+async function changeAt<T>(wire: Wire, change: (wire: Wire) => Promise<T>): Promise<T> {
+  // After READWRITE, a former leader refuses with MOVED. It would otherwise close the connection without a reply.
+  wire.call('READWRITE').catch(() => undefined)
+  try {
+    return await change(wire)
+  } catch (error) {
+    if (isReplyError(error) && error.word === 'MOVED') error.message = readOnlyText(error.message.replace(/^.* /, ''))
+    throw error
   }
 }
 

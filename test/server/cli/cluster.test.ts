@@ -1,8 +1,9 @@
 // Tests `varve cluster` with three servers in this process.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
+import { Leader } from '../../../server/cli/connection/leader.ts'
 import { Users } from '../../../server/core/auth/users.ts'
 import { scratch } from '../../support/directory.ts'
 import { ids, type ServedMembers } from '../cluster/support/served-members.ts'
@@ -102,7 +103,7 @@ test('a write to a follower is rejected with the address of the leader', async (
   expect([code, stderr]).toEqual([1, expect.stringContaining(said)])
 })
 
-test.each([true, false])(
+test.each([true, false, 'auto'] as const)(
   'a former leader takes changes of users, functions and indexes (forwarding: %s)',
   async (forwardsWrites) => {
     const { group } = await startCluster(async (_, store) => ({
@@ -131,6 +132,16 @@ test.each([true, false])(
     await asRoot('user del ann')
   }
 )
+
+test('a follower that forwards writes takes changes of functions and indexes without a connection to the leader', async () => {
+  const { group } = await startCluster(async () => ({ forwardsWrites: 'auto' as const }))
+  using search = vi.spyOn(Leader, 'at')
+  const library = join(scratch(), 'one.lua')
+  writeFileSync(library, "#!lua name=one\nredis.register_function('one', function() return 1 end)")
+  expect(await runAt(group, 2, 'function', 'load', library)).toMatchObject({ code: 0 })
+  expect(await runAt(group, 2, 'index', 'create', 'byAge', 'age', '--no-wait')).toMatchObject({ code: 0 })
+  expect(search).not.toHaveBeenCalled()
+})
 
 test('status on a server without a cluster fails', async () => {
   await using alone = await startServer()
