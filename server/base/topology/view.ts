@@ -66,6 +66,8 @@ export interface PeerMessages extends Pick<PeerDispatcher<string>, 'on'> {
   send(to: string, message: Uint8Array, shareBytesMax?: number): boolean
   /** False for members of varve 0.3.0 and earlier. */
   takesLongMessages(id: string): boolean
+  /** False for members of varve 0.6.0 and earlier. */
+  takesMixedGroups(id: string): boolean
   /** Whether so many bytes are on their way to or from the member that the messages behind them may be late. */
   isTransferring(id: string): boolean
 }

@@ -8,8 +8,9 @@
 // 2. The requests of one message run in order, and a connection sends its messages one after the other.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection.
-// 4. Blocking writes take another way (waits/), on which they can be sent again.
-// 5. Queries and declarations of indexes go to all shards (shards/).
+// 4. A mixed group is one job on the leader. It is sent once, and the connection goes on with what has not run.
+// 5. Blocking writes take another way (waits/), on which they can be sent again.
+// 6. Queries and declarations of indexes go to all shards (shards/).
 
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../base/peers/messages.ts'
@@ -17,12 +18,13 @@ import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../../base/protocol/reply.ts'
 import { leaderOf, leads } from '../../base/topology/view.ts'
-import { Caller, type Forwarding } from '../../core/commands/base/caller.ts'
+import { Caller, type ForwardedRequest, type Forwarding, newTransaction } from '../../core/commands/base/caller.ts'
 import type { AdmittedRequest } from '../../core/commands/base/command.ts'
 import { accept } from '../../core/execute/accept.ts'
-import { dispatchAll } from '../../core/execute/dispatch.ts'
+import { dispatch, dispatchAll } from '../../core/execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../../core/execute/errors.ts'
-import { aborted, transact } from '../../core/execute/transaction.ts'
+import { asWrite, mixes } from '../../core/execute/mixed-groups.ts'
+import { aborted, transact, transactionRequest } from '../../core/execute/transaction.ts'
 import { endAll, isTouched, type Watched } from '../../core/services/watched-keys.ts'
 import { LeaderQueue } from '../../core/store/leader-queue.ts'
 import { leaderWaitMsWith } from '../../core/store/waiting-list.ts'
@@ -54,6 +56,7 @@ interface PendingRequest {
   readonly to: string
   untilMs: number
   readonly count: number
+  readonly isMixed: boolean
 }
 
 /** After this time without an answer, the outcome is reported as unknown. */
@@ -126,6 +129,18 @@ export class Forwarder implements Forwarding {
 
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
     return this.#request({ ...senderOf(caller), requests })
+  }
+
+  get takesMixedGroups(): boolean {
+    const { view } = this.#context
+    const leader = this.#leads ? undefined : leaderOf(view)
+    return leader !== undefined && view.peerMessages?.takesMixedGroups(leader.id) === true
+  }
+
+  async forwardMixed(requests: readonly ForwardedRequest[], caller: Caller): Promise<readonly Reply[]> {
+    if (!this.takesMixedGroups || hasManyArguments(requests)) return []
+    const replies = await this.#attempt({ ...senderOf(caller), requests, isMixed: true }).catch(() => [unknownOutcome])
+    return replies[0] === undefined || isRefused(replies[0]) ? [] : replies
   }
 
   wait(request: AdmittedRequest, caller: Caller): Promise<Reply> {
@@ -239,13 +254,15 @@ export class Forwarder implements Forwarding {
     if (this.#isClosed) return repeated(refused, count)
     const message = encodeForwardRequest({ ...body, id, run: server().runId })
     const bytesMax = messageBytesMaxTo(view, leader.id)
-    if (message.length > bytesMax) return repeated(tooLarge(bytesMax), count)
+    const isMixed = payload.isMixed === true
+    if (message.length > bytesMax) return isMixed ? [] : repeated(tooLarge(bytesMax), count)
     if (view.peerMessages?.send(leader.id, message, shareBytesFor(server().limits.inputBytesTotalMax)) !== true)
       return repeated(refused, count)
     return this.#pending.add(id, {
       to: leader.id,
       untilMs: nowMs() + answerTimeoutMs + Math.floor(message.length / bytesPerMs),
-      count
+      count,
+      isMixed
     })
   }
 
@@ -254,7 +271,10 @@ export class Forwarder implements Forwarding {
     if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
     if (replies === 'running') this.#extend(pending)
     else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
-    else this.#pending.resolve(id, replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
+    else {
+      const isWhole = pending.isMixed ? replies.length <= pending.count : replies.length === pending.count
+      this.#pending.resolve(id, isWhole ? replies : repeated(unknownOutcome, pending.count))
+    }
   }
 
   /** Only a member that lost the leadership can tell whether it has executed the requests that it received. */
@@ -285,8 +305,11 @@ export class Forwarder implements Forwarding {
       this.#context.server().activity.pause.mode !== undefined &&
       (request.watched !== undefined || !request.requests.every(isKill))
     let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
-    if (request.language === 'resp' && replies.some(hasLongArray))
-      replies = await encodeLongArrays(replies, request.version, request.watched !== undefined)
+    if (request.language === 'resp' && replies.some(hasLongArray)) {
+      const { watched, requests }: ForwardRequest = request
+      const isTransaction = (at: number): boolean => (watched ?? requests[at]?.queued) !== undefined
+      replies = await encodeLongArrays(replies, request.version, isTransaction)
+    }
     const encode = (some: readonly Reply[]) =>
       encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
     const message = encode(replies)
@@ -302,18 +325,43 @@ export class Forwarder implements Forwarding {
     requests,
     watched,
     watchedUpTo,
-    publishes
+    publishes,
+    isMixed
   }: ForwardPayload): Promise<readonly Reply[]> {
     const server = this.#context.server()
     const caller = Caller.detached(server, server.users.identityOf(user), version, database)
-    if (watched !== undefined) caller.transaction = { requests: [], bytes: 0, argumentCount: 0, isBroken: false }
-    const accepted = requests.map(({ name, args, clientName }) =>
-      accept({ kind: 'request', name, args, clientName }, caller, language)
-    )
+    if (isMixed === true) return executeMixed(requests, caller)
+    if (watched !== undefined) caller.transaction = newTransaction()
+    const accepted = requests.map((request) => acceptForwarded(request, caller, language))
     return watched === undefined
       ? dispatchAll(accepted, caller)
       : [await executeTransaction(watched, watchedUpTo, publishes === true, caller)]
   }
+}
+
+const acceptForwarded = ({ name, args, clientName }: CommandRequest, caller: Caller, language: 'line' | 'resp') =>
+  accept({ kind: 'request', name, args, clientName }, caller, language)
+
+/** The group ends before a request that this member refuses. The sender runs a read itself, and forwards a write again. */
+async function executeMixed(requests: readonly ForwardedRequest[], caller: Caller): Promise<readonly Reply[]> {
+  const group: AdmittedRequest[] = []
+  caller.readsLatest = true
+  for (const sent of requests) {
+    const request =
+      sent.queued === undefined ? acceptForwarded(sent, caller, 'resp') : acceptQueued(sent.queued, caller)
+    if (request === undefined || request.kind === 'answered' || !mixes(group[0] ?? request, request, caller)) break
+    group.push(asWrite(request))
+  }
+  return group.length === 0 ? [] : dispatch(group, caller)
+}
+
+/** The request that executes a transaction; undefined if one of its requests is refused. */
+function acceptQueued(queued: readonly CommandRequest[], caller: Caller): AdmittedRequest | undefined {
+  const transaction = newTransaction()
+  caller.transaction = transaction
+  for (const request of queued) acceptForwarded(request, caller, 'resp')
+  caller.transaction = undefined
+  return transaction.isBroken ? undefined : transactionRequest(transaction.requests as AdmittedRequest[], [], caller)
 }
 
 async function executeTransaction(

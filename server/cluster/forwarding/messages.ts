@@ -21,6 +21,7 @@ import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
+import type { ForwardedRequest } from '../../core/commands/base/caller.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
 
 export const refused = errorReply(noLeaderTexts.notForwarded, 'NO_LEADER')
@@ -52,7 +53,9 @@ export interface ForwardRequest {
   readonly version: 2 | 3
   /** The selected database; 0 if it is missing. */
   readonly database?: number
-  readonly requests: readonly CommandRequest[]
+  readonly requests: readonly ForwardedRequest[]
+  /** The requests are a mixed group, of which the leader may execute and answer only the first ones, or none. */
+  readonly isMixed?: boolean | undefined
   /** Replaces `requests`, which is empty then (`packRequests`). */
   readonly packed?: readonly Buffer[]
   /** Set for a transaction: its watched keys with the sequences of their entries. `null`: there was no entry. */
@@ -105,12 +108,12 @@ export const hasLongArray = (reply: Reply): boolean =>
 export async function encodeLongArrays(
   replies: readonly Reply[],
   version: 2 | 3,
-  isTransaction = false
+  isTransaction: (position: number) => boolean = () => false
 ): Promise<Reply[]> {
   const all: Reply[] = []
-  for (const reply of replies) {
+  for (const [at, reply] of replies.entries()) {
     if (!hasLongArray(reply)) all.push(reply)
-    else if (reply.kind === 'array' && (isTransaction || reply.items.length <= plainItemsMax))
+    else if (reply.kind === 'array' && (isTransaction(at) || reply.items.length <= plainItemsMax))
       all.push({ ...reply, items: await encodeLongArrays(reply.items, version) })
     else {
       const chunks: Reply[] = []
@@ -148,7 +151,7 @@ export function parseForwardRequest(outer: unknown): ForwardRequest | undefined 
     (language === 'line' || language === 'resp') &&
     (version === 2 || version === 3) &&
     isDatabase(database) &&
-    isListOf(requests, isRequest) &&
+    isListOf(requests, isForwardedRequest) &&
     (packed === undefined || isListOf(packed, isBytes)) &&
     (watched === undefined || isListOf(watched, isWatched)) &&
     (watchedUpTo === undefined || isCount(watchedUpTo))
@@ -174,6 +177,9 @@ export function isRequest(value: unknown): boolean {
   const { name, args, clientName } = fieldsOf(value)
   return typeof name === 'string' && isListOf(args, isBytes) && typeof (clientName ?? '') === 'string'
 }
+
+const isForwardedRequest = (value: unknown): boolean =>
+  isRequest(value) && isListOf(fieldsOf(value)['queued'] ?? [], isRequest)
 
 function isWatched(value: unknown): boolean {
   const { database, key, epoch, sequence } = fieldsOf(value)

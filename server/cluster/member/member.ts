@@ -76,6 +76,7 @@ const defaultTickMs = 25
 export class ClusterMember implements Store {
   /** The state of the cluster as this member sees it. The owner of the member sets it. */
   cluster: ClusterView | undefined
+  readonly isAlwaysSynced = true
   readonly reads: Reads
   readonly changes: Changes
   readonly changeLog: ChangeLog

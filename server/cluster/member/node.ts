@@ -401,6 +401,7 @@ class NodeParts {
       transfer: (to) => store.handover.begin(to),
       sendPeerMessage: (to, message, shareBytesMax) => transport.sendPeerMessage(to, message, shareBytesMax),
       takesLongMessages: (id) => transport.takesLongMessages(id),
+      takesMixedGroups: (id) => transport.takesMixedGroups(id),
       isTransferring: (id) => transport.isTransferring(id)
     })
   }

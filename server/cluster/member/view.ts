@@ -44,9 +44,10 @@ export interface MemberViewContext {
   /** Whether clients must use TLS. */
   readonly tls: boolean
   readonly transfer: (to: NodeId) => void
-  /** These three are those of `PeerMessages`. */
+  /** These four are those of `PeerMessages`. */
   readonly sendPeerMessage: (to: NodeId, message: Uint8Array, shareBytesMax?: number) => boolean
   readonly takesLongMessages?: (id: NodeId) => boolean
+  readonly takesMixedGroups?: (id: NodeId) => boolean
   readonly isTransferring?: (id: NodeId) => boolean
 }
 
@@ -190,6 +191,7 @@ export class MemberView implements ClusterView {
   readonly peerMessages: PeerMessages = {
     send: (to, message, shareBytesMax) => this.#context.sendPeerMessage(Number(to), message, shareBytesMax),
     takesLongMessages: (id) => this.#context.takesLongMessages?.(Number(id)) ?? true,
+    takesMixedGroups: (id) => this.#context.takesMixedGroups?.(Number(id)) ?? true,
     isTransferring: (id) => this.#context.isTransferring?.(Number(id)) ?? false,
     on: (kind, parse, handle) => this.#dispatcher.on(kind, parse, handle)
   }

@@ -38,14 +38,17 @@ const versionFeatures = Array.from({ length: newestClusterVersion - 1 }, (_, ind
  * lower bits are left to cluster versions.
  */
 const longMessages = 2 ** 16
+/** The node executes forwarded mixed groups (server/core/execute/mixed-groups.ts). */
+const mixedGroups = 2 ** 17
 
 export const ownVersions: Versions = {
   protocolMin: 1,
   protocolMax: 1,
-  features: Math.max(...versionFeatures) + longMessages
+  features: Math.max(...versionFeatures) + longMessages + mixedGroups
 }
 
 export const hasLongMessages = (features: number): boolean => commonBits(features, longMessages) !== 0
+export const hasMixedGroups = (features: number): boolean => commonBits(features, mixedGroups) !== 0
 
 /** The highest cluster version that both sides of a handshake support. */
 export const versionIn = ({ features }: Pick<Agreement, 'features'>): number =>

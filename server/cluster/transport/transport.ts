@@ -32,6 +32,7 @@ import {
   type HandshakeRefusal,
   type Hello,
   hasLongMessages,
+  hasMixedGroups,
   ownVersions,
   type Versions,
   type Welcome
@@ -289,6 +290,10 @@ export class Transport {
   /** Whether the member stated that feature (handshake.ts) when this node last dialled it. */
   takesLongMessages(id: NodeId): boolean {
     return hasLongMessages(this.#handshakes.welcomeOf(id)?.features ?? 0)
+  }
+
+  takesMixedGroups(id: NodeId): boolean {
+    return hasMixedGroups(this.#handshakes.welcomeOf(id)?.features ?? 0)
   }
 
   status(): ReadonlyMap<NodeId, PeerStatus> {

@@ -21,6 +21,7 @@ import {
   storeSets
 } from '../execute/fast-path.ts'
 import type { Output } from '../execute/sliced-execution.ts'
+import { completeTransactions } from '../execute/transaction.ts'
 import { mayWait } from '../execute/waiting.ts'
 import { phases } from '../services/key-claims.ts'
 import type { Limits } from './limits.ts'
@@ -71,12 +72,19 @@ export class Answering implements Output, Asker {
   bytes = 0
   /** Whether the last replies came from reads. @see ReplyWriter.add */
   isRead = false
+  isConfirmed = false
   readonly #caller: Caller
   readonly #connection: Asking
   readonly #writer: ReplyWriter
   readonly #order: WriteOrder
   readonly #limits: Limits
   readonly #memory: Memory
+  /** Whether writes wait for the store, so that groups are mixed. */
+  readonly #isSynced: boolean
+  /** No closed connection had writes left when the running requests began, so their barrier or commit shows these. */
+  #mayConfirm = false
+  /** The last group was mixed, and has got no reply. */
+  #hasMixingFailed = false
   /** The maximum number of reads in the next group. */
   #readsMax: number
   /** The next value is known to be long. */
@@ -98,6 +106,7 @@ export class Answering implements Output, Asker {
     this.#order = order
     this.#limits = limits
     this.#memory = memory
+    this.#isSynced = this.#caller.server.store.isAlwaysSynced === true
     this.#readsMax = limits.firstLookupMax
   }
 
@@ -146,6 +155,10 @@ export class Answering implements Output, Asker {
     this.#beganMs = performance.now()
   }
 
+  confirm(): void {
+    this.isConfirmed ||= this.#mayConfirm
+  }
+
   ranFor(ms: number): void {
     this.#ranMs = ms
   }
@@ -158,7 +171,9 @@ export class Answering implements Output, Asker {
    */
   next(requests: Requests, isSingly: boolean): Reply[] | Promise<undefined> | undefined {
     const { next } = requests
-    const command = requests.takeBurst()
+    const mayMix = this.#isSynced && !isSingly && !this.#hasMixingFailed
+    const command = mayMix && requests.beginsMixed(this.#readsWait) ? undefined : requests.takeBurst()
+    this.#hasMixingFailed = false
     this.isRead = false
     if (command !== undefined) {
       const burst = next as Burst
@@ -169,9 +184,12 @@ export class Answering implements Output, Asker {
         return earlier
       }
       this.#isLast = requests.isAtEnd && !this.#connection.hasInput
+      if (this.#isSynced) this.#beginWait(burst.name === 'SET')
       return this.#startBurst(burst, command, requests)
     }
-    const group = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, this.#limits.batchMax)
+    const { batchMax } = this.#limits
+    const alike = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, batchMax)
+    const group = mayMix ? requests.mix(alike, batchMax, this.#readsWait) : alike
     if (group[0]?.kind === 'read' && this.#connection.isGone && !mayWait(group[0])) return this.#skip(group.length)
     const earlier = this.#order.waitFor(group)
     if (earlier !== undefined) {
@@ -182,7 +200,7 @@ export class Answering implements Output, Asker {
     if (group[0]?.kind !== 'read') storeGatheredSets()
     this.#group = group
     this.#transaction = this.#caller.transaction
-    const replies = dispatch(group, this.#caller, this)
+    const replies = this.#isSynced ? this.#dispatchSynced(group) : dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
     replies.then((late) => this.#connection.resume(() => this.#finish(group, late, requests)), this.#connection.abandon)
     return undefined
@@ -191,6 +209,7 @@ export class Answering implements Output, Asker {
   answered(reply: Encoded | undefined, micros?: number): void {
     const pending = this.#pending as Pending
     const { whole, asked, hasWaited } = pending
+    if (this.#isSynced && (hasWaited || whole.name === 'SET')) this.confirm()
     if (whole.name === 'GET') {
       // A value of another connection may have ended the common lookup.
       this.#connection.resume(() =>
@@ -254,6 +273,26 @@ export class Answering implements Output, Asker {
     }
   }
 
+  /** Whether a read would wait for the other members. */
+  get #readsWait(): boolean {
+    const { reads, server } = this.#caller
+    return !this.isConfirmed && server.store.cluster !== undefined && reads === server.store.reads
+  }
+
+  /** A write may run on another member, and only a later barrier or commit shows it here. */
+  #beginWait(mayWrite: boolean): void {
+    this.#mayConfirm = this.#caller.server.activity.closedConnections.isEmpty
+    if (mayWrite) this.isConfirmed = false
+  }
+
+  #dispatchSynced(group: readonly AdmittedRequest[]): Reply[] | Promise<Reply[]> {
+    const { kind, command } = group[0] as AdmittedRequest
+    this.#beginWait(kind === 'write' || (kind === 'serve' && (command.isWrite || !command.isFast)))
+    const replies = dispatch(group, this.#caller, this)
+    if (kind !== 'write' || group.every(({ transaction }) => transaction === undefined)) return replies
+    return Promise.resolve(replies).then((late) => completeTransactions(group, late, this.#caller))
+  }
+
   /** Leaves out reads whose replies could not be sent. */
   #skip(count: number): Reply[] {
     this.#order.answered(count)
@@ -269,6 +308,7 @@ export class Answering implements Output, Asker {
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
     this.#group = this.#transaction = undefined
     this.#order.answered(replies.length)
+    this.#hasMixingFailed = replies.length === 0
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)
@@ -302,7 +342,7 @@ export class Answering implements Output, Asker {
       return undefined
     }
     if (this.expectsLong) return this.#finishGets(pending, undefined)
-    const barrier = caller.reads.barrier()
+    const barrier = this.isConfirmed ? undefined : caller.reads.barrier()
     pending.hasWaited = barrier !== undefined
     if (pending.hasWaited || (isWhole && this.mayGather && isShort(whole)))
       return void gatherGets(this, caller, barrier)

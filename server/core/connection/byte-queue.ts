@@ -59,4 +59,14 @@ export class ByteQueue {
     this.#chunks[0] = chunk.subarray(end)
     return chunk.subarray(0, end)
   }
+
+  /** Like `next`, but it joins short chunks. */
+  nextJoined(bytesMax: number): Buffer | undefined {
+    const first = this.next(bytesMax, false)
+    if (first === undefined || first.length === bytesMax || this.bytes === 0) return first
+    const joined = Buffer.allocUnsafe(Math.min(bytesMax, first.length + this.bytes))
+    for (let at = first.copy(joined); at < joined.length; )
+      at += this.next(joined.length - at, false)?.copy(joined, at) ?? 0
+    return joined
+  }
 }

@@ -448,6 +448,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       this.#requests = this.#reader.next()
       if (this.#requests === undefined) return undefined
       this.#order.decoded()
+      this.#answering.isConfirmed = false
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }
   }

@@ -22,6 +22,7 @@ export function isPaused(next: Decoded | AdmittedRequest | undefined, mode: Paus
   // A request with a wrong number of arguments gets its error at once, unless the line protocol would take it.
   if (writes(command, next.args))
     return [command, lineCommands.get(next.name)].some((one) => one && acceptsCount(one, next.args))
-  const queued = command.name === 'EXEC' ? (caller.transaction?.requests ?? []) : []
+  const transaction = ('transaction' in next && next.transaction) || caller.transaction
+  const queued = command.name === 'EXEC' ? (transaction?.requests ?? []) : []
   return queued.some((request) => writes(request.command, request.args))
 }

@@ -164,9 +164,13 @@ export class RequestReader {
     let { chunkBytesMax } = this.#limits
     if (isSmall) chunkBytesMax = Math.min(chunkBytesMax, smallChunkBytes)
     // The rest of a long argument is only copied.
-    if (this.#announcedBytes > chunkBytesMax) chunkBytesMax = Math.max(chunkBytesMax, this.#resp.missingBytes)
+    const isLong = this.#announcedBytes > chunkBytesMax
+    if (isLong) chunkBytesMax = Math.max(chunkBytesMax, this.#resp.missingBytes)
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
-    const chunk = this.#inbox.next(chunkBytesMax, this.#isEarly)
+    const isEarly = this.#isEarly
+    // The requests of one chunk share their wait for a sync.
+    const isJoined = !isLong && !isEarly && this.#caller.server.store.isAlwaysSynced === true
+    const chunk = isJoined ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
     if (chunk !== undefined) return this.#decode(chunk)
     if (this.#holder.decodedBytes > 0) this.#account()
     return undefined

@@ -1,20 +1,32 @@
 // Requests: the decoded requests of a chunk of input, taken group by group. A group is a burst for the fast path, or
-// consecutive requests that one job can execute. Requests are never reordered, so a client reads its own writes.
+// consecutive requests that one job can execute, also a mixed group (execute/mixed-groups.ts). Requests are never
+// reordered, so a client reads its own writes.
 
 import { assert } from '../../../lib/internal/base.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
+import type { Reply } from '../../base/protocol/reply.ts'
 import { type Decoded, ownCopies } from '../../base/protocol/request.ts'
 import { type Burst, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
+import { type AdmittedRequest, isPublication, type ResolvedCommand } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
-import { admitAlike, beginsRun } from '../execute/admit.ts'
-import { joins, standsAlone } from '../execute/dispatch.ts'
+import { admitAlike, beginsRun, commandOf } from '../execute/admit.ts'
+import { joins, serve, standsAlone } from '../execute/dispatch.ts'
 import { admitBurst } from '../execute/fast-path.ts'
+import { asWrite, mayMix, mixes } from '../execute/mixed-groups.ts'
+import { takeTransaction } from '../execute/transaction.ts'
 import type { ActiveObservers } from '../services/observers.ts'
 
 /** A SET burst up to this length joins the writes before it, which saves a batch. */
 const joinedBurstMax = 16
+/** A longer burst is no part of a mixed group, because the fast path saves about as much time as a local sync takes. */
+const mixedBurstMax = 64
+
+const isMulti = ({ kind, command }: AdmittedRequest): boolean => kind === 'serve' && command.name === 'MULTI'
+/** The writes of a client session do not count, because they join no earlier read. */
+const beginsWrite = (command: ResolvedCommand | undefined): boolean =>
+  command?.name === 'MULTI' || (command?.kind === 'write' && !command.flags.includes('envelope'))
+const isShort = ({ from, count }: Burst): boolean => count - from <= mixedBurstMax
 
 export class Requests {
   readonly #decoded: Decoded[]
@@ -49,6 +61,42 @@ export class Requests {
     const command = next?.kind === 'burst' ? admitBurst(next, this.#caller) : undefined
     if (command !== undefined) this.#at++
     return command
+  }
+
+  /** Whether a short burst comes next, and can share the wait of a later write. `readsWait`: a read would take a barrier. */
+  beginsMixed(readsWait: boolean): boolean {
+    const { next } = this
+    if (next?.kind !== 'burst' || this.#at + 1 === this.#decoded.length || !isShort(next)) return false
+    return (next.name === 'SET' || readsWait) && mayMix(this.#caller) && this.#hasWriteFrom(this.#at + 1)
+  }
+
+  /** Returns the mixed group that begins with the group that was just taken, or that group if there is none. */
+  mix(group: AdmittedRequest[], countMax: number, readsWait: boolean): AdmittedRequest[] {
+    const caller = this.#caller
+    const first = group[0] as AdmittedRequest
+    if (this.isAtEnd || !mayMix(caller)) return group
+    if (isMulti(first)) {
+      this.#ahead = group
+      this.#acceptTransaction()
+      return this.#ahead.splice(0, 1)
+    }
+    const ahead = this.#ahead
+    const isRead = first.kind === 'read'
+    if (isRead ? !(readsWait && this.#hasWriteFrom(this.#at)) : first.kind !== 'write') return group
+    if (!group.every((request) => mixes(first, request, caller))) return group
+    const observers = caller.server.observers.activeFor(caller)
+    let count = 0
+    for (; group.length + count < countMax; count++) {
+      if (count === ahead.length) {
+        const next = this.#decoded[this.#at]
+        if (next === undefined || (next.kind === 'burst' && !isShort(next))) break
+        this.#accept(observers)
+      }
+      if (isMulti(ahead[count] as AdmittedRequest)) this.#acceptTransaction()
+      if (!mixes(first, ahead[count] as AdmittedRequest, caller)) break
+    }
+    if (count === 0 || (isRead && !ahead.slice(0, count).some(({ kind }) => kind === 'write'))) return group
+    return [...group, ...ahead.splice(0, count)].map(asWrite)
   }
 
   /** Takes the longest group that begins with the next request. */
@@ -96,7 +144,7 @@ export class Requests {
 
   /** Returns requests that did not run; they come next. */
   putBack(requests: readonly AdmittedRequest[]): void {
-    this.#ahead = [...requests, ...this.#ahead]
+    this.#ahead = [...requests.map((request) => request.original ?? request), ...this.#ahead]
   }
 
   /** Returns the rest of the burst that was taken last. Its first `singles` requests leave the burst. */
@@ -126,6 +174,48 @@ export class Requests {
     }
     this.#at = at
     return at - start
+  }
+
+  /** Whether a write follows among the accepted requests, or the decoded ones from this position on. */
+  #hasWriteFrom(start: number): boolean {
+    if (this.#ahead.some(({ command, requestId }) => requestId === undefined && beginsWrite(command))) return true
+    for (let at = start; at < this.#decoded.length; at++) {
+      const item = this.#decoded[at] as Decoded
+      if (item.kind === 'burst' && item.name === 'SET') return true
+      if (item.kind === 'request' && beginsWrite(commandOf(item.name, item.args, this.#caller))) return true
+    }
+    return false
+  }
+
+  /**
+   * If the last accepted request is the MULTI of a transaction that can join a mixed group, this answers it, and accepts the
+   * requests up to EXEC.
+   */
+  #acceptTransaction(): void {
+    const caller = this.#caller
+    const ahead = this.#ahead
+    if (caller.transaction !== undefined || caller.watched.size > 0 || !this.#hasPlainTransaction()) return
+    const multi = ahead.pop() as AdmittedRequest
+    const [reply] = serve(multi, caller) as Reply[]
+    ahead.push({ ...multi, kind: 'answered', reply })
+    const observers = caller.server.observers.activeFor(caller)
+    let last = this.#accept(observers)
+    while (last.name !== 'EXEC') last = this.#accept(observers)
+    if (last.kind === 'serve') ahead[ahead.length - 1] = takeTransaction(last, caller)
+  }
+
+  /** Whether EXEC has arrived, and no request before it concerns the connection or the server. */
+  #hasPlainTransaction(): boolean {
+    for (let at = this.#at; at < this.#decoded.length; at++) {
+      const item = this.#decoded[at] as Decoded
+      if (item.kind === 'burst') continue
+      if (item.kind !== 'request') return false
+      if (item.name === 'EXEC') return true
+      const command = commandOf(item.name, item.args, this.#caller)
+      if (command === undefined || command.flags.includes('envelope')) return false
+      if (command.kind === 'serve' && !isPublication(command)) return false
+    }
+    return false
   }
 
   #mayJoin({ kind }: AdmittedRequest): boolean {

@@ -56,6 +56,10 @@ const usesData = ({ kind, command }: AdmittedRequest): boolean =>
     ? mayWrite(command) || (command.keys ?? command.keysIn ?? command.rangesIn) !== undefined
     : kind === 'read' || kind === 'write'
 
+/** The requests as the client has sent them, with those of a transaction in the place of its EXEC. */
+const unpacked = (request: AdmittedRequest): readonly AdmittedRequest[] =>
+  request.transaction?.requests ?? [request.original ?? request]
+
 /** Undefined if the requests use no data. */
 export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Caller): Needs | undefined {
   const keys: Claimed[] = [everyKey]
@@ -64,8 +68,8 @@ export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Calle
     for (let item = group.from; item < group.count; item++) keys.push(textOf(fieldOf(group, item, 0)))
     return { keys, phase: group.name === 'SET' ? phases.placed : phases.visible, writes: group.name === 'SET' }
   }
-  const isExec = group[0]?.command.name === 'EXEC'
-  const all = isExec ? ((caller.transaction?.requests ?? []) as AdmittedRequest[]) : group
+  const isExec = group[0]?.kind === 'serve' && group[0].command.name === 'EXEC'
+  const all = isExec ? ((caller.transaction?.requests ?? []) as AdmittedRequest[]) : group.flatMap(unpacked)
   if (all.length > claimsMax.each) {
     const writes = all.some(({ command }) => mayWrite(command))
     return { keys: [someKey], phase: writes ? phases.answered : phases.visible, writes }
@@ -114,10 +118,15 @@ function claimsOf(write: Call, room: number): Claimed[] {
   return [someKey, ...named.map(textOf), ...(usesUnnamed(write, named) ? ([everyKey] as const) : [])]
 }
 
+function singlesOf(request: Unanswered): readonly Unanswered[] {
+  if (request.kind === 'burst') return requestsOf(request)
+  return 'command' in request ? unpacked(request) : [request]
+}
+
 /** What running requests claim. With `isNamedOnly`, the other keys that a script may write are left out. */
 export function claimedBy(running: readonly Unanswered[], caller: Caller, isNamedOnly: boolean): Set<Claimed> {
   const claimed = new Set<Claimed>()
-  for (const request of running.flatMap<Unanswered>((one) => (one.kind === 'burst' ? requestsOf(one) : one))) {
+  for (const request of running.flatMap(singlesOf)) {
     const write = writeOf(request, caller)
     for (const key of write ? claimsOf(write, claimsMax.each) : []) claimed.add(key)
   }
@@ -134,8 +143,8 @@ export function* writeCountsOf({ queued = [], chunks }: Remaining, caller: Calle
     let count = 0
     for (const request of chunk ?? []) {
       if (request.kind === 'burst') count += request.name === 'SET' ? request.count - request.from : 0
-      else if (writeOf(request, caller) !== undefined) count++
-      else if ('name' in request && request.name === 'EXEC') {
+      else count += singlesOf(request).filter((one) => writeOf(one, caller) !== undefined).length
+      if ('name' in request && request.name === 'EXEC') {
         count += pending
         pending = 0
       }
@@ -180,7 +189,8 @@ export class WriteScanner {
   #next(request: Unanswered): void {
     if (request.kind !== 'burst') {
       this.#position++
-      this.#examine(request)
+      for (const one of singlesOf(request)) this.#examine(one)
+      if ('transaction' in request) this.#queued = undefined
     } else if (request.name === 'GET') this.#position += request.count - request.from
     else for (const one of requestsOf(request)) this.#next(one)
   }

@@ -139,6 +139,8 @@ class Attempt {
     while (replies.length < run.requestsMax) {
       const at = replies.length
       const request = job.requests[at] as AdmittedRequest
+      // A transaction has a savepoint of its own.
+      if (request.transaction !== undefined && execution.open.hasPostponed) this.#save()
       execution.beginRequest(run.fetched[at] ?? this.#fetch(), at < run.furthest)
       const outcome = run.begin(request)
       const reply = isSteps(outcome) ? execution.finish(outcome) : outcome

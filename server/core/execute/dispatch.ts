@@ -5,6 +5,8 @@
 //   local, read    a job on this server (job.ts); `local` commands use no keys
 //   write          a job on this server, unless this is a follower that forwards the writes to the leader
 //
+// The requests of a mixed group (mixed-groups.ts) all have the kind `write`.
+//
 // A blocking command such as BLPOP goes through waiting.ts. In a cluster, one that writes is first passed to the
 // forwarding, which keeps it waiting across changes of the leader. In a shard, the forwarding also takes the commands
 // that concern all shards. This file is the only place that forwards.
@@ -12,13 +14,13 @@
 // A member can lose the leadership between the admission of a write and its execution, as in every handover. The store
 // then refuses the write, and it goes to the new leader like the writes after it.
 
-import type { CommandRequest } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
-import type { Caller } from '../commands/base/caller.ts'
+import type { Caller, ForwardedRequest, Forwarding } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
 import { areAlike, Job } from './job.ts'
+import { forwardedPart, isForwarded, isJoined } from './mixed-groups.ts'
 import { wrapOnce } from './once.ts'
 import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
@@ -37,8 +39,8 @@ export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
 export const standsAlone = (request: AdmittedRequest): boolean => request.kind === 'serve' || mayWait(request)
 
 /**
- * Returns the replies to the first requests, at least one. The caller dispatches the others again. A failure of the
- * store becomes an error reply.
+ * Returns the replies to the first requests: at least one, unless the group is mixed. The caller dispatches the others
+ * again. A failure of the store becomes an error reply.
  */
 export function dispatch(
   requests: readonly AdmittedRequest[],
@@ -107,20 +109,39 @@ export async function forwardRefused(
   return refused.length === 0 ? replies : replaced(replies, positions, await forward(refused, caller))
 }
 
+function sentOf(request: AdmittedRequest, caller: Caller): ForwardedRequest {
+  const { command, name, args, requestId, reply, transaction } = request
+  if (transaction !== undefined) return { name, args, queued: transaction.requests.map((one) => sentOf(one, caller)) }
+  const sent = (reply === undefined && command.forwardedAs?.(request, caller)) || { name, args }
+  return requestId === undefined ? sent : wrapOnce(sent, requestId)
+}
+
 async function forward(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
-  const forwarding = caller.server.forwarding as NonNullable<Caller['server']['forwarding']>
-  const sentOf = (request: AdmittedRequest): CommandRequest => {
-    const { command, name, args, requestId, reply } = request
-    const sent = (reply === undefined && command.forwardedAs?.(request, caller)) || { name, args }
-    return requestId === undefined ? sent : wrapOnce(sent, requestId)
-  }
+  if (requests.some(isJoined)) return forwardMixed(forwardedPart(requests), caller)
+  const forwarding = caller.server.forwarding as Forwarding
+  const sent = (request: AdmittedRequest): ForwardedRequest => sentOf(request, caller)
   const { transaction } = requests[0] as AdmittedRequest
-  if (transaction === undefined) return (await forwarding.forward(requests.map(sentOf), caller)).map(withUpgradeAdvice)
+  if (transaction === undefined) return (await forwarding.forward(requests.map(sent), caller)).map(withUpgradeAdvice)
   try {
-    return [await forwarding.exec(transaction.requests.map(sentOf), transaction.watched, caller)]
+    return [await forwarding.exec(transaction.requests.map(sent), transaction.watched, caller)]
   } catch (error) {
     return [errorReplyTo(requests[0] as AdmittedRequest, error, caller)]
   }
+}
+
+async function forwardMixed(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
+  const sent = requests.filter(isForwarded).map((request) => sentOf(request, caller))
+  const received = (await (caller.server.forwarding as Forwarding).forwardMixed(sent, caller)).values()
+  const replies: Reply[] = []
+  for (const request of requests) {
+    const reply = isForwarded(request)
+      ? received.next().value
+      : (await dispatch([request.original as AdmittedRequest], caller))[0]
+    if (reply === undefined) break
+    replies.push(withUpgradeAdvice(reply))
+    if (reply.kind === 'unknown-outcome') break
+  }
+  return replies
 }
 
 /** Dispatches group after group, until all requests are answered. */

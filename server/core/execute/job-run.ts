@@ -7,7 +7,7 @@ import type { AdmittedRequest } from '../commands/base/command.ts'
 import type { ReplyOrSteps } from '../commands/base/keyspace.ts'
 import { refusalOfKeys } from '../commands/base/slots.ts'
 import { type Step, stepOf } from '../services/sessions/request-id.ts'
-import { needsRoom } from '../store/signals.ts'
+import { needsRoom, tooLong } from '../store/signals.ts'
 import { DatabaseView, execute } from './database-view.ts'
 import type { Execution, Runner } from './execution.ts'
 import type { Fetched } from './fetch.ts'
@@ -63,14 +63,18 @@ export class JobRun {
   }
 
   /** Has to follow the update of the indexes. It may throw `needsRoom` if the request can be repeated. */
-  finish({ command, requestId }: AdmittedRequest, reply: Reply, isRepeatable = true): void {
+  finish({ command, requestId, original }: AdmittedRequest, reply: Reply, isRepeatable = true): void {
     const { db, replies } = this
     const { execution } = db
     let sent = reply
     if (replies.length === 0) this.#replyBytes = 0
     if (reply.kind !== 'ok' && reply.kind !== 'integer') {
       this.#replyBytes += sizeOfReply(reply)
-      if (this.#replyBytes > longBytes) this.#reserve(isRepeatable)
+      if (this.#replyBytes > longBytes) {
+        // A job of reads can send its replies in chunks, and on a follower they need not come from the leader.
+        if (original?.kind === 'read' && replies.length >= this.furthest) throw tooLong
+        this.#reserve(isRepeatable)
+      }
     }
     if (execution.usedSlots !== undefined && db.readyKey === undefined) execution.usedSlots.end(command, db)
     if (db.isWaiting) execution.hits = execution.misses = 0

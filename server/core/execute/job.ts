@@ -1,6 +1,6 @@
-// Job: consecutive reads, or consecutive writes, of one client, from their admission to their replies. It answers as many
-// requests as fit into a short attempt (attempt.ts), and its caller puts the rest into the next job. A request that
-// throws ends the job before it, so only the first request ever leaves the usual path. Its states are:
+// Job: consecutive reads, consecutive writes, or a mixed group (mixed-groups.ts) of one client, from their admission to their
+// replies. It answers as many requests as fit into a short attempt (attempt.ts), and its caller puts the rest into the next
+// job. A request that throws ends the job before it, so only the first request ever leaves the usual path. Its states are:
 //
 //   from        event                                            to
 //   preparing   its commands have what they need, such as Lua    queued
@@ -35,7 +35,15 @@ import { FenceWait, SlotError } from '../commands/base/slots.ts'
 import { addsData } from '../services/quota.ts'
 import { Conflict } from '../store/isolation.ts'
 import { fenced, needsDisk, needsLock, needsRoom, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
-import { type Decided, type Deciding, type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
+import {
+  type Decided,
+  type Deciding,
+  type Decision,
+  type DecisionView,
+  type Key,
+  StoreError,
+  writtenNothing
+} from '../store/store.ts'
 import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
 import { errorReplyTo } from './errors.ts'
 import { isShortMiss, type Waiting } from './execution.ts'
@@ -131,15 +139,16 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     this.database = caller.database
     this.output = output
     this.waiting = waiting
-    assert(areAlike(first, requests[requests.length - 1] as AdmittedRequest), 'a job has several kinds or sessions')
+    const last = requests[requests.length - 1] as AdmittedRequest
+    assert(areAlike(first, last) || last.original !== undefined, 'a job has several kinds or sessions')
     let bytes = 0
     for (let i = 0; i < requests.length; i++) {
-      const { command, args, reply } = requests[i] as AdmittedRequest
+      const { command, args, reply, transaction } = requests[i] as AdmittedRequest
       if (first.kind === 'write') bytes += bytesOf(args)
       if (command.needsSync !== undefined && reply === undefined) this.sync ||= command.needsSync(args)
       if (command.prepare !== undefined) this.#needsPreparing = true
+      if (transaction !== undefined) for (const queued of transaction.requests) bytes += bytesOf(queued.args)
     }
-    for (const { args } of first.transaction?.requests ?? []) bytes += bytesOf(args)
     this.bytes = bytes
   }
 
@@ -149,7 +158,10 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       const replies = this.#begin()
       if (Array.isArray(replies)) return replies
       return replies.then(
-        (late) => this.#afterWrite(late),
+        (late) => {
+          if (this.first.kind === 'write' && this.caller.server.store.isAlwaysSynced === true) this.output?.confirm()
+          return this.#afterWrite(late)
+        },
         (obstacle: unknown) => this.#complete(obstacle)
       )
     } catch (obstacle) {
@@ -163,7 +175,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   }
 
   get count(): number {
-    return this.first.transaction?.requests.length ?? this.requests.length
+    return Math.max(this.first.transaction?.requests.length ?? 0, this.requests.length)
   }
 
   /**
@@ -261,10 +273,12 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     const { caller, output } = this
     this.#state = 'queued'
     if (this.first.kind === 'write') return caller.server.store.decide(this, this)
-    const barrier = caller.reads.barrier()
+    // A blocked read runs again for a later write.
+    const barrier = output?.isConfirmed === true && this.waiting === undefined ? undefined : caller.reads.barrier()
     if (barrier === undefined && output?.mayGather !== true) return this.#takeRead(readAlone(this))
     return readInBatch(this, barrier).then((outcome) => {
-      if (barrier === undefined && outcome.failure === undefined) output?.ranFor(this.ranMs)
+      if (barrier !== undefined) output?.confirm()
+      else if (outcome.failure === undefined) output?.ranFor(this.ranMs)
       return this.#takeRead(outcome)
     })
   }
@@ -292,22 +306,32 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   /** Goes on after the first request has thrown, and turns an error into replies. */
   async #complete(obstacle: unknown): Promise<Reply[]> {
-    const { caller, first, requests } = this
+    const { caller, first } = this
     try {
       return await this.#afterWrite(await this.#overcome(obstacle))
     } catch (error) {
       // The later writes of a session can run only once this one has a reply.
       if (error instanceof SlotError && this.#fenceWait !== undefined && first.requestId !== undefined)
         return new Job([{ ...first, reply: error.reply }], caller).run()
-      // If no request has begun, the store has refused the whole job. All requests then fail together, because each
-      // would otherwise wait for the same refusal in a job of its own.
-      const failed = requests.slice(0, this.#begun || requests.length)
+      const failed = this.#failedBy(error)
       if (error instanceof Disconnected) {
         const writes = (first.transaction?.requests ?? failed).filter(({ kind }) => kind === 'write')
         caller.server.activity.closedConnections.dropped(writes.length, caller.link.address)
       }
       return failed.map((request) => errorReplyTo(request, error, caller))
     }
+  }
+
+  /**
+   * If no request has begun, the store has refused the whole job. Its writes then fail together, because each would
+   * otherwise wait for the same refusal in a job of its own. A joined request fails only if later writes may be stored.
+   */
+  #failedBy(error: unknown): readonly AdmittedRequest[] {
+    const failed = this.requests.slice(0, this.#begun || this.requests.length)
+    if (this.#begun > 1 && !writtenNothing(error)) return failed
+    // A follower forwards a transaction by itself.
+    const end = this.first.transaction === undefined ? failed.findIndex(({ original }) => original !== undefined) : 1
+    return end < 0 ? failed : failed.slice(0, end)
   }
 
   /** Moves from state to state until there are replies. Rejects with an error that no state cures. */
@@ -325,6 +349,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   #stateAfter(obstacle: unknown): State {
     const state = this.#state
+    if (this.first.original !== undefined) return 'answered'
     if (obstacle === fenced) return 'fenced'
     if (obstacle === needsRoom) return 'reserving'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
@@ -393,7 +418,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
    * the cache drops what was read. The snapshot of a sliced execution keeps it.
    */
   #load(miss: unknown): void {
-    if (!(miss instanceof CacheMiss)) return
+    if (!(miss instanceof CacheMiss) || this.first.original !== undefined) return
     const { first, units } = this
     this.#loads ??= { count: 0, wastedUnits: 0, furthest: -1, stalls: 0, running: undefined }
     const loads = this.#loads
@@ -470,5 +495,8 @@ function bytesOf(args: readonly Buffer[]): number {
 }
 
 /** The reply of a blocking command is never delayed, because its client may leave meanwhile. */
-const mayAddData = ({ kind, command, args }: AdmittedRequest): boolean =>
-  kind === 'write' && command.blocking === undefined && (!command.isWrite || addsData(command, args))
+const mayAddData = ({ kind, command, args, original }: AdmittedRequest): boolean =>
+  kind === 'write' &&
+  original === undefined &&
+  command.blocking === undefined &&
+  (!command.isWrite || addsData(command, args))

@@ -38,6 +38,10 @@ export interface Output {
   readonly hasRoom: boolean
   /** Whether a read may wait until the turn has served its other connections. */
   readonly mayGather: boolean
+  /** A read barrier or a commit has ended on this member, and began after the requests had arrived. They need no further barrier. */
+  readonly isConfirmed: boolean
+  /** Such a barrier or commit has ended. */
+  confirm(): void
   /** The requests have run together with those of other connections, and their own part has taken this time. */
   ranFor(ms: number): void
   /** Runs a read that does not complete within the call, once the memory allows it. */

@@ -81,34 +81,66 @@ function exceededBy({ bytes, argumentCount, requests }: Transaction, caller: Cal
 export async function exec(transaction: Transaction, caller: Caller): Promise<Reply> {
   const watched = caller.watched.take()
   try {
-    if (caller.server.scripts.isBusy) return abortedBy(`BUSY ${busyText}`)
-    if (transaction.isBroken) return aborted
-    // The rights of the user and the state of the server may have changed since the requests were queued.
-    // Each replaces its queued form, because the heap may have no room for both.
-    const requests = transaction.requests.map((request, i, all) => {
-      const admitted = admit(request, caller, 'resp', transaction)
-      all[i] = admitted
-      return admitted
-    })
-    const refusal = requests.find(({ reply }) => reply !== undefined)?.reply
-    if (isRefusal(refusal)) recordDenial(caller, refusal.denial, 'multi')
-    if (refusal?.kind === 'error') return refusal.code === 'OOM' ? abortedBy(`OOM ${refusal.message}`) : refusal
-    if (requests.length === 0 && watched.length === 0) return emptyArray
-    const reply = await transact(requests, watched, caller)
-    if (reply.kind !== 'array') return reply
-    const replies = [...reply.items]
-    for (const [i, request] of requests.entries()) {
-      if (request.kind !== 'serve') continue
-      if (!isPublication(request.command) || replies[i]?.kind !== 'integer')
-        replies[i] = (await serve(request, caller, true))[0] as Reply
-      else if (caller.forwardsWrites) replies[i] = receiversOf(request, caller)
-    }
-    for (const [i, { command }] of requests.entries())
-      caller.server.statistics.replied(command.name, replies[i] as Reply)
-    return arrayReply(replies)
+    const requests = admitAgain(transaction, watched.length > 0, caller)
+    return 'kind' in requests ? requests : await completed(requests, await transact(requests, watched, caller), caller)
   } finally {
     endAll(watched, caller.server.store.watches)
   }
+}
+
+/**
+ * Ends the caller's transaction, which watches no key, and returns the request that takes the place of its EXEC. That can
+ * be a part of a mixed group, whose replies have to pass `completeTransactions`.
+ */
+export function takeTransaction(sent: AdmittedRequest, caller: Caller): AdmittedRequest {
+  const transaction = caller.transaction as Transaction
+  caller.transaction = undefined
+  const requests = admitAgain(transaction, false, caller)
+  if ('kind' in requests) return { ...sent, kind: 'local', command: { ...sent.command, run: () => requests } }
+  return { ...sent, ...transactionRequest(requests, [], caller) }
+}
+
+export async function completeTransactions(
+  group: readonly AdmittedRequest[],
+  replies: Reply[],
+  caller: Caller
+): Promise<Reply[]> {
+  for (const [at, reply] of replies.entries()) {
+    const { transaction } = group[at] as AdmittedRequest
+    if (transaction !== undefined) replies[at] = await completed(transaction.requests, reply, caller)
+  }
+  return replies
+}
+
+/** Returns the requests to execute, or the reply of EXEC if there are none. */
+function admitAgain(transaction: Transaction, isWatching: boolean, caller: Caller): AdmittedRequest[] | Reply {
+  if (caller.server.scripts.isBusy) return abortedBy(`BUSY ${busyText}`)
+  if (transaction.isBroken) return aborted
+  // The rights of the user and the state of the server may have changed since the requests were queued.
+  // Each replaces its queued form, because the heap may have no room for both.
+  const requests = transaction.requests.map((request, i, all) => {
+    const admitted = admit(request, caller, 'resp', transaction)
+    all[i] = admitted
+    return admitted
+  })
+  const refusal = requests.find(({ reply }) => reply !== undefined)?.reply
+  if (isRefusal(refusal)) recordDenial(caller, refusal.denial, 'multi')
+  if (refusal?.kind === 'error') return refusal.code === 'OOM' ? abortedBy(`OOM ${refusal.message}`) : refusal
+  return requests.length === 0 && !isWatching ? emptyArray : requests
+}
+
+/** Serves the requests for which the reply of `transact` has placeholders. */
+async function completed(requests: readonly AdmittedRequest[], reply: Reply, caller: Caller): Promise<Reply> {
+  if (reply.kind !== 'array') return reply
+  const replies = [...reply.items]
+  for (const [i, request] of requests.entries()) {
+    if (request.kind !== 'serve') continue
+    if (!isPublication(request.command) || replies[i]?.kind !== 'integer')
+      replies[i] = (await serve(request, caller, true))[0] as Reply
+    else if (caller.forwardsWrites) replies[i] = receiversOf(request, caller)
+  }
+  for (const [i, { command }] of requests.entries()) caller.server.statistics.replied(command.name, replies[i] as Reply)
+  return arrayReply(replies)
 }
 
 /** The leader has counted its own subscribers, but the reply is about those of the client's member. */
@@ -127,6 +159,18 @@ export async function transact(
   since?: number,
   publishes = true
 ): Promise<Reply> {
+  const [reply] = await dispatch([transactionRequest(requests, watched, caller, since, publishes)], caller)
+  return reply as Reply
+}
+
+/** The request that `transact` dispatches. */
+export function transactionRequest(
+  requests: readonly AdmittedRequest[],
+  watched: readonly Watched[],
+  caller: Caller,
+  since?: number,
+  publishes = true
+): AdmittedRequest {
   const commands = [...new Set(requests.map(({ command }) => command))]
   const command: Command = {
     name: 'EXEC',
@@ -149,11 +193,7 @@ export async function transact(
     }
   }
   const transaction = { requests, watched }
-  const [reply] = await dispatch(
-    [{ name: 'EXEC', args: [], command: resolve(command), kind: 'write', reply: undefined, transaction }],
-    caller
-  )
-  return reply as Reply
+  return { name: 'EXEC', args: [], command: resolve(command), kind: 'write', reply: undefined, transaction }
 }
 
 const publish = (db: DatabaseView, { command, args }: AdmittedRequest): ReplyOrSteps =>

@@ -79,11 +79,13 @@ export class DatabaseStore implements Store {
   readonly cluster = undefined
   readonly library: LibraryWrites | undefined
   readonly reads: Reads
+  readonly isAlwaysSynced: boolean
   readonly #queue: DecisionQueue
 
   private constructor(database: Database<Buffer, Buffer>, isAlwaysSynced: boolean, library?: LibraryWrites) {
     this.database = database
     this.library = library
+    this.isAlwaysSynced = isAlwaysSynced
     if (library === undefined) database.skipUnbuiltIndexes()
     this.records = recordsOf(database)
     const writes = new DatabaseWrites(database, library)

@@ -328,6 +328,8 @@ export interface Store extends BasicStore {
   readonly shard?: ShardState | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
+  /** Each write waits for a sync, or for the commit of a cluster. */
+  readonly isAlwaysSynced?: boolean
   /** A sliced execution holds the write lock, so a write would have to wait. */
   readonly isLocked?: boolean
   /** Has to follow writes. Returns what their replies have to wait for, if the removal of dead collections is behind. */

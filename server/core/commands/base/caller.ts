@@ -90,6 +90,8 @@ export interface Transaction {
   firstWrite?: ObservedRequest | undefined
 }
 
+export const newTransaction = (): Transaction => ({ requests: [], bytes: 0, argumentCount: 0, isBroken: false })
+
 export class Caller implements Subscriber, ObservedClient {
   readonly id: number
   readonly server: ServerView
@@ -317,11 +319,20 @@ export interface ServerView {
   engineStats(): Stats | undefined
 }
 
+export interface ForwardedRequest extends CommandRequest {
+  /** Set for the EXEC of a mixed group: the requests of its transaction. */
+  readonly queued?: readonly CommandRequest[]
+}
+
 export interface Forwarding {
   /** Whether this member does not lead, and forwards the writes of such a connection. */
   isNeededFor(caller: Caller): boolean
   /** Returns one reply for each request, in order. Never rejects. */
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]>
+  /** Whether another member leads, and executes mixed groups (execute/mixed-groups.ts). */
+  readonly takesMixedGroups: boolean
+  /** Returns the replies to the first requests, which may be none. The others have not run. Never rejects. */
+  forwardMixed(requests: readonly ForwardedRequest[], caller: Caller): Promise<readonly Reply[]>
   /** Executes a write that may block, at whichever member leads. Never rejects. */
   wait(request: ObservedRequest, caller: Caller): Promise<Reply>
   /** Executes a command that has `acrossShards`, in a sharded cluster. Never rejects. */

@@ -118,6 +118,8 @@ export interface AdmittedRequest extends CommandRequest {
   readonly requestId?: RequestId
   /** Set for the request that executes a transaction. */
   readonly transaction?: { readonly requests: readonly AdmittedRequest[]; readonly watched: readonly Watched[] }
+  /** Set if it has joined the writes of a mixed group (execute/mixed-groups.ts): the request as it was admitted. */
+  readonly original?: AdmittedRequest
 }
 
 export const isHeavy = ({ command, args }: AdmittedRequest): boolean =>

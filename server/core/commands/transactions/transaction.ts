@@ -3,6 +3,7 @@
 
 import { allKeys } from '../../../base/protocol/description.ts'
 import { errorReply, ok } from '../../../base/protocol/reply.ts'
+import { newTransaction } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { checkKeys, pastFence } from '../base/slots.ts'
 
@@ -16,7 +17,7 @@ export const multi: Command = {
   summary: 'Begins a transaction. The following commands are queued until EXEC.',
   serve: (caller) => {
     if (caller.transaction !== undefined) return errorReply('MULTI calls can not be nested')
-    caller.transaction = { requests: [], bytes: 0, argumentCount: 0, isBroken: false }
+    caller.transaction = newTransaction()
     return ok
   }
 }

@@ -199,6 +199,7 @@ export class ServedMembers {
       tls,
       transfer: (to) => store.handover.begin(to),
       takesLongMessages: (peer) => !this.formerReleases.has(peer),
+      takesMixedGroups: (peer) => !this.formerReleases.has(peer),
       isTransferring: (peer) => this.transfers.has(`${id} ${peer}`),
       sendPeerMessage: (to, message) => {
         if (!isConnected(to) || this.cutMessages.has(`${id} ${to}`)) return false

@@ -100,7 +100,9 @@ export class Host {
 
   static async open(path: string, plan: Plan, commands: ReadonlyMap<string, Command>): Promise<Host> {
     const clock = new Clock()
-    return new Host(await DatabaseStore.open(path, { clock: clock.dateMs }), clock, plan, commands)
+    // With synced writes, the server forms mixed groups.
+    const durability = plan.seed % 2 === 0 ? 'interval' : 'sync'
+    return new Host(await DatabaseStore.open(path, { clock: clock.dateMs, durability }), clock, plan, commands)
   }
 
   /** Stores the first data, and prepares the connections. */

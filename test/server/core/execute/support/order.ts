@@ -94,6 +94,7 @@ class Matching {
   readonly #finals: Attempt[]
   readonly #spans: Trace['spans']
   readonly #steps: RequestStep[]
+  #isWatching = false
 
   constructor(pipeline: Answered, trace: Trace, ignoresGets: boolean) {
     this.#pipeline = pipeline
@@ -162,6 +163,7 @@ class Matching {
   #matchWatch(index: number): void {
     const { requests, replies } = this.#pipeline
     const span = isError(replies[index]) ? undefined : this.#spans.shift()
+    this.#isWatching ||= span !== undefined
     const exec = requests.findIndex(({ words }, at) => at > index && words[0] === 'EXEC')
     if (span !== undefined) this.#add('other', isNil(replies[exec]) ? span.first : span.last, index)
   }
@@ -171,7 +173,9 @@ class Matching {
     const { requests, replies } = this.#pipeline
     const exec = requests.findIndex(({ words }, at) => at > multi && words[0] === 'EXEC')
     const queued = requests.slice(multi + 1, exec).map(({ words }) => words)
-    const [reply, span] = [replies[exec] as Value, this.#spans.shift()]
+    const reply = replies[exec] as Value
+    const span = this.#isWatching ? this.#spans.shift() : undefined
+    this.#isWatching = false
     // No command runs for an aborted one. A watched key that has changed stays so, until the latest possible moment.
     if (isNil(reply) && span !== undefined) this.#add('other', span.last, exec)
     else if (typeof reply === 'string') this.#matchFailure(exec, queued[0] as Words, reply)

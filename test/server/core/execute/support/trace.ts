@@ -44,7 +44,7 @@ export interface Attempt {
   hasCommitted: boolean
 }
 
-/** The ticks at which the server has begun and ended to serve WATCH or EXEC. */
+/** The ticks at which the server has begun and ended to serve WATCH, or an EXEC with watched keys. */
 export interface Span {
   readonly owner: number
   readonly name: string
@@ -181,7 +181,7 @@ export class Trace {
   #timed(name: string, serve: NonNullable<Command['serve']>): NonNullable<Command['serve']> {
     return async (caller, ...rest) => {
       const span = { owner: caller.id, name, first: this.tick(), last: 0 }
-      this.spans.push(span)
+      if (name === 'WATCH' || caller.watched.size > 0) this.spans.push(span)
       try {
         return await serve(caller, ...rest)
       } finally {

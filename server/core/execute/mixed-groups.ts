@@ -1,0 +1,72 @@
+// Mixed groups: on a store whose writes wait for a sync or a commit, the requests between a connection's writes join the
+// job of these writes, so that all share one wait.
+//
+// 1. A *joined* request runs as a write that stores nothing. It sees the writes before it, and has its reply after their
+//    commit. A batch without writes waits for a read barrier instead, so a joined read is always linearizable.
+// 2. It never leaves the usual path of a job. If it is long, needs the disk or fails, or if the store refuses the batch,
+//    the job ends before it. It then runs as the request that it was.
+// 3. A follower forwards the writes, reads and transactions in one message, and runs the other requests itself.
+
+import type { Caller } from '../commands/base/caller.ts'
+import { type AdmittedRequest, isHeavy, isPublication, type ResolvedCommand } from '../commands/base/command.ts'
+import { resolve } from '../commands/base/resolved.ts'
+import { channelRefusal } from '../commands/pubsub/slots.ts'
+import { publish } from '../commands/pubsub/subscribe.ts'
+import { mayWait } from './waiting.ts'
+
+/** These use the cursors or the idle times of their member, or the sequence of an entry, which a workspace lacks. */
+const needsStoredState = /SCAN$|^OBJECT |^MEMORY |^ENTRIES$/
+
+let publishInJob: ResolvedCommand | undefined
+
+/** REQUIRES: the store is always synced. Tracking has to record a read on the client's own member. */
+export const mayMix = (caller: Caller): boolean =>
+  caller.tracking === undefined &&
+  caller.link.language === 'resp' &&
+  (!caller.forwardsWrites || caller.server.forwarding?.takesMixedGroups === true)
+
+/** Whether `next` can be in the mixed group that begins with `first`. */
+export function mixes(first: AdmittedRequest, next: AdmittedRequest, caller: Caller): boolean {
+  const { kind, command, requestId } = next
+  if ((kind === 'write' || requestId !== undefined) && requestId?.sessionId !== first.requestId?.sessionId) return false
+  if (kind === 'answered') return true
+  if (mayWait(next) || command.acrossShards !== undefined) return false
+  if (kind === 'read') return caller.reads === caller.server.store.reads && !caller.isNoTouch && readsOnlyKeys(next)
+  if (kind === 'serve')
+    return command.name === 'PUBLISH' && channelRefusal(command.name, next.args, caller) === undefined
+  return kind === 'write' || command.isFast
+}
+
+function readsOnlyKeys(request: AdmittedRequest): boolean {
+  const { keys, keysIn, flags, name } = request.command
+  return (
+    (keys ?? keysIn) !== undefined && !flags.includes('script') && !isHeavy(request) && !needsStoredState.test(name)
+  )
+}
+
+/** The request as a part of a mixed group. A message is published in the order of the commits, as that of a script is. */
+export function asWrite(request: AdmittedRequest): AdmittedRequest {
+  if (request.kind === 'write') return request
+  if (request.kind !== 'serve') return { ...request, kind: 'write', original: request }
+  publishInJob ??= { ...resolve(publish), run: publish.inScript as NonNullable<ResolvedCommand['run']> }
+  return { ...request, command: publishInJob, kind: 'write', original: request }
+}
+
+export const isJoined = ({ original }: AdmittedRequest): boolean => original !== undefined
+
+/** Whether a follower sends this request of a mixed group to the leader. */
+export const isForwarded = ({ original }: AdmittedRequest): boolean =>
+  original === undefined || original.kind === 'read'
+
+/**
+ * The beginning of a mixed group that a follower can forward. It publishes its messages when the leader has answered, so a
+ * later script or transaction, which may publish there, has to wait.
+ */
+export function forwardedPart(group: readonly AdmittedRequest[]): readonly AdmittedRequest[] {
+  const published = group.findIndex(({ original }) => original?.kind === 'serve')
+  const mayPublish = ({ command, transaction, original }: AdmittedRequest): boolean =>
+    original === undefined &&
+    (command.flags.includes('script') || transaction?.requests.some((one) => isPublication(one.command)) === true)
+  const end = published < 0 ? -1 : group.findIndex((request, at) => at > published && mayPublish(request))
+  return end < 0 ? group : group.slice(0, end)
+}

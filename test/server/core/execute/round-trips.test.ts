@@ -1,0 +1,90 @@
+// Requests that arrive together on one connection share their waits. For each pair of kinds of commands, this counts the
+// round trips between the members, and the syncs of a single server. disk-waits.test.ts counts the reads of the disk.
+import { expect, test, vi } from 'vitest'
+import { Driver } from '../../../../server/cluster/member/driver.ts'
+import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
+import { scratch } from '../../../support/directory.ts'
+import { startCluster } from '../../cluster/support/steered-cluster.ts'
+import { askLines, peerAt } from '../../support/ask.ts'
+import type { RawClient } from '../../support/raw-client.ts'
+import { atEnd, served } from '../../support/served.ts'
+
+const kinds: Readonly<Record<string, readonly string[]>> = {
+  'plain SET': ['SET a 1'],
+  'plain GET': ['GET a'],
+  write: ['HSET h f 1'],
+  'write that stores nothing': ['DEL missing'],
+  'write with an error': ['INCR h'],
+  read: ['HGETALL h'],
+  script: ['EVAL return(redis.call("incr",KEYS[1])) 1 n'],
+  transaction: ['MULTI', 'INCR n', 'EXPIRE n 600', 'PUBLISH news 1', 'EXEC'],
+  message: ['PUBLISH news 1'],
+  'command without keys': ['PING'],
+  'unknown command': ['NOTHING']
+}
+const names = Object.keys(kinds)
+const pairs = names.flatMap((first) => names.map((second) => [first, second] as const))
+const pipelineOf = (pair: readonly string[]) =>
+  Array(30)
+    .fill(pair.flatMap((name) => kinds[name] ?? []))
+    .flat()
+
+/** The pairs whose pipelines have more waits than `waitsMax`. */
+async function slowPairs(client: RawClient, waits: () => number, waitsMax: number, chosen = pairs): Promise<string[]> {
+  const slow: string[] = []
+  await askLines(client, ...Object.values(kinds).flat())
+  for (const pair of chosen) {
+    const before = waits()
+    const replies = await askLines(client, ...pipelineOf(pair))
+    expect(replies.filter((reply) => /^-(?!WRONGTYPE|ERR unknown command)/.test(reply))).toEqual([])
+    if (waits() - before > waitsMax) slow.push(`${pair.join(', then ')}: ${waits() - before}`)
+  }
+  return slow
+}
+
+/** Counts each commit, each read barrier and each forwarded message as a round trip. */
+async function counted(id: number) {
+  const { group } = await startCluster(() => ({ forwardsWrites: 'auto' }))
+  const barriers = vi.spyOn(Driver.prototype, 'readIndex')
+  atEnd(() => barriers.mockRestore())
+  let forwarded = 0
+  group.intercepts = ({ kind }) => {
+    if (kind === 'forward') forwarded++
+    return false
+  }
+  const waits = () => group.members.store(1).raftStatus.commit + barriers.mock.calls.length + forwarded
+  return { client: await peerAt(group.server(id).address), waits }
+}
+
+test('a pipeline at the leader takes one round trip', async () => {
+  const { client, waits } = await counted(1)
+  expect(await slowPairs(client, waits, 1)).toEqual([])
+})
+
+test('a pipeline through a follower takes one more', async () => {
+  const { client, waits } = await counted(2)
+  // The follower publishes after the commit, and the leader within it. So these take turns, to keep the order of messages.
+  const takesTurns = (pair: readonly string[]) => pair.includes('message') && /script|transaction/.test(pair.join())
+  expect(
+    await slowPairs(
+      client,
+      waits,
+      2,
+      pairs.filter((pair) => !takesTurns(pair))
+    )
+  ).toEqual([])
+})
+
+test('a pipeline at a single server with the durability sync takes one sync', async () => {
+  const store = await DatabaseStore.open(scratch(), { durability: 'sync' })
+  atEnd(() => store.close())
+  const client = await peerAt((await served({ store })).address)
+  expect(await slowPairs(client, () => store.engineStats().reads.walSyncs, 1)).toEqual([])
+})
+
+test.each([1, 2])('reads that cannot join a write share one barrier at member %i', async (id) => {
+  const { client, waits } = await counted(id)
+  const before = waits()
+  await askLines(client, ...Array(100).fill(['GET a', 'SCAN 0', 'TTL a', 'SELECT 0']).flat())
+  expect(waits() - before).toBe(1)
+})
