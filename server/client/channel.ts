@@ -11,6 +11,8 @@ export interface ChannelOptions<Request> {
   readonly clock: Clock
   /** Ends the channel if requests are unanswered, and for so long nothing arrives and no upload makes progress. */
   readonly silenceMs: number
+  /** Is called each time that requests are unanswered and nothing has arrived for `afterMs`. */
+  readonly quiet?: { readonly afterMs: number; readonly call: () => void } | undefined
   /** The longest value that is accepted in a reply. */
   readonly valueBytesMax?: number
   /** @see ReplyParser */
@@ -176,17 +178,20 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
 
   /** Ends the channel if requests are unanswered and the server is silent for `silenceMs`. */
   #watch(): void {
-    const { clock, silenceMs } = this.#options
+    const { clock, silenceMs, quiet } = this.#options
+    const afterMs = quiet?.afterMs ?? Number.POSITIVE_INFINITY
     this.#noteActivity()
     const look = (ms: number): void => {
-      this.#stopWatching = clock.after(ms, () => {
+      this.#stopWatching = clock.after(Math.ceil(ms), () => {
+        const quietMs = clock.monotonicMs() - this.#activeMs
         if (this.#isUploading) this.#noteActivity()
         const leftMs = this.#activeMs + silenceMs - clock.monotonicMs()
-        if (leftMs > 0) look(Math.ceil(leftMs))
-        else this.#endSilent()
+        if (leftMs <= 0) return this.#endSilent()
+        look(Math.min(leftMs, quietMs < afterMs ? afterMs - quietMs : afterMs))
+        if (quietMs >= afterMs) quiet?.call()
       })
     }
-    look(silenceMs)
+    look(Math.min(silenceMs, afterMs))
   }
 
   #unwatch(): void {

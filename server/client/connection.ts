@@ -19,6 +19,8 @@ export interface ConnectionEvents {
   onReply(): void
   /** Called with each reply after the handshake. It has to settle the call, or send it again. */
   onAnswer(call: Call, reply: ReplyValue): void
+  /** Calls are unanswered, and the server has been silent for `checkAfterMs`. It is repeated after that time. */
+  onQuiet?(): void
   /** The connection ended. `unanswered` are the calls without a reply, in the order in which they were sent. */
   onEnd(unanswered: readonly Call[], error: ClientError): void
 }
@@ -58,11 +60,12 @@ export class Connection {
   private constructor(settings: Settings, target: Target) {
     this.#settings = settings
     this.#target = target
-    const { environment, silenceMs, valueBytesMax } = settings
+    const { environment, silenceMs, checkAfterMs, valueBytesMax } = settings
     this.#socket = withKeepAlive(environment.dial(target))
     this.#channel = new Channel(this.#socket, {
       clock: environment,
       silenceMs,
+      quiet: followsLeader(settings) ? { afterMs: checkAfterMs, call: () => this.#events?.onQuiet?.() } : undefined,
       valueBytesMax,
       onReply: (call, reply) => this.#receive(call, reply),
       onReplies: () => this.#events?.onReply(),
@@ -253,6 +256,6 @@ function clientErrorOf(reason: EndReason, target: Target): ClientError {
   return unreachable(target, reason.message, reason)
 }
 
-function unreachable(target: Target, why: string, cause?: unknown): ClientError {
+export function unreachable(target: Target, why: string, cause?: unknown): ClientError {
   return new ClientError('UNREACHABLE', `No connection to ${endpointText(target)}: ${why}.`, { cause })
 }

@@ -32,6 +32,8 @@ export const unshardedId = ''
 /** The number of former leaders that are remembered in addition to the given addresses. */
 const learnedMax = 8
 
+export const isSame = (one: Target, other: Target): boolean => one.host === other.host && one.port === other.port
+
 export class Endpoints {
   #targets: Target[]
   #givenCount: number
@@ -61,8 +63,11 @@ export class Endpoints {
 
   /** The addresses other than `current`. */
   get others(): readonly Target[] {
-    const { host, port } = this.current
-    return this.#targets.filter((one) => one.host !== host || one.port !== port)
+    return this.besides(this.current)
+  }
+
+  besides(target: Target): readonly Target[] {
+    return this.#targets.filter((one) => !isSame(one, target))
   }
 
   /** `answered` has accepted a connection while `silent` has not. Moves on to it, unless something else already did. */
@@ -77,16 +82,14 @@ export class Endpoints {
   learn(address: string): void {
     const leader = targetOf(address, this.current.tls)
     this.#leader = leader
-    if (leader === undefined || this.#targets.some(({ host, port }) => host === leader.host && port === leader.port))
-      return
+    if (leader === undefined || this.#targets.some((one) => isSame(one, leader))) return
     // The members at the given addresses may all be replaced over time.
     if (this.#targets.push({ ...leader }) > this.#givenCount + learnedMax) this.#targets.splice(this.#givenCount, 1)
   }
 
   /** Takes the present members of a shard, if one of them is new. */
   update(targets: readonly Target[]): void {
-    const isKnown = (target: Target): boolean =>
-      this.#targets.some(({ host, port }) => host === target.host && port === target.port)
+    const isKnown = (target: Target): boolean => this.#targets.some((one) => isSame(one, target))
     if (targets.every(isKnown)) return
     this.#targets = [...targets]
     this.#givenCount = targets.length
@@ -98,8 +101,7 @@ export class Endpoints {
     if (target !== this.current) return
     const wasListed = this.#leader === undefined
     this.#leader = undefined
-    const { host, port } = this.current
-    if (wasListed || (host === target.host && port === target.port)) this.#at = (this.#at + 1) % this.#targets.length
+    if (wasListed || isSame(this.current, target)) this.#at = (this.#at + 1) % this.#targets.length
   }
 }
 

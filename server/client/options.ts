@@ -91,6 +91,8 @@ export interface Settings {
   readonly timeoutMs: number
   readonly connectTimeoutMs: number
   readonly silenceMs: number
+  /** After this much silence, a client with several addresses checks whether its member has failed (liveness.ts). */
+  readonly checkAfterMs: number
   readonly reconnect: { readonly firstMs: number; readonly mostMs: number }
   readonly windowBytes: number
   readonly queueBytesMax: number
@@ -156,6 +158,7 @@ export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): 
     timeoutMs: time('timeoutMs', options.timeoutMs ?? 30_000),
     connectTimeoutMs: time('connectTimeoutMs', options.connectTimeoutMs ?? 5_000),
     silenceMs: time('silenceMs', options.silenceMs ?? 30_000),
+    checkAfterMs: 2_000,
     reconnect: {
       firstMs: time('reconnect.firstMs', reconnect.firstMs ?? 50),
       mostMs: time('reconnect.mostMs', reconnect.mostMs ?? 2_000)

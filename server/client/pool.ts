@@ -9,13 +9,15 @@
 //    rejected.
 // 4. When the leader changes, the old connections are retired: they close after their last reply. Nothing new is sent
 //    until then, which keeps the order of calls.
+// 5. The connections to a member that has failed in silence end as soon as another one leads (liveness.ts).
 import { backoffMs, hedged, onAbort, sleep, WakeSignal } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { Call, type CallOptions } from './call.ts'
-import { Connection, type ConnectionEvents } from './connection.ts'
-import { Endpoints, type Target } from './endpoints.ts'
+import { Connection, type ConnectionEvents, unreachable } from './connection.ts'
+import { Endpoints, isSame, type Target } from './endpoints.ts'
 import { aborted, busy, ClientError, closedBefore, outcomeUnknown } from './errors.ts'
 import { Fifo } from './fifo.ts'
+import { isReplaced } from './liveness.ts'
 import { type Settings, time } from './options.ts'
 import { type Move, Retries } from './retries.ts'
 import { Sessions } from './sessions.ts'
@@ -55,6 +57,8 @@ export class Pool {
   #writeConnection: Connection | undefined
   /** The last connection error, for calls that time out without a connection. */
   #lastError: ClientError | undefined
+  /** Ends the running check of a silent member. */
+  #checking: AbortController | undefined
   #closing: Promise<void> | undefined
   readonly #onIdle: (() => void)[] = []
 
@@ -361,6 +365,19 @@ export class Pool {
       this.#rejectWaiting(closedBefore())
   }
 
+  async #check(silent: Target): Promise<void> {
+    if (this.#checking !== undefined) return
+    const checking = new AbortController()
+    this.#checking = checking
+    const hasFailed = await isReplaced(this.#settings, silent, this.#endpoints.besides(silent), checking.signal)
+    checking.abort()
+    this.#checking = undefined
+    if (!hasFailed) return
+    const error = unreachable(silent, 'it does not answer, and another member leads')
+    for (const connection of [...this.#retiring, ...this.#entries.map((entry) => entry.connection)])
+      if (connection !== undefined && isSame(connection.target, silent)) connection.destroy(error)
+  }
+
   async #connect(entry: PoolEntry): Promise<void> {
     const { shard } = this.#settings
     if (shard !== undefined) this.#endpoints.update(shard.targets())
@@ -414,6 +431,7 @@ export class Pool {
     const events: ConnectionEvents = {
       onReply: () => this.#onReply(entry, connection),
       onAnswer: (call, reply) => this.#retries.answered(call, reply, move, connection.isSharded),
+      onQuiet: () => void this.#check(target),
       onEnd: (unanswered, error) => this.#onEnd(entry, connection, unanswered, error)
     }
     const connection: Connection = await Connection.open(this.#settings, target, events, signal)
@@ -463,6 +481,7 @@ export class Pool {
     this.#wakeSignal.wake()
     if (this.openConnections === 0) this.#rejectWaiting(closedBefore())
     await this.idle()
+    this.#checking?.abort()
     this.#sessions.close(this.#writeConnection)
     await Promise.all([
       ...this.#entries.map(({ connection }) => connection?.close()),

@@ -32,7 +32,8 @@ export class Waits {
 
   constructor(settings: Settings) {
     const silenceMs = Math.min(settings.silenceMs + stepMs, timerMsMax)
-    this.#settings = { ...settings, poolSize: 1, readFrom: 'leader', silenceMs }
+    const checkAfterMs = settings.checkAfterMs + stepMs
+    this.#settings = { ...settings, poolSize: 1, readFrom: 'leader', silenceMs, checkAfterMs }
   }
 
   /** Resolves to null when the time is over. */
