@@ -242,6 +242,11 @@ async function nodeOptions(
         { event: 'disk-handover', to, syncMs: Math.round(syncMs) },
         'the disk of this leader is slow: it hands over to a member with a better one'
       ),
+    onStalled: () =>
+      log.warn(
+        { event: 'replication-stalled' },
+        'the heartbeats of this leader reach the others, but its entries do not: it steps down. Check the MTU of its network'
+      ),
     onDamage: (damage, isReplaced) => {
       if (isReplaced) log.info('all tables were replaced by those of the leader')
       else if (damage === undefined) log.info('this member answers from its own tables again')

@@ -53,10 +53,10 @@ export interface DriverEvents {
   readonly atEnd: (call: () => void) => void
 }
 
-/** The delay between the campaigns of two voters that have lost the same leader. */
-const campaignSpacingTicks = 2
-/** A voter that has granted a pre-vote delays its own campaign by this much, so that the candidate can win. */
-const grantedDelayTicks = 6
+/** The campaigns of two voters that have lost the same leader are a round trip apart, and at least this long. */
+const spacingTicksMin = 2
+/** A voter that has granted a pre-vote delays its own campaign by so many spacings, so that the candidate can win. */
+const grantedSpacings = 3
 
 export class Driver {
   readonly #node: RawNode
@@ -67,7 +67,9 @@ export class Driver {
   /** The ticks in which the unfinished writes began, in ascending order. */
   readonly #writing: number[] = []
   /** The campaign that this voter has planned after the loss of its leader. It is dropped if the term changes. */
-  #plannedCampaign: { readonly term: Term; readonly position: number; ticks: number } | undefined
+  #plannedCampaign:
+    | { readonly term: Term; readonly position: number; readonly spacing: number; ticks: number }
+    | undefined
   /** The latest append without entries for each peer, which is sent at the end of the turn. */
   readonly #delayedAppends = new Map<NodeId, RaftMessage>()
   /** The last snapshot that the core has accepted. */
@@ -177,17 +179,18 @@ export class Driver {
   /**
    * The process of a peer has ended. If it was the leader, its followers campaign without waiting for an election
    * timeout. All of them notice the loss at the same moment and would split the votes, so they campaign in the order of
-   * their ids.
+   * their ids. `roundTripTicks` is the time to the farthest voter and back.
    */
-  lost(peer: NodeId): void {
+  lost(peer: NodeId, roundTripTicks = 0): void {
     this.#run(() => {
       this.#node.reportUnreachable(peer)
       const { id, leader, term, membership } = this.#node.status()
       if (leader !== peer) return
       this.#node.forgetLeader()
       const before = membership.voters.filter((voter) => voter !== peer && voter < id).length
+      const spacing = Math.max(spacingTicksMin, roundTripTicks)
       if (before === 0) this.#node.campaign()
-      else this.#plannedCampaign = { term, position: before, ticks: before * campaignSpacingTicks }
+      else this.#plannedCampaign = { term, position: before, spacing, ticks: before * spacing }
     })
   }
 
@@ -214,7 +217,7 @@ export class Driver {
     const planned = this.#plannedCampaign
     if (planned === undefined) return
     // The voters keep their order, for the case that the candidate's disk hangs.
-    planned.ticks = Math.max(planned.ticks, grantedDelayTicks + (planned.position - 1) * campaignSpacingTicks)
+    planned.ticks = Math.max(planned.ticks, (grantedSpacings + planned.position - 1) * planned.spacing)
   }
 
   #tickCampaign(): void {

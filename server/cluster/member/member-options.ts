@@ -43,6 +43,10 @@ export interface ClusterMemberOptions {
   readonly onFailure: (error: Error) => void
   /** This leader hands over, because its syncs take `syncMs` and those of the other member are much shorter. */
   readonly onSlowHandover?: (to: NodeId, syncMs: number) => void
+  /** This leader steps down, because its entries do not reach the others. */
+  readonly onStalled?: () => void
+  /** The bytes that have arrived on the connection for a member's entries. Without it, no leader steps down for this one. */
+  readonly receivedBytes?: (from: NodeId) => number
   readonly onRole?: (state: SoftState) => void
   /** Asks the leader for tables that contain every entry up to `index`. `takeTables` gets them. */
   readonly requestTables?: (leader: NodeId, index: LogIndex) => void

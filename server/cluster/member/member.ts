@@ -59,6 +59,7 @@ import { Participation } from './membership/participation.ts'
 import { LeaseClock } from './reads/lease-clock.ts'
 import { ReadIndex } from './reads/read-index.ts'
 import { MemberReads } from './reads/reads.ts'
+import { StalledLeader } from './stalled-leader.ts'
 import { SlowLeader } from './syncs/slow-leader.ts'
 import { SyncReports } from './syncs/sync-reports.ts'
 import { SyncTimes } from './syncs/sync-times.ts'
@@ -108,6 +109,7 @@ export class ClusterMember implements Store {
   readonly #disks: DiskSpace
   readonly #syncTimes: SyncTimes
   readonly #slowLeader: SlowLeader
+  readonly #stalledLeader: StalledLeader
   /** Undefined unless the cluster uses lease reads. */
   readonly #leaseClock: LeaseClock | undefined
   #applied: LogIndex
@@ -164,6 +166,7 @@ export class ClusterMember implements Store {
     })
     this.handover = new Handover(driver, leadership, this.#writes, this.#syncTicks)
     this.#slowLeader = this.#makeSlowLeader()
+    this.#stalledLeader = this.#makeStalledLeader()
     this.#records = memberRecords({
       readKept: (read) => this.#readKept(read),
       database: member.database,
@@ -266,6 +269,10 @@ export class ClusterMember implements Store {
       heartbeatTicks: config.heartbeatTicks,
       membership: () => this.#driver.status.membership,
       mayLead: () => !this.isDamaged && !this.#disks.isFull && this.cluster?.drains?.member?.id !== String(id),
+      receivedBytes: () =>
+        this.#driver.writingTicks > 0 || this.isInstalling
+          ? undefined
+          : this.#options.receivedBytes?.(this.#leadership.leader),
       takesReports: (peer) => peer === id || this.#takesReports(peer),
       send: sendPeerMessage
     })
@@ -285,6 +292,12 @@ export class ClusterMember implements Store {
       handOver: (to) => this.#handOverTo(to),
       onHandover: onSlowHandover
     })
+  }
+
+  #makeStalledLeader(): StalledLeader {
+    const { config, onStalled: onStepDown = () => {} } = this.#options
+    const parts = { driver: this.#driver, leadership: this.#leadership, reports: this.syncs }
+    return new StalledLeader({ ...parts, electionTicks: config.electionTicks, onStepDown })
   }
 
   #proposeEmpty(timeMs: number): boolean {
@@ -429,6 +442,7 @@ export class ClusterMember implements Store {
     this.#disks.tick()
     this.catchUps.tick()
     this.#slowLeader.tick()
+    this.#stalledLeader.tick()
     this.#writes.tick()
     this.participation?.tick()
     if (supports(this.cluster?.version, features.loggedExpiries)) this.#expiries?.tick()
@@ -498,7 +512,8 @@ export class ClusterMember implements Store {
     // Earlier messages of the same peer come first.
     this.#inbox.flush()
     this.syncs.lost(peer)
-    this.#driver.lost(peer)
+    const roundTripMs = this.time.roundTrips.longestMs(this.#driver.status.membership.voters)
+    this.#driver.lost(peer, Math.ceil(roundTripMs / (this.#options.tickMs ?? defaultTickMs)))
     this.time.lost(peer)
   }
 

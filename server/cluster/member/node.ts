@@ -69,6 +69,8 @@ export interface NodeOptions extends PeerServiceOptions, JoinOptions {
   readonly onClock?: (name: string, offsetMs: number | undefined) => void
   /** This leader hands over to a member with a better disk. Its own syncs take `syncMs`. */
   readonly onSlowHandover?: (to: string, syncMs: number) => void
+  /** This leader steps down, because its entries do not reach the others. */
+  readonly onStalled?: () => void
   /** Nothing is written after this call: the node must be closed. After MUST_REJOIN it should be started again. */
   readonly onFailure: (error: Error) => void
 }
@@ -83,6 +85,7 @@ const timing: Omit<RaftConfig, 'id' | 'electionTicks' | 'electionSeed' | 'readId
   messageBytesMax: 1 << 20,
   inflightMessagesMax: 256,
   inflightBytesMax: 8 << 20,
+  repeatedBytesMax: 1 << 10,
   checkQuorum: true,
   preVote: true,
   stepDownOnRemoval: true,
@@ -240,6 +243,8 @@ class NodeParts {
       onObstacle: (id, catchUp) => this.#options.onObstacle?.(this.#nameOf(id), catchUp),
       logBytesMax: this.#options.logBytesMax,
       onSlowHandover: (to, syncMs) => this.#options.onSlowHandover?.(this.#nameOf(to), syncMs),
+      onStalled: () => this.#options.onStalled?.(),
+      receivedBytes: (from) => transport.receivedBytes(from),
       addressOf: (id) => this.#members.find((one) => one.id === id)?.addresses.client[0],
       nowMs: () => clock.monotonicMs(),
       tickMs,
@@ -385,6 +390,7 @@ class NodeParts {
       ownId: this.#id,
       members: () => this.#members,
       syncs: store.syncs,
+      roundTrips: store.time.roundTrips,
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected: (id) => transport.isConnected(id),

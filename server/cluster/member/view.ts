@@ -23,6 +23,7 @@ import { isVoter } from '../raft/membership.ts'
 import { type NodeId, none, type Status } from '../raft/types.ts'
 import type { ListedMember, MemberList } from './membership/member-list.ts'
 import type { SyncReports } from './syncs/sync-reports.ts'
+import type { RoundTrips } from './time/round-trips.ts'
 
 export interface MemberViewContext {
   readonly clusterId: string
@@ -34,6 +35,7 @@ export interface MemberViewContext {
   readonly isEncrypted?: (id: NodeId) => boolean | undefined
   readonly catchUpOf?: (id: NodeId) => CatchUp | undefined
   readonly syncs?: Pick<SyncReports, 'diskOf' | 'quorumSyncMs' | 'leaderSyncMs'>
+  readonly roundTrips?: Pick<RoundTrips, 'isFarther'>
   readonly shortageOf?: (id: NodeId) => Shortage | undefined
   readonly status: () => Status
   readonly applied: () => number
@@ -223,8 +225,10 @@ export class MemberView implements ClusterView {
       return Promise.reject(new StoreError('NOT_LEADER', 'Only the leader can transfer leadership.'))
     const online = (id: NodeId): number => Number(this.#context.isConnected(id))
     const voters = progress.filter(({ id, isLearner }) => id !== ownId && !isLearner)
-    const furthest = voters.sort((a, b) => online(b.id) - online(a.id) || b.match - a.match)[0]?.id
-    const target = to === undefined ? furthest : Number(to)
+    const far = (id: NodeId): number =>
+      Number(voters.some((other) => online(other.id) && this.#context.roundTrips?.isFarther(id, other.id)))
+    voters.sort((a, b) => online(b.id) - online(a.id) || far(a.id) - far(b.id) || b.match - a.match)
+    const target = to === undefined ? voters[0]?.id : Number(to)
     if (target === undefined || !this.#context.members().some(({ id }) => id === target)) {
       return Promise.reject(new StoreError('NO_LEADER', 'There is no such member to transfer leadership to.'))
     }

@@ -30,6 +30,7 @@ export function checkedConfig(config: RaftConfig): Settings {
   whole(config, 'uncommittedBytesMax', 0)
   whole(config, 'inflightMessagesMax', 1)
   whole(config, 'inflightBytesMax', 1)
+  whole(config, 'repeatedBytesMax', 0)
   whole(config, 'catchUpBytesPerTick', 1)
   const settings: Settings = {
     ...config,
@@ -38,6 +39,7 @@ export function checkedConfig(config: RaftConfig): Settings {
     applied: config.applied ?? 0,
     applyingBytesMax: config.applyingBytesMax ?? Math.max(1, config.messageBytesMax),
     uncommittedBytesMax: config.uncommittedBytesMax ?? noLimit,
+    repeatedBytesMax: config.repeatedBytesMax ?? noLimit,
     catchUpBytesPerTick: config.catchUpBytesPerTick ?? noLimit,
     inflightBytesMax: config.inflightBytesMax ?? noLimit
   }

@@ -34,6 +34,8 @@ export class Progress {
   silentTicks = 0
   /** The bytes that may be sent before the peer has to wait (catch-up.ts). */
   allowanceBytes: number
+  /** The size of the entries that an unanswered probe has carried. */
+  probedBytes = 0
   #sentCommit: LogIndex = 0
 
   constructor(id: NodeId, next: LogIndex, isLearner: boolean, limits: FlowLimits) {
@@ -71,7 +73,8 @@ export class Progress {
   sentEntries(count: number, bytes: number): void {
     invariant(this.state !== 'snapshot', `an append was sent to peer ${this.id}, which waits for a snapshot`)
     if (this.state === 'probe') {
-      if (count > 0) this.isFlowPaused = true
+      if (count > 0) this.probedBytes = bytes
+      if (count > 0 || this.probedBytes > 0) this.isFlowPaused = true
       return
     }
     if (count > 0) {
@@ -117,6 +120,7 @@ export class Progress {
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1)
     this.#lowerSentCommit()
     this.isFlowPaused = false
+    this.probedBytes = 0
     return true
   }
 
@@ -138,7 +142,7 @@ export class Progress {
   #become(state: ProgressState): void {
     this.state = state
     this.isFlowPaused = false
-    this.pendingSnapshot = 0
+    this.pendingSnapshot = this.probedBytes = 0
     this.inflight.clear()
   }
 

@@ -21,8 +21,8 @@ export function sendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean): bo
   if (isThrottled(raft, peer)) return false
   let entries: readonly Entry[] | undefined = []
   // A peer whose in-flight window is full still gets empty appends: if all appends in flight were lost, its rejection
-  // of the empty one reveals that.
-  if (peer.state !== 'replicate' || !peer.inflight.isFull) {
+  // of the empty one reveals that. The answer to an empty probe likewise shows whether the entries of a long one have arrived.
+  if (peer.state === 'replicate' ? !peer.inflight.isFull : peer.probedBytes <= settings.repeatedBytesMax) {
     entries = log.entriesFrom(peer.next, settings.messageBytesMax)
   }
   if (!sendIfEmpty && (entries === undefined || entries.length === 0)) return false

@@ -109,6 +109,8 @@ export interface RaftConfig {
   readonly inflightMessagesMax: number
   /** Default: no limit. */
   readonly inflightBytesMax?: number
+  /** A probe with more bytes than this is repeated without its entries, which may still be on their way. Default: no limit. */
+  readonly repeatedBytesMax?: number
   /** The rate at which a peer makes up for entries that it has missed (catch-up.ts). Default: no limit. */
   readonly catchUpBytesPerTick?: number
   /**

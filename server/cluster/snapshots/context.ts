@@ -22,6 +22,8 @@ export interface SnapshotStore {
   receiving(isReceiving: boolean): void
   takeTables(incoming: IncomingSnapshot): Promise<boolean>
   install(message: InstallSnapshot): Promise<void>
+  /** @see LogTime */
+  readonly time: { ask(id: NodeId): void; readonly roundTrips: { isFarther(id: NodeId, other: NodeId): boolean } }
   readonly catchUps: {
     noteSnapshot(snapshot: ReportedSnapshot | undefined): void
     noteReceived(bytes: number): void

@@ -32,9 +32,11 @@ export class Sources {
 
   /** Returns the source and its order. Rejects if the receiver is not ready, or if it is better to wait. */
   async choose(asked: Order): Promise<{ readonly source: NodeId; readonly order: Order }> {
-    const { calls, isOutdated } = this.#context
+    const { calls, isOutdated, store } = this.#context
     const { to, leader, resumedIndex } = asked
     if (isOutdated(to)) return { source: leader, order: asked }
+    // That answer arrives before the one to the call.
+    store.time.ask(to)
     const holdings = await calls.call(to, 'snapshot.source').catch((error: unknown) => {
       this.forget(to)
       throw error
@@ -60,10 +62,14 @@ export class Sources {
     const mayReturn = best === 0 && shares.includes(undefined) && Number(attempts.stagedBytes) > 0
     if (mayReturn && clock.monotonicMs() - attempts.sinceMs < patienceMs)
       throw new Error('The member that has sent a part of the snapshot does not answer.')
-    // A follower with tables in common is worth waiting for. Among equals, a follower spares the leader the work.
+    // A follower with tables in common is worth waiting for. Among equals, a follower spares the leader the work, unless it
+    // is farther from the receiver.
+    const { roundTrips } = store.time
     const [follower] = candidates
       .filter(({ id }, at) => id !== leader && (shares[at] ?? 0) === best)
-      .filter(({ state, match }) => best > 0 || (state === 'replicate' && match >= index))
+      .filter(
+        ({ id, state, match }) => best > 0 || (state === 'replicate' && match >= index && !roundTrips.isFarther(id, to))
+      )
       .sort((a, b) => b.match - a.match)
     attempts.count++
     attempts.source = follower?.id ?? leader

@@ -56,6 +56,7 @@ function takeBytes(parts: Uint8Array[], bytes: number): Uint8Array[] {
 }
 
 export class Connection {
+  receivedBytes = 0
   readonly socket: Socket
   readonly #clock: Clock
   readonly #reader: FrameReader
@@ -240,6 +241,7 @@ export class Connection {
   #data(chunk: Buffer): void {
     if (this.#isEnded) return
     this.#heardMs = this.#clock.monotonicMs()
+    this.receivedBytes += chunk.length
     this.#yieldToOthers(chunk.length)
     try {
       const rest = this.#magicLeft > 0 ? this.#takeMagic(chunk) : chunk

@@ -58,6 +58,10 @@ export class Inbound {
     return this.#byChannel[channel].get(id)?.connection.arrivingBytes ?? 0
   }
 
+  receivedBytes(id: NodeId, channel: SteadyChannel): number {
+    return this.#byChannel[channel].get(id)?.connection.receivedBytes ?? 0
+  }
+
   ended(accepted: Accepted, channel: SteadyChannel): void {
     const byPeer = this.#byChannel[channel]
     if (byPeer.get(accepted.peer.id) === accepted) byPeer.delete(accepted.peer.id)

@@ -287,6 +287,11 @@ export class Transport {
     return Math.max(sending, arriving) > this.#wiring.limits.logQueueBytesMax / 2
   }
 
+  /** The bytes that have arrived on the present connection for the entries of a member. */
+  receivedBytes(id: NodeId): number {
+    return this.#inbound.receivedBytes(id, 'log')
+  }
+
   /** Whether the member stated that feature (handshake.ts) when this node last dialled it. */
   takesLongMessages(id: NodeId): boolean {
     return hasLongMessages(this.#handshakes.welcomeOf(id)?.features ?? 0)

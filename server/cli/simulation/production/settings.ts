@@ -160,6 +160,7 @@ export function configOf(settings: NodeSettings, random: Random): ClusterMemberO
     inflightMessagesMax,
     ...(settings.inflightBytesMax !== undefined && { inflightBytesMax: settings.inflightBytesMax }),
     catchUpBytesPerTick,
+    repeatedBytesMax: 0,
     electionSeed: random.next(),
     readIdStart: random.next() * 2 ** 20,
     checkQuorum: true,

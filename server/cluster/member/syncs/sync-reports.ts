@@ -1,7 +1,7 @@
 // SyncReports: the times of the syncs of all members. Each member reports its own in peer messages of the kind `syncs`.
 // The reports only lengthen waits and choose a successor, so a wrong or missing one cannot affect Raft's safety.
 
-import type { Fields } from '../../../../lib/internal/base.ts'
+import { type Fields, isCount } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import type { DiskState } from '../../../base/topology/view.ts'
 import { membersOf } from '../../raft/membership.ts'
@@ -16,6 +16,7 @@ export interface SyncReportsContext {
   readonly membership: () => Membership
   /** False while this member would refuse the leadership or pass it on. */
   readonly mayLead: () => boolean
+  readonly receivedBytes: () => number | undefined
   /** False for a member of varve 0.5.0 or earlier. */
   readonly takesReports: (id: NodeId) => boolean
   readonly send: (to: NodeId, message: Buffer) => void
@@ -23,6 +24,8 @@ export interface SyncReportsContext {
 
 export interface SyncReport extends SyncFigures {
   readonly mayLead: boolean
+  /** A count of the bytes from its leader (stalled-leader.ts). Missing while it writes to its log, and in varve 0.6.0. */
+  readonly receivedBytes?: number | undefined
 }
 
 /** Shorter syncs fit into the ordinary timeouts. */
@@ -90,10 +93,11 @@ export class SyncReports {
     return { syncMs: isSlow && syncMs < slowMs / 2 ? report.longestMs : syncMs, isSlow }
   }
 
-  receive(from: NodeId, { usualMs, longestMs, latestMs, pendingMs, mayLead }: Fields): void {
+  receive(from: NodeId, { usualMs, longestMs, latestMs, pendingMs, mayLead, receivedBytes }: Fields): void {
     if (!isDuration(longestMs) || !isDuration(latestMs) || !isDuration(pendingMs)) return
     if (usualMs !== undefined && !isDuration(usualMs)) return
-    this.#note(from, { usualMs, longestMs, latestMs, pendingMs, mayLead: mayLead === true })
+    const figures = { usualMs, longestMs, latestMs, pendingMs, mayLead: mayLead === true }
+    this.#note(from, isCount(receivedBytes) ? { ...figures, receivedBytes } : figures)
   }
 
   /** The process of a peer has ended. */
@@ -114,7 +118,7 @@ export class SyncReports {
     this.#quorumSyncMs = finishedMs !== undefined && finishedMs >= noticeableMs ? finishedMs : 0
     this.#voteMs = this.#ofMajority(membership, voteMsOf) ?? 0
     if (this.#ticks % (heartbeatTicks * (worstMsOf(own) >= noticeableMs ? 1 : quietHeartbeats)) !== 0) return
-    const message = encodePeerMessage('syncs', own)
+    const message = encodePeerMessage('syncs', { ...own, receivedBytes: this.#context.receivedBytes() })
     for (const id of membersOf(membership)) if (id !== ownId && takesReports(id)) send(id, message)
   }
 

@@ -12,6 +12,7 @@ import { type NodeId, none } from '../../raft/types.ts'
 import { ClockWatch, type OnClock } from './clock-watch.ts'
 import { LogClock } from './log-clock.ts'
 import { type Interval, PeerClocks, unbounded } from './peer-clocks.ts'
+import { RoundTrips } from './round-trips.ts'
 
 export interface LogTimeContext {
   readonly id: NodeId
@@ -58,6 +59,7 @@ const graceMs = 1_000
 const stepMsMin = 100
 
 export class LogTime {
+  readonly roundTrips = new RoundTrips()
   readonly #context: LogTimeContext
   readonly #clock: LogClock
   readonly #peers: PeerClocks
@@ -140,6 +142,11 @@ export class LogTime {
     })
   }
 
+  /** Measures the round trip to a member once. Only voters are asked regularly. */
+  ask(id: NodeId): void {
+    this.#context.send(id, encodePeerMessage('clock', { askedMs: this.#context.monotonicMs() }))
+  }
+
   receive(from: NodeId, { askedMs, untilMs, wallMs, logMs }: Fields): void {
     if (typeof askedMs !== 'number' || this.#closed !== undefined) return
     if (wallMs === undefined) this.#answer(from, askedMs, untilMs)
@@ -148,6 +155,7 @@ export class LogTime {
 
   /** The process of a peer has ended. It may come back with another clock. */
   lost(peer: NodeId): void {
+    this.roundTrips.forget(peer)
     this.#peers.forget(peer)
   }
 
@@ -220,6 +228,7 @@ export class LogTime {
     const delayMs = nowMs - askedMs
     // An answer that has waited through a pause would set the clock to the time before that pause.
     if (!(delayMs >= 0 && delayMs <= waitMsMax)) return
+    this.roundTrips.note(from, delayMs)
     this.#peers.notePeer(from, wallMs, askedMs, nowMs)
     if (from === this.#context.leadership.leader && isTime(logMs)) {
       this.#clock.follow({ lowMs: logMs, highMs: logMs + 1 + delayMs })

@@ -15,6 +15,7 @@ import {
 } from '../../../../lib/member/member.ts'
 import { PeerCalls } from '../../../../server/base/peers/calls.ts'
 import { PeerDispatcher } from '../../../../server/base/peers/dispatcher.ts'
+import { RoundTrips } from '../../../../server/cluster/member/time/round-trips.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import type { InstallSnapshot, Status } from '../../../../server/cluster/raft/types.ts'
 import type { SnapshotEvent, SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
@@ -46,6 +47,7 @@ const freshWorld = () => ({
   term: 1,
   nowMs: 0,
   isFollowerReady: false,
+  roundTrips: new RoundTrips(),
   isOutdated: false,
   version: undefined as number | undefined,
   receiverKey: undefined as string | undefined,
@@ -117,6 +119,9 @@ const storeOf = (id: number, member: Member): SnapshotStore => ({
   },
   isDamaged: false,
   isInstalling: false,
+  get time() {
+    return { ask: () => {}, roundTrips: world.roundTrips }
+  },
   receiving: () => {},
   takeTables: async () => false,
   catchUps: { noteSnapshot: () => {}, noteReceived: () => {}, noteSpooled: (last) => void world.onSpooled(last) },
@@ -361,6 +366,17 @@ test('a follower refuses the order of a former leader', async () => {
   const sent = send()
   world.term = 2
   await expect(sent).rejects.toThrow('The leader has changed.')
+})
+
+test.each([
+  ['near the leader', 1, leader],
+  ['as far as the follower', 80, follower]
+])('a receiver that is %s gets the snapshot from the nearest member', async (_, receiverMs, source) => {
+  world.isFollowerReady = true
+  world.roundTrips.note(follower, 80)
+  world.roundTrips.note(receiver, receiverMs)
+  await send()
+  expect([leader, follower].filter((id) => node(id).counts.sentBytes > 0)).toEqual([source])
 })
 
 test('another source starts again once the first one has been absent for a while, and its files are removed', async () => {

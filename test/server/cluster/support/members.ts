@@ -63,6 +63,12 @@ export interface MembersOptions {
   readonly freeBytes?: (id: NodeId) => number | undefined
   /** The wall clock of each member, given the true time. */
   readonly wallMs?: (id: NodeId, trueMs: number) => number
+  /** Raft's messages for which it returns true are lost. */
+  readonly isLost?: (message: PeerMessage) => boolean
+  /** For how many ticks Raft's messages and peer messages travel. */
+  readonly delayTicks?: (from: NodeId, to: NodeId) => number
+  /** The bytes that a member reports to have received from its leader. */
+  readonly receivedBytes?: (id: NodeId) => number
   readonly onRole?: (id: NodeId) => void
   /** Called after each tick of a member that is not paused. */
   readonly onTick?: (id: NodeId) => void
@@ -83,6 +89,7 @@ export class Members {
   readonly #paused = new Set<NodeId>()
   /** The cut connections, as "from to". */
   readonly #cut = new Set<string>()
+  readonly #travelling = new Set<{ readonly dueTicks: number; readonly arrive: () => void }>()
   readonly #time = new EngineTime()
   readonly #running: Promise<void>
   #isClosed = false
@@ -178,6 +185,8 @@ export class Members {
     if (this.#isStill) return
     this.#time.pass(tickMs)
     this.ticks++
+    for (const one of this.#travelling)
+      if (one.dueTicks <= this.ticks && this.#travelling.delete(one)) this.#deliver(one.arrive)
     for (const { id, store } of this.nodes) {
       if (this.#paused.has(id)) continue
       store?.tick()
@@ -254,6 +263,7 @@ export class Members {
         readIdStart: node.lives * 2 ** 32,
         messageBytesMax: 1 << 20,
         inflightMessagesMax: 256,
+        repeatedBytesMax: 1 << 10,
         checkQuorum: true,
         preVote: true,
         reads: this.#options.reads ?? 'safe',
@@ -266,7 +276,7 @@ export class Members {
       sendSnapshot: (message) => this.#sendSnapshot(member, node, message),
       sendPeerMessage: (to, message) => {
         if (this.#cut.has(`${id} ${to}`) || this.outdated.has(id) || this.outdated.has(to)) return
-        this.#deliver(() => this.node(to).store?.peerDispatcher.dispatch(id, message))
+        this.#travel(id, to, () => this.node(to).store?.peerDispatcher.dispatch(id, message))
       },
       isOutdated: (peer) => this.outdated.has(peer),
       onClock: (of, offsetMs) => void this.clockReports.push({ by: id, of, offsetMs }),
@@ -274,6 +284,7 @@ export class Members {
       nowMs: this.#options.nowMs ?? (() => this.#time.nowMs),
       freeBytes: () => this.#options.freeBytes?.(id) ?? Number.POSITIVE_INFINITY,
       logBytesMax: this.#options.logBytesMax,
+      receivedBytes: () => this.#options.receivedBytes?.(id) ?? 0,
       onObstacle: (of, catchUp) => this.#options.onObstacle?.(id, of, catchUp),
       atEnd: (call) => turn.atEnd(call),
       onFailure: (error) => this.failures.push(error),
@@ -434,6 +445,7 @@ export class Members {
     const byPeer = new Map<NodeId, PeerMessage[]>()
     for (const message of messages) {
       if (message.kind === 'preVote' && message.from !== (this.#onlyCandidate ?? message.from)) continue
+      if (this.#options.isLost?.(message) === true) continue
       const to = byPeer.get(message.to)
       if (to === undefined) byPeer.set(message.to, [message])
       else to.push(message)
@@ -441,8 +453,14 @@ export class Members {
     for (const [to, some] of byPeer) {
       const [first] = some
       if (first === undefined || this.#cut.has(`${first.from} ${to}`)) continue
-      this.#deliver(() => this.node(to).store?.receive(some))
+      this.#travel(first.from, to, () => this.node(to).store?.receive(some))
     }
+  }
+
+  #travel(from: NodeId, to: NodeId, arrive: () => void): void {
+    const ticks = this.#options.delayTicks?.(from, to) ?? 0
+    if (ticks === 0) this.#deliver(arrive)
+    else this.#travelling.add({ dueTicks: this.ticks + ticks, arrive })
   }
 
   #deliver(receive: () => void): void {

@@ -190,6 +190,7 @@ export class ServedMembers {
         ids.map((one) => ({ id: one, name: `node${one}`, addresses: { peer: [], client: [this.address(one)] } })),
       memberList: () => ({ ...memberListOf(undefined), version: this.version }),
       syncs: store.syncs,
+      roundTrips: store.time.roundTrips,
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected,
