@@ -58,8 +58,10 @@ export class StalledLeader {
     }
     for (const peer of status.progress) if (peer.id !== status.id) this.#follow(peer, status.lastIndex)
     const ticksMax = stalledTimeouts * electionTicks * 2 ** this.#doublings
-    const isStalled = (id: NodeId): boolean =>
-      (this.#stalls.get(id)?.ticks ?? 0) >= ticksMax && reports.of(id) !== undefined
+    const isStalled = (id: NodeId): boolean => {
+      const { ticks = 0, bytes = 0 } = this.#stalls.get(id) ?? {}
+      return ticks >= ticksMax && bytes < progressBytes && reports.of(id) !== undefined
+    }
     if (jointIndex(status.membership, (id) => Number(isStalled(id))) === 0) return
     this.#doublings = Math.min(this.#doublings + 1, doublingsMax)
     this.#ticksSinceStepDown = 0
@@ -75,13 +77,13 @@ export class StalledLeader {
     // A report may be missing for a while, because it travels behind the long requests of that voter's clients.
     const isExcused = report !== undefined && (receivedBytes === undefined || !report.mayLead)
     if (match >= lastIndex || state === 'snapshot' || isExcused) this.#stalls.delete(id)
-    else if (stall?.match !== match || stall.bytes >= progressBytes)
+    else if (stall?.match !== match || stall.bytes >= progressBytes || stall.reportedBytes === undefined)
       this.#stalls.set(id, { match, ticks: 0, bytes: 0, reportedBytes: receivedBytes })
     else {
       stall.ticks++
       if (receivedBytes === undefined) return
       // Each connection counts from 0.
-      const before = stall.reportedBytes ?? receivedBytes
+      const before = stall.reportedBytes
       stall.bytes += receivedBytes < before ? receivedBytes : receivedBytes - before
       stall.reportedBytes = receivedBytes
     }

@@ -227,7 +227,7 @@ export class MemberView implements ClusterView {
     const voters = progress.filter(({ id, isLearner }) => id !== ownId && !isLearner)
     const far = (id: NodeId): number =>
       Number(voters.some((other) => online(other.id) && this.#context.roundTrips?.isFarther(id, other.id)))
-    voters.sort((a, b) => online(b.id) - online(a.id) || far(a.id) - far(b.id) || b.match - a.match)
+    voters.sort((a, b) => online(b.id) - online(a.id) || b.match - a.match || far(a.id) - far(b.id))
     const target = to === undefined ? voters[0]?.id : Number(to)
     if (target === undefined || !this.#context.members().some(({ id }) => id === target)) {
       return Promise.reject(new StoreError('NO_LEADER', 'There is no such member to transfer leadership to.'))

@@ -100,3 +100,21 @@ test('a transfer without a name chooses the near member', async () => {
   const group = await ServedMembers.start(seed, { delayTicks: (from, to) => (from === 2 || to === 2 ? 2 : 0) })
   expect(await group.view(1).transferLeadership()).toBe('3')
 })
+
+test('a leader stays with a slow link on which the reports of the followers are late', async () => {
+  let isLate = (_: PeerMessage) => false
+  let bytes = 0
+  const members = await start({ isLost: (message) => isLate(message), receivedBytes: () => bytes })
+  const term = termOf(members)
+  isLate = carriesNext(members)
+  const written = put(members, 1, 4_000)
+  await members.pass(second)
+  for (const id of [2, 3]) members.outdated.add(id)
+  await members.pass(4 * second)
+  bytes = 1e6
+  members.outdated.clear()
+  await members.pass(second)
+  isLate = () => false
+  await written
+  expect(termOf(members)).toBe(term)
+})
