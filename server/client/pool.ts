@@ -366,7 +366,7 @@ export class Pool {
   }
 
   async #check(silent: Target): Promise<void> {
-    if (this.#checking !== undefined) return
+    if (this.#checking !== undefined || (this.#closing !== undefined && this.isIdle)) return
     const checking = new AbortController()
     this.#checking = checking
     const hasFailed = await isReplaced(this.#settings, silent, this.#endpoints.besides(silent), checking.signal)
