@@ -139,7 +139,8 @@ export class Forwarder implements Forwarding {
 
   async forwardMixed(requests: readonly ForwardedRequest[], caller: Caller): Promise<readonly Reply[]> {
     if (!this.takesMixedGroups || hasManyArguments(requests)) return []
-    const replies = await this.#attempt({ ...senderOf(caller), requests, isMixed: true }).catch(() => [unknownOutcome])
+    const payload = { ...senderOf(caller), requests, isMixed: true }
+    const replies = await this.#attempt(payload).catch(() => repeated(unknownOutcome, requests.length))
     return replies[0] === undefined || isRefused(replies[0]) ? [] : replies
   }
 

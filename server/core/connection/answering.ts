@@ -83,7 +83,7 @@ export class Answering implements Output, Asker {
   readonly #isSynced: boolean
   /** No closed connection had writes left when the running requests began, so their barrier or commit shows these. */
   #mayConfirm = false
-  /** The last group was mixed, and has got no reply. */
+  /** The last group was mixed, and has got no reply or has ended before a read. That would happen again. */
   #hasMixingFailed = false
   /** The maximum number of reads in the next group. */
   #readsMax: number
@@ -308,7 +308,7 @@ export class Answering implements Output, Asker {
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
     this.#group = this.#transaction = undefined
     this.#order.answered(replies.length)
-    this.#hasMixingFailed = replies.length === 0
+    this.#hasMixingFailed = replies.length === 0 || group[replies.length]?.original?.kind === 'read'
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)

@@ -79,10 +79,9 @@ export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Calle
   const writes = requests.some(({ command }) => mayWrite(command))
   if (writes) keys.push(everyWrite)
   let phase: Phase = writes ? phases.placed : phases.visible
-  // These do not pass through the store's queue, except for the messages of a transaction.
-  if (
-    requests.some(({ kind, command }) => kind === 'serve' && mayWrite(command) && !(isExec && isPublication(command)))
-  )
+  // These do not pass through the store's queue, except for the messages of a transaction or a mixed group.
+  const isJob = isExec || group[0]?.kind === 'write'
+  if (requests.some(({ kind, command }) => kind === 'serve' && mayWrite(command) && !(isJob && isPublication(command))))
     phase = phases.answered
   if (isExec && caller.watched.size > claimsMax.each) return { keys: [someKey], phase, writes }
   if (isExec) keys.push(...caller.watched.keys.map(textOf))

@@ -16,11 +16,12 @@
 
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller, ForwardedRequest, Forwarding } from '../commands/base/caller.ts'
-import type { AdmittedRequest } from '../commands/base/command.ts'
+import { type AdmittedRequest, isPublication } from '../commands/base/command.ts'
+import { receiversOf } from '../commands/pubsub/subscribe.ts'
 import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
 import { areAlike, Job } from './job.ts'
-import { forwardedPart, isForwarded, isJoined } from './mixed-groups.ts'
+import { isForwarded, isJoined } from './mixed-groups.ts'
 import { wrapOnce } from './once.ts'
 import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
@@ -117,7 +118,7 @@ function sentOf(request: AdmittedRequest, caller: Caller): ForwardedRequest {
 }
 
 async function forward(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
-  if (requests.some(isJoined)) return forwardMixed(forwardedPart(requests), caller)
+  if (requests.some(isJoined)) return forwardMixed(requests, caller)
   const forwarding = caller.server.forwarding as Forwarding
   const sent = (request: AdmittedRequest): ForwardedRequest => sentOf(request, caller)
   const { transaction } = requests[0] as AdmittedRequest
@@ -138,8 +139,8 @@ async function forwardMixed(requests: readonly AdmittedRequest[], caller: Caller
       ? received.next().value
       : (await dispatch([request.original as AdmittedRequest], caller))[0]
     if (reply === undefined) break
-    replies.push(withUpgradeAdvice(reply))
-    if (reply.kind === 'unknown-outcome') break
+    const isPublished = reply.kind === 'integer' && isPublication(request.command)
+    replies.push(isPublished ? receiversOf(request, caller) : withUpgradeAdvice(reply))
   }
   return replies
 }

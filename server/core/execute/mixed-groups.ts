@@ -5,10 +5,10 @@
 //    commit. A batch without writes waits for a read barrier instead, so a joined read is always linearizable.
 // 2. It never leaves the usual path of a job. If it is long, needs the disk or fails, or if the store refuses the batch,
 //    the job ends before it. It then runs as the request that it was.
-// 3. A follower forwards the writes, reads and transactions in one message, and runs the other requests itself.
+// 3. A follower forwards the writes, reads, transactions and messages together, and answers the other requests itself.
 
 import type { Caller } from '../commands/base/caller.ts'
-import { type AdmittedRequest, isHeavy, isPublication, type ResolvedCommand } from '../commands/base/command.ts'
+import { type AdmittedRequest, isHeavy, type ResolvedCommand } from '../commands/base/command.ts'
 import { resolve } from '../commands/base/resolved.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { publish } from '../commands/pubsub/subscribe.ts'
@@ -56,17 +56,4 @@ export const isJoined = ({ original }: AdmittedRequest): boolean => original !==
 
 /** Whether a follower sends this request of a mixed group to the leader. */
 export const isForwarded = ({ original }: AdmittedRequest): boolean =>
-  original === undefined || original.kind === 'read'
-
-/**
- * The beginning of a mixed group that a follower can forward. It publishes its messages when the leader has answered, so a
- * later script or transaction, which may publish there, has to wait.
- */
-export function forwardedPart(group: readonly AdmittedRequest[]): readonly AdmittedRequest[] {
-  const published = group.findIndex(({ original }) => original?.kind === 'serve')
-  const mayPublish = ({ command, transaction, original }: AdmittedRequest): boolean =>
-    original === undefined &&
-    (command.flags.includes('script') || transaction?.requests.some((one) => isPublication(one.command)) === true)
-  const end = published < 0 ? -1 : group.findIndex((request, at) => at > published && mayPublish(request))
-  return end < 0 ? group : group.slice(0, end)
-}
+  original?.kind !== 'answered' && original?.kind !== 'local'

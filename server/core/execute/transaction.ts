@@ -5,12 +5,11 @@
 // runs with the others, because messages have to go out in the order of the commits.
 
 import { assert, fillsHeap, heapCosts } from '../../../lib/internal/base.ts'
-import { argument, keysOf } from '../../base/protocol/description.ts'
+import { keysOf } from '../../base/protocol/description.ts'
 import {
   arrayReply,
   emptyArray,
   errorReply,
-  integerReply,
   missing,
   missingArray,
   queued,
@@ -25,6 +24,7 @@ import { type AdmittedRequest, type Command, isPublication } from '../commands/b
 import type { ReplyOrSteps, Steps } from '../commands/base/keyspace.ts'
 import { resolve } from '../commands/base/resolved.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
+import { receiversOf } from '../commands/pubsub/subscribe.ts'
 import { busyText } from '../lua/scripts.ts'
 import { endAll, isChanged, type Watched, watchesOf } from '../services/watched-keys.ts'
 import { fenced } from '../store/signals.ts'
@@ -142,10 +142,6 @@ async function completed(requests: readonly AdmittedRequest[], reply: Reply, cal
   for (const [i, { command }] of requests.entries()) caller.server.statistics.replied(command.name, replies[i] as Reply)
   return arrayReply(replies)
 }
-
-/** The leader has counted its own subscribers, but the reply is about those of the client's member. */
-const receiversOf = ({ command, args }: AdmittedRequest, { server }: Caller): Reply =>
-  integerReply(server.broker.receiverCount(argument(args, 0), command.shardChannels ? 'shardChannels' : 'channels'))
 
 /**
  * Executes the requests unless a watched key has changed. The reply has an integer for each message that is published, and

@@ -140,6 +140,10 @@ const publication = (name: string, kind: ChannelKind): Command => ({
   }
 })
 
+/** The reply to a message that the leader has published. It counts the subscribers of the client's member. */
+export const receiversOf = ({ command, args }: AdmittedRequest, { server }: Caller): Reply =>
+  integerReply(server.broker.receiverCount(argument(args, 0), command.shardChannels ? 'shardChannels' : 'channels'))
+
 export const publish = publication('PUBLISH', 'channels')
 export const spublish = publication('SPUBLISH', 'shardChannels')
 

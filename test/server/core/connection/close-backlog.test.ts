@@ -73,7 +73,8 @@ const shapes = {
   'a transaction': ['MULTI', 'INCR count', 'APPEND jobs #', 'EXEC'],
   'a script': ["EVAL redis.call('APPEND','jobs',ARGV[1]) 0 #"],
   'a handshake and a SET': ['CLIENT SETNAME web', 'SELECT 0', 'SET last #', 'APPEND jobs #', 'PUBLISH added #'],
-  'reads between writes': ['GET count', 'INCR count', 'STRLEN jobs', 'APPEND jobs #', 'GET count', 'INCR count']
+  'reads between writes': ['GET count', 'INCR count', 'STRLEN jobs', 'APPEND jobs #', 'GET count', 'INCR count'],
+  'scans between writes': ['HSCAN h 0', 'INCR count', 'HSCAN h 0', 'APPEND jobs #', 'HSCAN h 0', 'INCR count']
 }
 
 type Names = readonly [keyof typeof sites, keyof typeof shapes]
@@ -159,7 +160,7 @@ for (const names of all) {
   )
 }
 
-const needsSyncs = ([site, shape]: Names): boolean => site === 'a follower' || shape === 'reads between writes'
+const needsSyncs = ([site, shape]: Names): boolean => site === 'a follower' || shape === 'scans between writes'
 
 test.each(all.filter((names) => !needsSyncs(names)))(
   'on %s, clients that close at once share syncs and keep their order: %s',
@@ -173,7 +174,7 @@ test.each(all.filter((names) => !needsSyncs(names)))(
 )
 
 test.each<Names>([
-  ['a server', 'reads between writes'],
+  ['a server', 'scans between writes'],
   ['a follower', 'writes']
 ])('%s gives up the order of a backlog that needs a sync for each connection: %s', async (site, shape) => {
   const { server, events, clients, run, jobs } = await start(site, shape)

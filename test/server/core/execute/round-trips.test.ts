@@ -30,10 +30,10 @@ const pipelineOf = (pair: readonly string[]) =>
     .flat()
 
 /** The pairs whose pipelines have more waits than `waitsMax`. */
-async function slowPairs(client: RawClient, waits: () => number, waitsMax: number, chosen = pairs): Promise<string[]> {
+async function slowPairs(client: RawClient, waits: () => number, waitsMax: number): Promise<string[]> {
   const slow: string[] = []
   await askLines(client, ...Object.values(kinds).flat())
-  for (const pair of chosen) {
+  for (const pair of pairs) {
     const before = waits()
     const replies = await askLines(client, ...pipelineOf(pair))
     expect(replies.filter((reply) => /^-(?!WRONGTYPE|ERR unknown command)/.test(reply))).toEqual([])
@@ -63,16 +63,16 @@ test('a pipeline at the leader takes one round trip', async () => {
 
 test('a pipeline through a follower takes one more', async () => {
   const { client, waits } = await counted(2)
-  // The follower publishes after the commit, and the leader within it. So these take turns, to keep the order of messages.
-  const takesTurns = (pair: readonly string[]) => pair.includes('message') && /script|transaction/.test(pair.join())
-  expect(
-    await slowPairs(
-      client,
-      waits,
-      2,
-      pairs.filter((pair) => !takesTurns(pair))
-    )
-  ).toEqual([])
+  expect(await slowPairs(client, waits, 2)).toEqual([])
+})
+
+test('a follower answers long reads itself, after one barrier', async () => {
+  const { client, waits } = await counted(2)
+  await askLines(client, 'SETRANGE long 10000 x')
+  const before = waits()
+  await askLines(client, ...Array(60).fill('GET long'), 'SET a 1')
+  // The first reads and the write take two each.
+  expect(waits() - before).toBe(5)
 })
 
 test('a pipeline at a single server with the durability sync takes one sync', async () => {
