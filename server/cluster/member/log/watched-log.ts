@@ -6,7 +6,7 @@ import { positionsKey, swappedDatabaseOf, systemSpace } from '../../../core/stor
 import type { WatchedLog, Watches } from '../../../core/store/watches.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
 import type { MemberDatabases } from '../databases.ts'
-import { eachPart, isLong, isOfSystem } from './entries.ts'
+import { eachPart, isLong, isOfSystem, namesRecord } from './entries.ts'
 import type { MemberLog } from './log.ts'
 
 /** A replay examines this much in one turn of the event loop. */
@@ -45,7 +45,9 @@ export class MemberWatchedLog implements WatchedLog {
 
   report(entries: readonly Entry[], to: Watches): void {
     try {
-      const databases = new Map<number, number>()
+      // After a swap among these entries, a space does not belong to the database that it had at the time of a put.
+      const hasSwap = to.needsPuts && entries.some((entry) => namesRecord(entry, positionsKey))
+      const databases = hasSwap ? undefined : new Map<number, number>()
       for (const entry of entries) {
         if (entry.kind !== 'normal' || entry.payload.ref === undefined) continue
         if (to.needsPuts || isOfSystem(entry))
@@ -57,8 +59,8 @@ export class MemberWatchedLog implements WatchedLog {
     }
   }
 
-  /** `databases` caches the database of each space. */
-  #reportEntry(index: LogIndex, { payload }: EntryBody, to: Watches, databases: Map<number, number>): void {
+  /** `databases` caches the database of each space. Without it, a put touches its key in all databases. */
+  #reportEntry(index: LogIndex, { payload }: EntryBody, to: Watches, databases?: Map<number, number>): void {
     let swapped: number[] | undefined
     for (const operation of operationsOf(payload)) {
       if (operation.type !== 'put') continue
@@ -71,8 +73,8 @@ export class MemberWatchedLog implements WatchedLog {
         if (database !== undefined) swapped?.push(database)
         continue
       }
-      if (!databases.has(space)) databases.set(space, this.#databases.databaseOf(space))
-      const database = databases.get(space)
+      if (databases?.has(space) === false) databases.set(space, this.#databases.databaseOf(space))
+      const database = databases?.get(space)
       // A space is unknown until the entry that creates it is applied.
       to.put(key, database === -1 ? undefined : database)
     }
