@@ -153,7 +153,7 @@ export async function transact(
   watched: readonly Watched[],
   caller: Caller,
   since?: number,
-  publishes = true
+  publishes?: boolean
 ): Promise<Reply> {
   const [reply] = await dispatch([transactionRequest(requests, watched, caller, since, publishes)], caller)
   return reply as Reply
