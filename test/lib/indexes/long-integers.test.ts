@@ -207,7 +207,8 @@ test('copies, archives and repairs keep the format of neighbours', async () => {
     await db.flushArchive()
     expect(db.dataFormat).toBe(4)
     await db.hash('b').set('n', String(id + 1n))
-    expect(db.dataFormat).toBe(5)
+    // A write that cannot wait raises the format in the background (batch-changes.ts).
+    await expect.poll(() => db.dataFormat).toBe(5)
     await db.flushArchive()
     await db.backup(backups)
   }
