@@ -16,7 +16,7 @@ import {
 } from '../../services/pubsub/broker.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
-import { alsoInScripts, type Command, outsideTransactions } from '../base/command.ts'
+import { type AdmittedRequest, alsoInScripts, type Command, outsideTransactions } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { arrayForEach, type Pausing, withPauses } from '../base/many-arguments.ts'
 import { notLocal } from '../base/slots.ts'
