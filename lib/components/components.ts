@@ -340,7 +340,18 @@ export class Components {
     const { engine, tree, writer, turn, slabs, time } = this
     const isFollowing = this.recovered.lock === undefined
     const onDropped = (): void => this.#dispatcher?.noteDrop()
-    return { engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember, isFollowing, onDropped }
+    return {
+      database: this,
+      engine,
+      tree,
+      writer,
+      turn,
+      slabs,
+      clock: time.now,
+      isReplicated: this.#isMember,
+      isFollowing,
+      onDropped
+    }
   }
 
   #transactionsContext(): TransactionsContext {

@@ -22,7 +22,7 @@ import { SortedKeys } from '../../../base/sorted-keys.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import { describeType, isWellFormed } from '../../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
-import { isIoError, withRetries } from '../../../disk/retries.ts'
+import { type Closable, isIoError, withRetries } from '../../../disk/retries.ts'
 import { EntryIterator, type IteratorContext } from '../../read/iterator.ts'
 import { Reader } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
@@ -80,6 +80,7 @@ export interface KeyUses {
 }
 
 export interface SpacesContext {
+  readonly database: Closable
   readonly engine: native.Engine
   readonly tree: LsmTree
   readonly writer: Writer
@@ -129,7 +130,7 @@ export class Spaces {
     const { isReplicated } = this.#context
     if (isReplicated) this.#failure = undefined
     try {
-      await (this.#isOpened ? withRetries(() => this.#load()) : this.#load())
+      await (this.#isOpened ? withRetries(() => this.#load(), this.#context.database) : this.#load())
       this.#failure = undefined
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_UNSUPPORTED') throw error
