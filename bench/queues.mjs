@@ -1,23 +1,15 @@
 // BullMQ on Redis, in one process with varve, and on a cluster of three members. Each measurement has new processes, so the
 // figures include the time that they need to warm up. The medians of three rounds count. Needs Debian's redis-server.
 
-import { execFile, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { steadyPorts } from '../scripts/support/ports.mjs'
 import { startRedisProcess } from '../scripts/support/servers.mjs'
+import { runJobs } from './support/child.mjs'
 import { withNodes } from './support/nodes.mjs'
 import { floor, hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
-
-const program = new URL('./support/queue-process.mjs', import.meta.url).pathname
-
-/** @see support/queue-process.mjs */
-async function runJobs(setup) {
-  const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(setup)])
-  return JSON.parse(stdout)
-}
 
 async function onRedis(directory, count) {
   const [port] = await steadyPorts(1)

@@ -1,35 +1,18 @@
 // Runs ordinary programs on this checkout and on the last release, and reports the costs that have clearly grown.
 
-import { existsSync, readFileSync, statfsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { readFileSync, statfsSync } from 'node:fs'
+import { join } from 'node:path'
 import { root } from '../scripts/support/project.mjs'
-import { build, directoryOf, lastRelease, optimizedOf, ReleaseError } from '../scripts/support/releases.mjs'
+import { lastRelease } from '../scripts/support/releases.mjs'
 import { costs } from './regressions/costs.mjs'
 import { measure, programNames } from './regressions/measure.mjs'
 import { compileProbe } from './regressions/probe.mjs'
 import { compare, limitsOf, tolerances } from './regressions/verdict.mjs'
+import { builtDirectoryOf } from './support/builds.mjs'
 import { UsageError } from './support/request.mjs'
 import { isTrial, sized } from './support/trial.mjs'
 
 const tmpfsType = 0x01021994
-
-/**
- * Returns the directory of a build, which it makes first for a release or a commit.
- *
- * @param {string} name
- */
-async function builtDirectoryOf(name) {
-  if (existsSync(join(name, 'dist', 'lib', 'index.js'))) return resolve(name)
-  const release = optimizedOf(name)
-  if (release === undefined)
-    throw new UsageError(
-      `${name} is no released version, commit or built checkout. If it is a checkout, run "npm run build" there.`
-    )
-  await build(release).catch((error) => {
-    throw error instanceof ReleaseError ? new UsageError(error.message) : error
-  })
-  return directoryOf(release)
-}
 
 /** @param {string} name */
 async function sideOf(name) {

@@ -1,11 +1,13 @@
 // Runs a benchmark in a child process, so that it has new code and a new heap.
 
-import { spawnSync } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 
 const program = fileURLToPath(new URL('../run.mjs', import.meta.url))
+const queueProgram = fileURLToPath(new URL('queue-process.mjs', import.meta.url))
 
 /** Returns what the benchmark writes to `--out`, also if it misses a limit. Returns undefined if it fails. */
 export function runInChild(args, directory, timeout) {
@@ -16,4 +18,10 @@ export function runInChild(args, directory, timeout) {
   const output = signal === null && existsSync(out) ? JSON.parse(readFileSync(out, 'utf8')) : undefined
   rmSync(TMPDIR, { recursive: true })
   return output?.isPartial ? undefined : output
+}
+
+/** @see queue-process.mjs */
+export async function runJobs(setup) {
+  const { stdout } = await promisify(execFile)(process.execPath, [queueProgram, JSON.stringify(setup)])
+  return JSON.parse(stdout)
 }

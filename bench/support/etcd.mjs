@@ -65,10 +65,8 @@ const methods = { put: 'KV/Put', range: 'KV/Range', status: 'Maintenance/Status'
 const pathOf = (method) => `/etcdserverpb.${methods[method]}`
 
 /** Calls a method, and resolves to the fields of the response. Rejects if gRPC reports an error. */
-function call(port, method, message) {
+function callOn(session, method, message) {
   return new Promise((resolve, reject) => {
-    const session = connect(`http://127.0.0.1:${port}`)
-    session.on('error', reject)
     const request = session.request({
       ':method': 'POST',
       ':path': pathOf(method),
@@ -85,12 +83,29 @@ function call(port, method, message) {
     request.on('data', (chunk) => chunks.push(chunk))
     request.on('error', reject)
     request.on('end', () => {
-      session.close()
       if (status === '0') resolve(fieldsOf(Buffer.concat(chunks).subarray(5)))
       else reject(new Error(`etcd answers ${method} with status ${status}`))
     })
     request.end(body(message))
   })
+}
+
+/** A failure of the connection also fails its calls. */
+const sessionTo = (port) => connect(`http://127.0.0.1:${port}`).on('error', () => {})
+
+function call(port, method, message) {
+  const session = sessionTo(port)
+  return callOn(session, method, message).finally(() => session.close())
+}
+
+/** One connection with the methods `get`, `set` and `disconnect`, as ioredis names them. */
+export function clientOf(port) {
+  const session = sessionTo(port)
+  return {
+    get: (key) => callOn(session, 'range', field(1, key)),
+    set: (key, value) => callOn(session, 'put', Buffer.concat([field(1, key), field(2, value)])),
+    disconnect: () => session.close()
+  }
 }
 
 const nothing = Buffer.alloc(0)
@@ -111,9 +126,9 @@ async function untilAnswers(port) {
 
 export const isThere = () => hasEtcd() && spawnSync('h2load', ['--version']).status === 0
 
-/** Starts three members, and returns the client ports of the leader and of a follower. */
-export async function startThree(directory) {
-  const { members, stop } = await startEtcd(directory, { size: 3 })
+/** Starts three members, and returns the client ports of the leader and of a follower. @see startEtcd */
+export async function startThree(directory, relayTo) {
+  const { members, stop } = await startEtcd(directory, { size: 3, relayTo })
   try {
     const statuses = await Promise.all(members.map(({ port }) => untilAnswers(port)))
     const leads = statuses.findIndex((status) => fieldsOf(status.get(1)).get(2) === status.get(4))

@@ -32,11 +32,14 @@ const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 =
  * Runs the work with a new cluster of three nodes, and ends all nodes afterwards. `directoryOf` returns the data directory of a
  * node. `mayElect`: the work does not depend on which node leads. `size`: fewer nodes. `config`: further sections of
  * their configuration, or a function that returns them for a node. `isWatched`: `ask` works. `prefixOf` returns the words
- * before the command of a node. `program`: the `cli.js` of another build.
+ * before the command of a node. `program`: the `cli.js` of another build. `relayTo` returns the port through which
+ * the others reach a founder.
  */
 export async function withNodes(directory, work, options = {}) {
   const nodes = new Nodes(directory, await steadyPorts(8), options)
   try {
+    if (options.relayTo)
+      for (const id of nodes.founders) nodes.relayPorts.set(id, await options.relayTo(nodes.peerPort(id)))
     nodes.startAll()
     for (const id of nodes.founders) await waitFor(`node ${id}`, async () => (await nodes.status(id))?.leader)
     return await work(nodes)
@@ -49,6 +52,7 @@ export async function withNodes(directory, work, options = {}) {
 }
 
 class Nodes {
+  relayPorts = new Map()
   #root
   #ports
   #options
@@ -106,10 +110,11 @@ class Nodes {
   start(id, joinToken) {
     const peers = this.founders
       .filter((other) => other !== id || this.founders.length === 1)
-      .map((other) => this.peerPort(other))
+      .map((other) => this.relayPorts.get(other) ?? this.peerPort(other))
     const member = { id, port: this.port(id), peerPort: this.peerPort(id), peers, directory: this.directory(id) }
     const { config, prefixOf, program, isWatched = false } = this.#options
     const sections = {
+      ...(this.relayPorts.has(id) && { replication: { advertise: `127.0.0.1:${this.relayPorts.get(id)}` } }),
       ...(typeof config === 'function' ? config(id) : config),
       node: { role: id === 1 ? 'leader' : 'follower' },
       // A trial shares its machine with other tests, which must not cause an election.

@@ -42,6 +42,7 @@ export const suites = {
   vectors: { file: './vectors.mjs', names: ['vectors'], entries: 100_000 },
   scripts: { file: './scripts.mjs', names: ['scripts'], entries: 4_000 },
   queues: { file: './queues.mjs', names: ['queues'], entries: 20_000 },
+  zones: { file: './zones.mjs', names: ['zones'] },
   queue_bulk: { file: './queue-bulk.mjs', names: ['queue_bulk'], entries: 100_000 },
   eviction: { file: './eviction.mjs', names: ['eviction'], entries: 100_000 },
   key_counts: { file: './key-counts.mjs', names: ['key_counts'], entries: 1_000_000 },

@@ -1,10 +1,13 @@
 // Relay: carries the connections to one port on loopback. It counts the bytes that go to that port, and can interrupt a
-// transfer at a chosen size, whatever the speed of the machine.
+// transfer at a chosen size, whatever the speed of the machine. It can also delay all bytes, as a long link does.
 
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { Transform } from 'node:stream'
 
 export class Relay {
+  /** The delay in each direction. It may be raised at any time. */
+  delayMs = 0
   #server = createServer({ noDelay: true }, (socket) => this.#carry(socket))
   #targetPort = 0
   #bytes = 0
@@ -58,21 +61,40 @@ export class Relay {
     this.cut()
   }
 
+  /**
+   * Returns a stream that passes its bytes, and then its end, to the socket after the delay.
+   *
+   * @param {import('node:net').Socket} socket
+   */
+  #linkTo(socket) {
+    const later = (call) => (this.delayMs > 0 ? setTimeout(call, this.delayMs) : call())
+    const link = new Transform({
+      transform: (chunk, _, done) => {
+        later(() => link.push(chunk))
+        done()
+      },
+      flush: (done) => later(done)
+    })
+    link.on('end', () => socket.destroySoon()).pipe(socket)
+    return link
+  }
+
   /** @param {import('node:net').Socket} socket */
   #carry(socket) {
     const target = connect({ host: '127.0.0.1', port: this.#targetPort, noDelay: true })
     this.#connections.set(socket, 0)
-    socket.on('error', () => {}).on('close', () => this.#connections.delete(socket) && target.destroySoon())
-    target.on('error', () => {}).on('close', () => socket.destroySoon())
-    target.pipe(socket)
-    socket.pipe(target)
+    const [there, back] = [this.#linkTo(target), this.#linkTo(socket)]
+    socket.on('error', () => {}).on('close', () => this.#connections.delete(socket) && there.end())
+    target.on('error', () => {}).on('close', () => back.end())
+    target.pipe(back)
+    socket.pipe(there)
     socket.on('data', ({ length }) => {
       this.#bytes += length
       const bytes = (this.#connections.get(socket) ?? 0) + length
       this.#connections.set(socket, bytes)
       if (this.#hold === undefined || bytes < this.#hold.bytes) return
-      socket.unpipe(target).pause()
-      this.#release = () => socket.pipe(target)
+      socket.unpipe(there).pause()
+      this.#release = () => socket.pipe(there)
       this.#hold.resolve()
       this.#hold = undefined
     })

@@ -225,19 +225,22 @@ export class EtcdMember {
 
 /**
  * Starts a cluster of etcd with its data below `directory`. `ports` has those for clients first, and then those
- * for the traffic between the members. The scheme `https` needs the certificate among the `flags`.
+ * for the traffic between the members. The scheme `https` needs the certificate among the `flags`. `relayTo` returns the port
+ * through which the others reach a member.
  *
  * @param {string} directory
- * @param {{ size?: number, ports?: number[], scheme?: string, flags?: string[] }} [options]
+ * @param {{ size?: number, ports?: number[], scheme?: string, flags?: string[], relayTo?: (port: number) => Promise<number> }} [options]
  */
-export async function startEtcd(directory, { size = 1, ports, scheme = 'http', flags = [] } = {}) {
+export async function startEtcd(directory, { size = 1, ports, scheme = 'http', flags = [], relayTo } = {}) {
   const taken = ports ?? (await steadyPorts(2 * size))
-  const peers = taken.slice(size).map((port) => `http://127.0.0.1:${port}`)
+  const peers = []
+  for (const port of taken.slice(size)) peers.push(`http://127.0.0.1:${(await relayTo?.(port)) ?? port}`)
   const cluster = peers.map((peer, i) => `m${i}=${peer}`).join(',')
   // A single member waits for one election timeout at its start.
   const timing = size === 1 ? ['--heartbeat-interval', '20', '--election-timeout', '100'] : []
   const members = peers.map((peer, i) => {
-    const urls = ['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer, '--initial-cluster', cluster]
+    const own = `http://127.0.0.1:${taken[size + i]}`
+    const urls = ['--listen-peer-urls', own, '--initial-advertise-peer-urls', peer, '--initial-cluster', cluster]
     const args = ['--name', `m${i}`, '--logger', 'zap', ...urls, ...timing, ...flags]
     const [port, url] = [taken[i], `${scheme}://127.0.0.1:${taken[i]}`]
     return new EtcdMember({ directory: join(directory, `etcd-m${i}`), port, url, args })

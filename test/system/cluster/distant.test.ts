@@ -1,29 +1,13 @@
-// Members whose connections pass through proxies that delay all bytes.
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+// Members whose connections pass through relays that delay all bytes.
 import { expect, onTestFinished, test } from 'vitest'
+import { Relay } from '../../../scripts/support/relay.mjs'
 import { Site } from '../../server/cluster/support/site.ts'
-
-const link = { delayMs: 0 }
-
-async function proxyTo(port: number): Promise<number> {
-  const relay = (from: Socket, to: Socket): void => {
-    from.on('data', (chunk) => setTimeout(() => to.write(chunk), link.delayMs))
-    from.on('error', () => {}).on('close', () => setTimeout(() => to.destroy(), link.delayMs))
-  }
-  const proxy = createServer((near) => {
-    const far = connect(port, '127.0.0.1')
-    relay(near, far)
-    relay(far, near)
-  }).listen(0, '127.0.0.1')
-  onTestFinished(() => void proxy.close())
-  await once(proxy, 'listening')
-  return (proxy.address() as AddressInfo).port
-}
 
 test('with a long election timeout, a leader stays and commits at a round trip of 2.4 s', async () => {
   const site = await Site.empty()
-  const ports = await Promise.all(site.ports.slice(1, 4).map(proxyTo))
+  const relays = [new Relay(), new Relay(), new Relay()]
+  for (const relay of relays) onTestFinished(() => relay[Symbol.dispose]())
+  const ports = await Promise.all(relays.map((relay, i) => relay.listen(site.ports[i + 1] as number)))
   const peersOf = (own: number) =>
     ports.filter((port) => port !== own).map((port) => ({ addresses: [`127.0.0.1:${port}`] }))
   await Promise.all(
@@ -34,7 +18,7 @@ test('with a long election timeout, a leader stays and commits at a round trip o
   await site.put('near', '1')
   const { store, view } = await site.atLeader(async (leader) => leader)
   const { term } = view
-  link.delayMs = 1_200
+  for (const relay of relays) relay.delayMs = 1_200
   const startMs = performance.now()
   await store.write([{ type: 'put', key: Buffer.from('far'), value: Buffer.of() }])
   expect(performance.now() - startMs).toBeGreaterThan(2_000)
