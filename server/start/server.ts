@@ -540,6 +540,7 @@ export class Server {
       plainPaths: options.plainPaths,
       nowMs: this.#clock.dateMs,
       monotonicMs: this.#clock.monotonicMs,
+      after: this.#clock.after,
       cursors: new CursorTable(random, this.#limits),
       random,
       status: () => store.status(),

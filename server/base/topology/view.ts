@@ -113,6 +113,8 @@ export interface ClusterView {
   diskOf?(id: string): DiskState | undefined
   /** How long the disks of a majority have lately needed for a sync. Timeouts that wait for a commit grow with it. */
   readonly quorumSyncMs?: number
+  /** How long a message takes to the nearest majority and back; 0 if that is unknown. */
+  readonly quorumRoundTripMs?: number
   /** Undefined unless a member is known to lack the disk space for a snapshot that it needs. */
   shortageOf?(id: string): Shortage | undefined
   readonly recoveries?: readonly Recovery[]

@@ -35,7 +35,7 @@ export interface MemberViewContext {
   readonly isEncrypted?: (id: NodeId) => boolean | undefined
   readonly catchUpOf?: (id: NodeId) => CatchUp | undefined
   readonly syncs?: Pick<SyncReports, 'diskOf' | 'quorumSyncMs' | 'leaderSyncMs'>
-  readonly roundTrips?: Pick<RoundTrips, 'isFarther'>
+  readonly roundTrips?: Pick<RoundTrips, 'isFarther' | 'quorumMs'>
   readonly shortageOf?: (id: NodeId) => Shortage | undefined
   readonly status: () => Status
   readonly applied: () => number
@@ -104,6 +104,10 @@ export class MemberView implements ClusterView {
 
   get quorumSyncMs(): number {
     return this.#context.syncs?.quorumSyncMs ?? 0
+  }
+
+  get quorumRoundTripMs(): number {
+    return this.#context.roundTrips?.quorumMs ?? 0
   }
 
   shortageOf(id: string): Shortage | undefined {

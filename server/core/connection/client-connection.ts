@@ -22,6 +22,7 @@ import { Caller, type Link, type ServerView } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { Answering, type Asking } from './answering.ts'
+import { BatchingDelay } from './batching-delay.ts'
 import type { Limits } from './limits.ts'
 import type { Memory } from './memory.ts'
 import { isPaused } from './pausing.ts'
@@ -82,6 +83,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   readonly #answering: Answering
   readonly #timeouts: Timeouts
   readonly #order: WriteOrder
+  /** Only in a cluster. */
+  readonly #delay: BatchingDelay | undefined
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
@@ -122,6 +125,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#writer = new ReplyWriter(socket, this, limits, memory)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
     this.#order = new WriteOrder(this)
+    const { cluster } = context.server.store
+    this.#delay = cluster && new BatchingDelay(context.server, () => cluster.quorumRoundTripMs ?? 0)
     this.#answering = new Answering(this, this.#writer, this.#order, limits, memory)
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
@@ -385,6 +390,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     if (this.#stage === stages.ended) return
     this.#isActive = true
     this.#order.received()
+    this.#delay?.received()
     const { counts } = this.#context.server.statistics
     counts.bytesReceived += chunk.length
     counts.socketReads++
@@ -445,12 +451,19 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       if (!this.goesOn) return undefined
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
       if (this.inputBytes > 0 && this.hasInput && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
+      const delay = this.#delay !== undefined && this.hasInput ? this.#delay.begin(this.#hasRoomInChunk) : undefined
+      if (delay !== undefined) return delay
       this.#requests = this.#reader.next()
       if (this.#requests === undefined) return undefined
       this.#order.decoded()
       this.#answering.isConfirmed = false
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }
+  }
+
+  /** Whether further requests may arrive, and would be decoded together with the present input. */
+  get #hasRoomInChunk(): boolean {
+    return !this.isDraining && this.#reader.undecodedBytes < this.#context.limits.chunkBytesMax
   }
 
   #withhold(): Wait | undefined {
@@ -500,6 +513,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     }
     if (!requests.isAtEnd) this.#order.drop()
     this.#requests = undefined
+    this.#delay?.answered()
     if (this.runningBytes > 0) this.#context.memory.endRunning(this)
     this.caller.tracking?.answered()
     return writer.write()
@@ -546,6 +560,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     if (this.#isWithheld) this.#beginServing()
     if (this.#isServing && this.hasInput) this.#context.memory.beginClosing(this)
     this.#decodeAgain?.()
+    this.#delay?.end()
   }
 
   #lost(): void {

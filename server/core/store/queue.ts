@@ -10,7 +10,8 @@
 //
 // 1. Decisions take effect in the order of their calls, whether they are synced or not.
 // 2. While a synced batch is being written, further synced writes gather for the next one (group commit). They would
-//    have to wait for another sync anyway. `hurry` suspends this, and leaves the group commit to the log.
+//    have to wait for another sync anyway. `hurry` suspends this, and leaves the group commit to the log. A leader whose
+//    followers are far away writes several batches at a time (`batchesMax`), because their round trips can overlap.
 // 3. A batch ends early when it is too large, after a swap of databases, and before a decision that needs the disk. The
 //    remaining decisions are *carried over* until it is written and the fetch has ended, and all later calls wait
 //    behind them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
@@ -97,6 +98,8 @@ export interface QueueOptions {
   readonly atEnd?: (call: () => void) => void
   /** The database resolves writes only after they are synced to disk. */
   readonly isAlwaysSynced?: boolean
+  /** How many synced batches may be written at a time; by default one. */
+  readonly batchesMax?: () => number
   readonly observers?: Iterable<WriteObserver>
   /** Is called when the write lock is taken. The function that it returns is called at the release. */
   readonly onLock?: () => () => void
@@ -116,6 +119,7 @@ export class DecisionQueue {
   readonly #database: QueuedDatabase
   readonly #atEnd: (call: () => void) => void
   readonly #isAlwaysSynced: boolean
+  readonly #batchesMax: () => number
   readonly #observers: Iterable<WriteObserver>
   readonly #onLock: QueueOptions['onLock']
   /**
@@ -145,6 +149,7 @@ export class DecisionQueue {
     this.#database = database
     this.#atEnd = options.atEnd ?? setImmediate
     this.#isAlwaysSynced = options.isAlwaysSynced ?? false
+    this.#batchesMax = options.batchesMax ?? (() => 1)
     this.#observers = options.observers ?? []
     this.#onLock = options.onLock
     assert(
@@ -267,13 +272,13 @@ export class DecisionQueue {
     })
   }
 
-  /** Executes the batch. A synced batch waits, and grows, while another one is being written, unless `isForced`. */
+  /** Executes the batch. A synced batch waits, and grows, while `batchesMax` are being written, unless `isForced`. */
   #run(isForced = false): void {
     const zeroCopy = this.#zeroCopy
     const waiting = this.#waiting
     const sync = this.#sync
     if (this.#isBlocked || zeroCopy.length + waiting.length === 0) return
-    if ((sync || this.#isAlwaysSynced) && this.#syncing > 0 && !isForced) return
+    if ((sync || this.#isAlwaysSynced) && this.#syncing >= this.#batchesMax() && !isForced) return
     this.#wasHurried = false
     this.#zeroCopy = []
     this.#waiting = []

@@ -229,6 +229,7 @@ export class LogTime {
     // An answer that has waited through a pause would set the clock to the time before that pause.
     if (!(delayMs >= 0 && delayMs <= waitMsMax)) return
     this.roundTrips.note(from, delayMs)
+    this.roundTrips.update(this.#context.voters(), this.#context.id)
     this.#peers.notePeer(from, wallMs, askedMs, nowMs)
     if (from === this.#context.leadership.leader && isTime(logMs)) {
       this.#clock.follow({ lowMs: logMs, highMs: logMs + 1 + delayMs })

@@ -1,4 +1,5 @@
 // RoundTrips: how far away the other members are, from the answers to the questions about their clocks.
+import { type Halves, jointIndex } from '../../raft/quorum.ts'
 import type { NodeId } from '../../raft/types.ts'
 
 /** The shortest of so many counts, because a busy member or a full link only adds to the time. */
@@ -7,6 +8,8 @@ const samplesMax = 4
 const clearMs = 10
 
 export class RoundTrips {
+  /** The round trip to the nearest majority, as of the last `update`; 0 if that is unknown. */
+  quorumMs = 0
   readonly #samples = new Map<NodeId, number[]>()
 
   note(id: NodeId, ms: number): void {
@@ -15,6 +18,11 @@ export class RoundTrips {
 
   forget(id: NodeId): void {
     this.#samples.delete(id)
+  }
+
+  update(voters: Halves, ownId: NodeId): void {
+    const ms = -jointIndex(voters, (id) => (id === ownId ? 0 : -(this.#msOf(id) ?? Number.POSITIVE_INFINITY)))
+    this.quorumMs = Number.isFinite(ms) ? Math.abs(ms) : 0
   }
 
   /** 0 if none of these members has answered. */

@@ -52,6 +52,12 @@ export interface LeaderWritesContext {
   readonly atEnd: (call: () => void) => void
 }
 
+/**
+ * One batch for each millisecond of the round trip. Near members get one at a time, because further entries would cost
+ * processor time and then wait for the same sync.
+ */
+const batchesInFlightAt = (roundTripMs: number): number => Math.max(1, Math.min(Math.round(roundTripMs), 64))
+
 export class LeaderWrites {
   readonly #member: Member
   readonly #time: LogTime
@@ -91,7 +97,8 @@ export class LeaderWrites {
       ownership: this.#ownership,
       roomBytes: () => this.#backlog.roomBytes
     }
-    this.#queue = new DecisionQueue(deciding, { atEnd, isAlwaysSynced: true, observers })
+    const batchesMax = (): number => batchesInFlightAt(time.roundTrips.quorumMs)
+    this.#queue = new DecisionQueue(deciding, { atEnd, isAlwaysSynced: true, batchesMax, observers })
     this.#backlog = new Backlog(nowMs, this.#queue)
   }
 

@@ -312,6 +312,8 @@ export interface ServerView {
   nowMs(): number
   /** The clock for durations and time limits, which a change of the date does not affect. */
   monotonicMs(): number
+  /** Calls back once after `ms` by that clock, unless the returned function is called before. */
+  after(ms: number, call: () => void): () => void
   /** A random number from 0 to below 1. */
   random(): number
   status(): StoreStatus
