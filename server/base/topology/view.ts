@@ -10,6 +10,7 @@
 import type { LookupTrouble } from '../../../lib/internal/names.ts'
 import type { PeerDispatcher } from '../peers/dispatcher.ts'
 import type { CatchUp } from './catch-up.ts'
+import type { MemberStates } from './member-states.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from './membership.ts'
 import type { Shortage } from './shortage.ts'
 import type { Verification } from './verification.ts'
@@ -99,6 +100,8 @@ export interface ClusterView {
   readonly time?: ClusterTime
   readonly verification?: Verification
   readonly snapshotCounts?: { readonly sentBytes: number; readonly receivedBytes: number }
+  /** What the members have reported about themselves. */
+  readonly states?: MemberStates | undefined
   /** Undefined unless the member is connected and behind. */
   catchUpOf?(id: string): CatchUp | undefined
   /** Left out: the members cannot exchange messages. */

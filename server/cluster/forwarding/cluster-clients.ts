@@ -4,8 +4,9 @@
 
 import { randomUUID } from 'node:crypto'
 import { ClusterPorts } from '../../base/topology/cluster-ports.ts'
+import type { Trouble } from '../../base/topology/condition.ts'
 import { assessCluster } from '../../base/topology/health/assessment.ts'
-import { Conditions, type Trouble } from '../../base/topology/health/conditions.ts'
+import { Conditions } from '../../base/topology/health/conditions.ts'
 import { LeaderWatch } from '../../base/topology/leader-watch.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import type { ServedShards } from '../../base/topology/shards/view.ts'

@@ -10,6 +10,8 @@ import { features, fieldsOf, type Spans, supports } from '../../../lib/internal/
 import { emptyBody, type IncomingSnapshot, type LogEntry, type Member } from '../../../lib/internal/member.ts'
 import { mayPass, type Retry } from '../../../lib/internal/store.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
+import { MemberStates } from '../../base/topology/member-states.ts'
+import { positionOf } from '../../base/topology/position.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
 import { ChangeLog } from '../../core/store/change-log.ts'
 import type { Changes } from '../../core/store/changes.ts'
@@ -32,6 +34,7 @@ import type {
 import { StoreError, type SystemRecords } from '../../core/store/store.ts'
 import { Watches } from '../../core/store/watches.ts'
 import { totalPayloadBytes } from '../raft/entry.ts'
+import { membersOf } from '../raft/membership.ts'
 import { RawNode } from '../raft/node.ts'
 import {
   type Append,
@@ -44,7 +47,6 @@ import {
   type SoftState
 } from '../raft/types.ts'
 import { CatchUps } from './catch-up/catch-ups.ts'
-import { reportOf } from './catch-up/reports.ts'
 import { MemberDatabases } from './databases.ts'
 import { DiskSpace } from './disk-space.ts'
 import { Driver } from './driver.ts'
@@ -90,6 +92,7 @@ export class ClusterMember implements Store {
   readonly watches: Watches
   readonly time: LogTime
   readonly handover: Handover
+  readonly states = new MemberStates()
   readonly catchUps: CatchUps
   readonly syncs: SyncReports
   readonly peerDispatcher = new PeerDispatcher<NodeId>()
@@ -246,8 +249,15 @@ export class ClusterMember implements Store {
     const send = (to: NodeId, message: Buffer): void => {
       if (this.#takesReports(to)) sendPeerMessage(to, message)
     }
-    const catchUps = new CatchUps({ member, status: () => this.#driver.status, nowMs, send, onObstacle })
-    this.peerDispatcher.on('position', reportOf, (from, report) => catchUps.receive(from, report))
+    const catchUps = new CatchUps({
+      member,
+      states: this.states,
+      status: () => this.#driver.status,
+      nowMs,
+      send,
+      onObstacle
+    })
+    this.peerDispatcher.on('position', positionOf, (from, position) => catchUps.receive(from, position))
     return catchUps
   }
 
@@ -430,6 +440,8 @@ export class ClusterMember implements Store {
     this.#inbox.flush()
     this.#addMissedTicks()
     this.#leaseClock?.tick()
+    const members = membersOf(this.#driver.status.membership)
+    this.states.tick(this.#options.tickMs ?? defaultTickMs, (id) => members.includes(id))
     this.syncs.tick()
     this.#driver.tick()
     this.handover.tick()

@@ -389,6 +389,7 @@ class NodeParts {
       clusterId,
       ownId: this.#id,
       members: () => this.#members,
+      states: store.states,
       syncs: store.syncs,
       roundTrips: store.time.roundTrips,
       status: () => store.raftStatus,

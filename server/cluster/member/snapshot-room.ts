@@ -21,7 +21,7 @@ import type { NodeMetadata } from './node-metadata.ts'
 
 export interface SnapshotRoomContext {
   readonly member: Member
-  readonly store: Pick<ClusterMember, 'isDamaged' | 'isHalted' | 'refresh' | 'fail'>
+  readonly store: Pick<ClusterMember, 'states' | 'isDamaged' | 'isHalted' | 'refresh' | 'fail'>
   readonly view: ClusterView
   readonly calls: PeerCalls
   readonly clock: Clock
@@ -37,8 +37,6 @@ const lastingMs = 1_000
 /** The pause after a failed return, in which the member votes. */
 const retryMs = 20_000
 const reportMs = 500
-/** A report is void after this time. */
-const silentMs = 5_000
 /** The numbers in the explanation are renewed this often, because each change of it is logged. */
 const explainMs = 60_000
 /** A new log takes two segments, each of a 32nd of the free space or 64 MiB. */
@@ -56,7 +54,6 @@ export function checkUpToDate(calls: PeerCalls, { id, version }: ClusterView['me
 
 export class SnapshotRoom {
   readonly #context: SnapshotRoomContext
-  readonly #reports = new Map<NodeId, { readonly shortage: Shortage; readonly atMs: number }>()
   #own: { readonly shortage: Shortage; readonly sinceMs: number; readonly lastIndex: number } | undefined
   #explained: { readonly key: string; readonly sentence: string; readonly atMs: number } | undefined
   /** Why the last attempt to return has not begun, or has failed. */
@@ -77,18 +74,14 @@ export class SnapshotRoom {
       return {}
     })
     calls.handle('snapshot.shortage', (fields, from) => {
-      const shortage = shortageIn(fields)
-      if (shortage === undefined) this.#reports.delete(from)
-      else this.#reports.set(from, { shortage, atMs: clock.monotonicMs() })
+      store.states.note(from, 'shortage', shortageIn(fields))
       return {}
     })
   }
 
   shortageOf(id: NodeId): Shortage | undefined {
-    const { member, clock } = this.#context
-    if (id === member.identity.memberId) return this.#own?.shortage
-    const report = this.#reports.get(id)
-    return report !== undefined && clock.monotonicMs() - report.atMs < silentMs ? report.shortage : undefined
+    const { member, store } = this.#context
+    return id === member.identity.memberId ? this.#own?.shortage : store.states.of(id, 'shortage')
   }
 
   /** @see SnapshotContext.room */

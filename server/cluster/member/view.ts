@@ -5,6 +5,7 @@ import type { LookupTrouble } from '../../../lib/internal/names.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
 import { refusalTo } from '../../base/peers/messages.ts'
 import type { CatchUp } from '../../base/topology/catch-up.ts'
+import type { MemberStates } from '../../base/topology/member-states.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from '../../base/topology/membership.ts'
 import type { Shortage } from '../../base/topology/shortage.ts'
 import type { Verification } from '../../base/topology/verification.ts'
@@ -33,6 +34,7 @@ export interface MemberViewContext {
   readonly memberList?: () => MemberList
   readonly versionOf?: (id: NodeId) => number | undefined
   readonly isEncrypted?: (id: NodeId) => boolean | undefined
+  readonly states?: MemberStates
   readonly catchUpOf?: (id: NodeId) => CatchUp | undefined
   readonly syncs?: Pick<SyncReports, 'diskOf' | 'quorumSyncMs' | 'leaderSyncMs'>
   readonly roundTrips?: Pick<RoundTrips, 'isFarther' | 'quorumMs'>
@@ -60,6 +62,7 @@ export const transferSyncs = 7
 export class MemberView implements ClusterView {
   readonly clusterId: string
   readonly ownId: string
+  readonly states: MemberStates | undefined
   readonly #context: MemberViewContext
   readonly #listeners = new Set<() => void>()
   readonly #dispatcher = new PeerDispatcher<string>()
@@ -71,6 +74,7 @@ export class MemberView implements ClusterView {
     this.#context = context
     this.clusterId = context.clusterId
     this.ownId = String(context.ownId)
+    this.states = context.states
   }
 
   get members(): readonly ClusterMember[] {

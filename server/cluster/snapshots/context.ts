@@ -3,16 +3,9 @@
 import type { Clock } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot, LogEntry, Member } from '../../../lib/internal/member.ts'
 import type { PeerCalls } from '../../base/peers/calls.ts'
+import type { ReportedSnapshot } from '../../base/topology/position.ts'
 import type { Append, InstallSnapshot, LogIndex, NodeId, Status } from '../raft/types.ts'
 import type { StagingFiles } from './files.ts'
-
-export interface ReportedSnapshot {
-  readonly source: NodeId
-  /** The last entry that its tables contain. */
-  readonly index: LogIndex
-  readonly bytes: number
-  readonly receivedBytes: number
-}
 
 /** The methods are described in ClusterMember. */
 export interface SnapshotStore {

@@ -3,9 +3,11 @@ import { describe, expect, test } from 'vitest'
 import { PeerDispatcher } from '../../../server/base/peers/dispatcher.ts'
 import { encodePeerMessage } from '../../../server/base/peers/messages.ts'
 import type { CatchUp } from '../../../server/base/topology/catch-up.ts'
+import type { Condition } from '../../../server/base/topology/condition.ts'
 import { assessCluster } from '../../../server/base/topology/health/assessment.ts'
-import { type Condition, Conditions } from '../../../server/base/topology/health/conditions.ts'
+import { Conditions } from '../../../server/base/topology/health/conditions.ts'
 import type { AssessedView } from '../../../server/base/topology/health/findings.ts'
+import { MemberStates } from '../../../server/base/topology/member-states.ts'
 import type { ClusterMember, ClusterView } from '../../../server/base/topology/view.ts'
 
 const well: Condition = { unreachable: [], lookups: [] }
@@ -100,7 +102,13 @@ test.each(['damaged', 'stopped', 'stalled', 'silent'] as const)('a voter that is
 
 test('the malformed parts of a report are dropped', () => {
   const peerMessages = new PeerDispatcher<string>()
-  const view = { ownId: '1', members: [], peers: [], peerMessages } as unknown as ClusterView
+  const view = {
+    ownId: '1',
+    members: [],
+    peers: [],
+    peerMessages,
+    states: new MemberStates()
+  } as unknown as ClusterView
   const conditions = new Conditions(view, () => undefined)
   conditions.start()
   const odd = [null, 7, { toString: 1 }]

@@ -1,48 +1,15 @@
 // Conditions: each member tells the others once a second whether it works, and which members it does not reach. So
-// every member can assess the whole cluster. It counts ticks instead of measuring time, so a member that was blocked
-// does not consider the others silent.
-import { type Fields, features, fieldsOf, isCount, supports } from '../../../../lib/internal/base.ts'
+// every member can assess the whole cluster.
+import { features, fieldsOf, supports } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
+import { type Condition, conditionIn, type Trouble } from '../condition.ts'
 import { type ClusterView, memberOf } from '../view.ts'
 
-/** Why a member does not store writes in time. `stale` is also the effect of each of the others. */
-const troubles = ['damaged', 'stopped', 'stalled', 'stale'] as const
-export type Trouble = (typeof troubles)[number]
-
-/** A lookup of the name of the member `id` that is slow or has failed. */
-export interface TroubledLookup {
-  readonly id: string
-  readonly isSlow: boolean
-  readonly ms: number
-}
-
-export interface Condition {
-  /** `silent`: the member is connected and sends no reports, because it hangs or does not serve yet. */
-  readonly trouble?: Trouble | 'silent' | undefined
-  /** The ids of the members to which it has no connection. */
-  readonly unreachable: readonly string[]
-  readonly lookups: readonly TroubledLookup[]
-}
-
-const silentTicks = 5
 const silent: Condition = { trouble: 'silent', unreachable: [], lookups: [] }
-
-const listIn = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
-
-const conditionIn = ({ trouble, unreachable, lookups }: Fields): Condition => ({
-  // A later version may know further troubles.
-  trouble: trouble === undefined ? undefined : (troubles.find((known) => known === trouble) ?? 'stale'),
-  unreachable: listIn(unreachable).filter((id) => typeof id === 'string'),
-  lookups: listIn(lookups)
-    .map(fieldsOf)
-    .flatMap(({ id, isSlow, ms }) => (typeof id === 'string' && isCount(ms) ? { id, isSlow: isSlow === true, ms } : []))
-})
 
 export class Conditions {
   readonly #view: ClusterView
   readonly #ownTrouble: () => Trouble | undefined
-  /** Of the connected members that send reports: the last report, and the ticks since it or since the connection. */
-  readonly #peers = new Map<string, { readonly condition?: Condition; ticks: number }>()
   #stop: (() => void) | undefined
 
   constructor(view: ClusterView, ownTrouble: () => Trouble | undefined) {
@@ -53,7 +20,7 @@ export class Conditions {
   /** Begins the exchange once the server listens. */
   start(): void {
     this.#stop = this.#view.peerMessages?.on('condition', fieldsOf, (from, body) => {
-      this.#peers.set(from, { condition: conditionIn(body), ticks: 0 })
+      this.#view.states?.note(Number(from), 'condition', conditionIn(body))
       if (body['asks'] === true) this.#send([from], false)
     })
     this.#send(this.#reporters(), true)
@@ -63,8 +30,7 @@ export class Conditions {
   of(id: string): Condition | undefined {
     const view = this.#view
     if (id === view.ownId) return this.#own()
-    const { condition, ticks = 0 } = this.#peers.get(id) ?? {}
-    if (ticks < silentTicks) return condition
+    if (view.states?.isSilent(Number(id), 'condition') !== true) return view.states?.of(Number(id), 'condition')
     // The heartbeats of a leader show that it runs, and a report may wait behind the log.
     return memberOf(view, id)?.role === 'leader' || view.peerMessages?.isTransferring(id) ? undefined : silent
   }
@@ -72,12 +38,11 @@ export class Conditions {
   /** Has to be called about once a second. */
   tick(): void {
     const ids = this.#reporters()
-    for (const id of this.#peers.keys()) if (!ids.includes(id)) this.#peers.delete(id)
-    for (const id of ids) {
-      const peer = this.#peers.get(id) ?? { ticks: 0 }
-      peer.ticks++
-      this.#peers.set(id, peer)
-    }
+    const { states } = this.#view
+    for (const id of states?.ids ?? []) if (!ids.includes(String(id))) states?.forget(id, 'condition')
+    // The silence of a member counts from its connection.
+    for (const id of ids.map(Number))
+      if (states?.ageMs(id, 'condition') === undefined) states?.note(id, 'condition', undefined)
     this.#send(ids, false)
   }
 

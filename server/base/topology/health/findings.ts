@@ -2,9 +2,9 @@
 // the console and /clusterz show them without a login.
 import { sizeText } from '../../../../lib/internal/base.ts'
 import type { CatchUp } from '../catch-up.ts'
+import type { Condition } from '../condition.ts'
 import type { Shortage } from '../shortage.ts'
 import { type ClusterMember, type ClusterView, lagOf, leaderOf } from '../view.ts'
-import type { Condition } from './conditions.ts'
 
 /** A voter with one of these does not count towards a majority. */
 const failures = [

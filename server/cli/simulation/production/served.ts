@@ -74,6 +74,7 @@ export class SimulatedServer {
       ownId: id,
       members: () => memberList().members,
       memberList,
+      states: store.states,
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected: (peer) => isConnected(id, peer),

@@ -1,4 +1,4 @@
-// CatchUps: follows how far each member is (reports.ts), and keeps the log that the others need.
+// CatchUps: follows how far each member is (topology/position.ts), and keeps the log that the others need.
 //
 // 1. Every member keeps the log for every other one, because it may be the next leader. It keeps all of it for a member
 //    of which it knows nothing. The storage limits the size (lib/member/log-limits.ts).
@@ -8,13 +8,15 @@
 import type { Member } from '../../../../lib/internal/member.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import type { CatchUp, CatchUpObstacle } from '../../../base/topology/catch-up.ts'
+import type { MemberStates } from '../../../base/topology/member-states.ts'
+import type { Position, ReportedSnapshot } from '../../../base/topology/position.ts'
 import { membersOf } from '../../raft/membership.ts'
 import { type LogIndex, type NodeId, none, type Status } from '../../raft/types.ts'
-import { type ReportedSnapshot, resumableMs } from '../../snapshots/context.ts'
-import type { Report } from './reports.ts'
+import { resumableMs } from '../../snapshots/context.ts'
 
 export interface CatchUpsContext {
   readonly member: Member
+  readonly states: MemberStates
   readonly status: () => Status
   readonly nowMs: () => number
   readonly send: (to: NodeId, message: Buffer) => void
@@ -23,8 +25,6 @@ export interface CatchUpsContext {
 }
 
 interface Peer {
-  report?: Report
-  reportedMs: number
   /** The last entry that the member is known to have. */
   has?: LogIndex
   hold?: { readonly from: LogIndex; readonly untilMs: number } | undefined
@@ -45,8 +45,6 @@ const rateRounds = 5
 const behindRounds = 3
 /** More than `rateRounds`, so that a pause of the transfer is no obstacle. */
 const slowRoundsMax = 7
-/** An older report does not describe the present. */
-const freshMs = 3_000
 /** After a restart, the log may be that of a hold. It is kept for this many rounds with a leader, in which the reports arrive. */
 const startRounds = 5
 /** The number of applied entries that a follower always keeps, for the readers of its log if it becomes leader. */
@@ -99,11 +97,12 @@ export class CatchUps {
     this.#spooled = last ?? 0
   }
 
-  receive(from: NodeId, report: Report): void {
+  receive(from: NodeId, report: Position): void {
+    const { states } = this.#context
     const peer = this.#peer(from)
-    const isNew = report.snapshot !== undefined && report.snapshot.index !== peer.report?.snapshot?.index
-    peer.report = report
-    peer.reportedMs = this.#context.nowMs()
+    const isNew =
+      report.snapshot !== undefined && report.snapshot.index !== states.last(from, 'position')?.snapshot?.index
+    states.note(from, 'position', report)
     if (report.snapshot !== undefined) this.#hold(peer, Math.max(report.snapshot.index, report.spooled) + 1)
     else if (report.spooled > 0) this.#hold(peer, report.spooled + 1)
     if (isNew) this.updateRetention()
@@ -111,14 +110,14 @@ export class CatchUps {
 
   tick(): void {
     if (this.#ticks++ % roundTicks !== 0) return
-    const { member, nowMs } = this.#context
+    const { member } = this.#context
     const status = this.#context.status()
     const members = membersOf(status.membership)
     if (status.leader !== none && this.#startRoundsLeft > 0) this.#startRoundsLeft--
     this.#commits = [...this.#commits.slice(-behindRounds), this.#leaderReport(status)?.applied ?? status.commit]
     this.#report(status)
-    for (const [id, { reportedMs }] of this.#peers)
-      if (!members.includes(id) && nowMs() - reportedMs > freshMs) this.#peers.delete(id)
+    for (const id of this.#peers.keys())
+      if (!members.includes(id) && this.#freshReport(id) === undefined) this.#peers.delete(id)
     for (const id of new Set([...members, status.id])) this.#follow(id, status)
     const isHolding = this.updateRetention()
     // Otherwise only a flush shortens the log, and none follows while puts are refused.
@@ -151,7 +150,7 @@ export class CatchUps {
 
   /** Returns whether the log is kept for a hold. */
   updateRetention(): boolean {
-    const { member, nowMs } = this.#context
+    const { member, states } = this.#context
     const { id: ownId, role, membership, progress } = this.#context.status()
     const floor = this.#floor
     const others = membersOf(membership).filter((id) => id !== ownId)
@@ -160,10 +159,9 @@ export class CatchUps {
       const has = Math.max(match, pendingSnapshot) || this.#peers.get(id)?.has
       return has === undefined ? floor : has + 1
     })
-    const relayed = others.flatMap((id) => {
-      const { report, reportedMs } = this.#peer(id)
-      return nowMs() - reportedMs < resumableMs ? (report?.heldFrom ?? []) : []
-    })
+    const relayed = others
+      .filter((id) => (states.ageMs(id, 'position') ?? 0) < resumableMs)
+      .flatMap((id) => states.last(id, 'position')?.heldFrom ?? [])
     const firstOf = (indexes: readonly LogIndex[]): LogIndex => Math.min(...indexes.filter((index) => index >= floor))
     const heldFrom = this.#startRoundsLeft > 0 ? floor : firstOf([...this.#holds(ownId), ...relayed])
     const own = member.applied.index - (role === 'leader' ? 0 : followerEntries)
@@ -178,17 +176,16 @@ export class CatchUps {
   }
 
   #peer(id: NodeId): Peer {
-    const peer = this.#peers.get(id) ?? { reportedMs: Number.NEGATIVE_INFINITY, slowRounds: 0 }
+    const peer = this.#peers.get(id) ?? { slowRounds: 0 }
     this.#peers.set(id, peer)
     return peer
   }
 
-  #freshReport(id: NodeId): Report | undefined {
-    const peer = this.#peers.get(id)
-    return peer !== undefined && this.#context.nowMs() - peer.reportedMs <= freshMs ? peer.report : undefined
+  #freshReport(id: NodeId): Position | undefined {
+    return this.#context.states.of(id, 'position')
   }
 
-  #leaderReport({ leader }: Status): Report | undefined {
+  #leaderReport({ leader }: Status): Position | undefined {
     return this.#freshReport(leader)
   }
 
@@ -225,7 +222,7 @@ export class CatchUps {
     this.#samples = [...this.#samples.slice(-rateRounds), sample]
     const [first = sample] = this.#samples
     const holds = this.#holds(ownId)
-    const report: Report = {
+    const report: Position = {
       applied: member.applied.index,
       firstIndex: member.log.firstIndex,
       bytesPerSecond: Math.round((1_000 * (sample.bytes - first.bytes)) / Math.max(1, sample.atMs - first.atMs)),
@@ -242,12 +239,13 @@ export class CatchUps {
   #follow(id: NodeId, status: Status): void {
     const peer = this.#peer(id)
     const progress = status.progress.find((one) => one.id === id)
-    const has = peer.report?.applied ?? (progress?.match || undefined)
+    const report = this.#context.states.last(id, 'position')
+    const has = report?.applied ?? (progress?.match || undefined)
     const snapshot = this.#freshReport(id)?.snapshot
     const mark = `${has} ${snapshot?.receivedBytes}`
     const hasAdvanced = mark !== peer.mark
     peer.mark = mark
-    if (peer.report === undefined && progress?.state === 'snapshot') this.#holdSilent(peer, progress.pendingSnapshot)
+    if (report === undefined && progress?.state === 'snapshot') this.#holdSilent(peer, progress.pendingSnapshot)
     if (has === undefined) return
     peer.has = has
     if (snapshot === undefined && has + 1 >= this.#floor) {

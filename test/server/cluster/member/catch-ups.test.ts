@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import type { Member } from '../../../../lib/member/member.ts'
 import type { CatchUp } from '../../../../server/base/topology/catch-up.ts'
+import { MemberStates } from '../../../../server/base/topology/member-states.ts'
 import { CatchUps } from '../../../../server/cluster/member/catch-up/catch-ups.ts'
 import type { Status } from '../../../../server/cluster/raft/types.ts'
 import { Members } from '../support/members.ts'
@@ -108,7 +109,14 @@ test.each([
     const progress = [{ id: away, state: 'snapshot', match: 0, pendingSnapshot: refuses ? flushed.index : 100 }]
     return { ...members.store(1).raftStatus, progress } as unknown as Status
   }
-  const catchUps = new CatchUps({ member, status, nowMs: () => nowMs, send: () => {}, onObstacle: () => {} })
+  const catchUps = new CatchUps({
+    member,
+    states: new MemberStates(),
+    status,
+    nowMs: () => nowMs,
+    send: () => {},
+    onObstacle: () => {}
+  })
   for (; nowMs < 400_000; nowMs += 1_000, flushed.index++) for (let i = 0; i < roundTicks; i++) catchUps.tick()
   expect(heldFrom).toBe(refuses ? 401 : 50)
 })

@@ -189,6 +189,7 @@ export class ServedMembers {
       members: () =>
         ids.map((one) => ({ id: one, name: `node${one}`, addresses: { peer: [], client: [this.address(one)] } })),
       memberList: () => ({ ...memberListOf(undefined), version: this.version }),
+      states: store.states,
       syncs: store.syncs,
       roundTrips: store.time.roundTrips,
       status: () => store.raftStatus,
