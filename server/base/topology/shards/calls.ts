@@ -12,6 +12,8 @@ export interface ShardMessage {
 export const unknownCall = (name: unknown): string => `The shard does not accept the request ${name}.`
 
 export interface ShardCalls {
+  /** How long the slowest shard has lately needed for a sync (ClusterView.quorumSyncMs). The time limits grow with it. */
+  readonly syncMs?: number
   /** Makes one attempt, with a time limit. If it rejects, the request may have been executed, or may be executed later. */
   call(shardId: string, name: string, request: ShardMessage): Promise<ShardMessage>
   /** The handler runs on the member that takes itself for the leader. The caller receives the message of its error. */

@@ -37,8 +37,8 @@ export interface Poll {
   readonly operation: ShardOperation | undefined
 }
 
-/** A change needs a poll and an announcement within the time limit of one call. */
-const answerMsMax = 2_000
+/** A change needs a poll and an announcement within the time limit of one call. Each may wait for a commit. */
+const answerMsWith = (syncMs = 0): number => 2_000 + 6 * syncMs
 
 export const newestOf = (...operations: readonly (ShardOperation | undefined)[]): ShardOperation | undefined =>
   operations.reduce((newest, each) => ((each?.serial ?? 0) > (newest?.serial ?? 0) ? each : newest))
@@ -50,7 +50,8 @@ export async function ask(
   fields: Fields
 ): Promise<Fields> {
   const answer = shards.calls.call(shardId, `control.${name}`, { fields })
-  return (await withinMs(clock, answerMsMax, answer, 'Its leader has not answered for 2 s.')).fields
+  const ms = answerMsWith(shards.calls.syncMs)
+  return (await withinMs(clock, ms, answer, `Its leader has not answered for ${Math.round(ms / 1_000)} s.`)).fields
 }
 
 /** The live map learns the slots of the answers. */

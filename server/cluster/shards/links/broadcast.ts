@@ -125,7 +125,7 @@ export class Broadcast {
       const lostAgoMs = loss && Math.round(nowMs - loss.lostMs)
       const head = { name: 'publish', member: view.ownId, run: this.#incarnation, after: this.#batches, lostAgoMs }
       try {
-        await this.#connections.call(recipient, { head, bytes }, this.#clients.queuedBytesMax())
+        await this.#connections.call(recipient, { head, bytes }, { queuedBytesMax: this.#clients.queuedBytesMax() })
         if (this.#losses.get(id) === loss) this.#losses.delete(id)
         return true
       } catch {

@@ -18,8 +18,15 @@ export interface Recipient {
   readonly kind: 'short' | 'long' | 'query' | 'published' | 'mapProbe'
 }
 
+interface CallLimits {
+  /** @see ShardCalls.syncMs */
+  readonly syncMs?: number
+  readonly queuedBytesMax?: number
+}
+
 const idleMsMax = 60_000
-export const answerMsMax = 5_000
+/** A call may contain two others in a row, each with up to six syncs (controller/poll.ts). */
+export const answerMsWith = (syncMs = 0): number => 5_000 + 12 * syncMs
 const stopping = 'This member is stopping.'
 /** The refused member recognizes these sentences, also those of version 0.3.0. */
 const replaced = 'A restored group has replaced shard'
@@ -41,11 +48,15 @@ export class ShardConnections {
   }
 
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. */
-  async call(recipient: Recipient, request: CallMessage, queuedBytesMax?: number): Promise<CallMessage> {
+  async call(
+    recipient: Recipient,
+    request: CallMessage,
+    { syncMs, queuedBytesMax }: CallLimits = {}
+  ): Promise<CallMessage> {
     const { map, own, muted } = this.#live
     if (muted !== undefined && recipient.kind !== 'mapProbe') throw new TransportFault('CLOSED', muted)
     try {
-      const timeoutMs = answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs
+      const timeoutMs = answerMsWith(syncMs) + (request.bytes?.length ?? 0) / bytesPerMs
       return await this.#connectionTo(recipient).call(request, timeoutMs, queuedBytesMax)
     } catch (error) {
       const { message } = faultOf(error)

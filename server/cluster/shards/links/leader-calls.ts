@@ -2,16 +2,19 @@
 // member only if it cannot have been executed.
 //
 //   request  { name, fields }
-//   answer   { fields } or { error }; from a member that does not lead { isFollower: true, leader }
+//   answer   { fields, syncMs } or { error }; from a member that does not lead { isFollower: true, leader }
+//
+// `syncMs` tells another shard how slow the disks of this one are. The followers of this shard are told of the slowest shard
+// instead, because only leaders call the other shards regularly. It is missing if the disks are quick, and in varve 0.6.0.
 
-import { fieldsOf, withinMs } from '../../../../lib/internal/base.ts'
+import { fieldsOf, isCount, withinMs } from '../../../../lib/internal/base.ts'
 import { type ShardCalls, type ShardMessage, unknownCall } from '../../../base/topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../../base/topology/shards/map.ts'
 import { parseMember } from '../../../base/topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../../base/topology/view.ts'
 import { faultOf } from '../../transport/fault.ts'
 import type { CallMessage } from '../../transport/shards/call-frames.ts'
-import { answerMsMax, type Recipient, type ShardConnections } from './connections.ts'
+import { answerMsWith, type Recipient, type ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
@@ -25,7 +28,8 @@ interface Waiting extends Recipient {
 /** A former leader that is still running answers within this time. */
 const deposedMs = 500
 const attemptsMax = 16
-const ownSilence = `This member has not finished the request within ${answerMsMax / 1_000} s.`
+/** A shard that has not answered for this long says nothing about its disks. */
+const reportedMsMax = 60_000
 
 export class LeaderCalls implements ShardCalls {
   readonly #context: LinksContext
@@ -34,6 +38,8 @@ export class LeaderCalls implements ShardCalls {
   readonly #handlers = new Map<unknown, Handler>()
   /** The member to try first, for as long as the description of its shard has this stamp. */
   readonly #guesses = new Map<string, { readonly stamp: string; readonly member: ShardMember | undefined }>()
+  /** The shards that have reported slow syncs, by their ids. */
+  readonly #slow = new Map<string, { readonly syncMs: number; readonly atMs: number }>()
   readonly #waiting = new Map<Waiting, Shard>()
 
   constructor(context: LinksContext, live: LiveMap, connections: ShardConnections) {
@@ -41,6 +47,16 @@ export class LeaderCalls implements ShardCalls {
     this.#live = live
     this.#connections = connections
     live.onChange(() => this.#mapChanged())
+  }
+
+  get syncMs(): number {
+    const { view, clock } = this.#context
+    let slowestMs = view.quorumSyncMs ?? 0
+    for (const [id, { syncMs, atMs }] of this.#slow) {
+      if (clock.monotonicMs() - atMs > reportedMsMax) this.#slow.delete(id)
+      else slowestMs = Math.max(slowestMs, syncMs)
+    }
+    return slowestMs
   }
 
   handle(name: string, handler: Handler): void {
@@ -52,11 +68,11 @@ export class LeaderCalls implements ShardCalls {
     const request = { head: { name, fields }, bytes }
     const kind = isOfQuery === true ? 'query' : bytes === undefined ? 'short' : 'long'
     const isLocal = shardId === this.#live.ownId && leads(this.#context.view)
-    const answer = await (isLocal
-      ? withinMs(this.#context.clock, answerMsMax, this.answer(request, shardId), ownSilence)
-      : this.#search(shardId, kind, request))
-    const { error, fields: result } = fieldsOf(answer.head)
+    const answer = await (isLocal ? this.#answerOwn(request, shardId) : this.#search(shardId, kind, request))
+    const { error, fields: result, syncMs } = fieldsOf(answer.head)
     if (typeof error === 'string') throw new Error(error)
+    if (isCount(syncMs) && !isLocal) this.#slow.set(shardId, { syncMs, atMs: this.#context.clock.monotonicMs() })
+    else this.#slow.delete(shardId)
     return { fields: fieldsOf(result), bytes: answer.bytes }
   }
 
@@ -68,10 +84,17 @@ export class LeaderCalls implements ShardCalls {
       const handler = this.#handlers.get(name)
       if (handler === undefined) throw new Error(unknownCall(name))
       const answer = await handler({ fields: fieldsOf(fields), bytes }, fromShardId)
-      return { head: { fields: answer.fields }, bytes: answer.bytes }
+      const syncMs = Math.ceil(fromShardId === this.#live.ownId ? this.syncMs : (this.#context.view.quorumSyncMs ?? 0))
+      return { head: { fields: answer.fields, ...(syncMs > 0 && { syncMs }) }, bytes: answer.bytes }
     } catch (error) {
       return { head: { error: faultOf(error).message } }
     }
+  }
+
+  #answerOwn(request: CallMessage, ownId: string): Promise<CallMessage> {
+    const ms = answerMsWith(this.syncMs)
+    const silence = `This member has not finished the request within ${Math.round(ms / 1_000)} s.`
+    return withinMs(this.#context.clock, ms, this.answer(request, ownId), silence)
   }
 
   #ownLeader(): ShardMember | undefined {
@@ -119,7 +142,7 @@ export class LeaderCalls implements ShardCalls {
       const waiting: Waiting = { ...recipient, reject }
       this.#waiting.set(waiting, shard)
       void this.#connections
-        .call(recipient, request)
+        .call(recipient, request, { syncMs: this.syncMs })
         .then(resolve, reject)
         .then(() => {
           waiting.cancel?.()
