@@ -169,8 +169,8 @@ export class RequestReader {
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
     const isEarly = this.#isEarly
     // The requests of one chunk share their wait for a sync.
-    const isJoined = !isLong && !isEarly && this.#caller.server.store.isAlwaysSynced === true
-    const chunk = isJoined ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
+    const sharesWait = !isLong && !isEarly && this.#caller.server.store.isAlwaysSynced === true
+    const chunk = sharesWait ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
     if (chunk !== undefined) return this.#decode(chunk)
     if (this.#holder.decodedBytes > 0) this.#account()
     return undefined

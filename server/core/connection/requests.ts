@@ -26,7 +26,7 @@ const isMulti = ({ kind, command }: AdmittedRequest): boolean => kind === 'serve
 /** The writes of a client session do not count, because they join no earlier read. */
 const beginsWrite = (command: ResolvedCommand | undefined): boolean =>
   command?.name === 'MULTI' || (command?.kind === 'write' && !command.flags.includes('envelope'))
-const isShort = ({ from, count }: Burst): boolean => count - from <= mixedBurstMax
+const mayBeMixed = ({ from, count }: Burst): boolean => count - from <= mixedBurstMax
 
 export class Requests {
   readonly #decoded: Decoded[]
@@ -66,7 +66,7 @@ export class Requests {
   /** Whether a short burst comes next, and can share the wait of a later write. `readsWait`: a read would take a barrier. */
   beginsMixed(readsWait: boolean): boolean {
     const { next } = this
-    if (next?.kind !== 'burst' || this.#at + 1 === this.#decoded.length || !isShort(next)) return false
+    if (next?.kind !== 'burst' || this.#at + 1 === this.#decoded.length || !mayBeMixed(next)) return false
     return (next.name === 'SET' || readsWait) && mayMix(this.#caller) && this.#hasWriteFrom(this.#at + 1)
   }
 
@@ -89,7 +89,7 @@ export class Requests {
     for (; group.length + count < countMax; count++) {
       if (count === ahead.length) {
         const next = this.#decoded[this.#at]
-        if (next === undefined || (next.kind === 'burst' && !isShort(next))) break
+        if (next === undefined || (next.kind === 'burst' && !mayBeMixed(next))) break
         this.#accept(observers)
       }
       if (isMulti(ahead[count] as AdmittedRequest)) this.#acceptTransaction()

@@ -48,6 +48,7 @@ import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
 import { errorReplyTo } from './errors.ts'
 import { isShortMiss, type Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
+import { isJoined } from './mixed-groups.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
 import { loadAhead, loadDeclared } from './rehearsal.ts'
 import { runScript } from './scripts.ts'
@@ -140,7 +141,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     this.output = output
     this.waiting = waiting
     const last = requests[requests.length - 1] as AdmittedRequest
-    assert(areAlike(first, last) || last.original !== undefined, 'a job has several kinds or sessions')
+    assert(areAlike(first, last) || isJoined(last), 'a job has several kinds or sessions')
     let bytes = 0
     for (let i = 0; i < requests.length; i++) {
       const { command, args, reply, transaction } = requests[i] as AdmittedRequest
@@ -330,7 +331,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     const failed = this.requests.slice(0, this.#begun || this.requests.length)
     if (this.#begun > 1 && !writtenNothing(error)) return failed
     // A follower forwards a transaction by itself.
-    const end = this.first.transaction === undefined ? failed.findIndex(({ original }) => original !== undefined) : 1
+    const end = this.first.transaction === undefined ? failed.findIndex(isJoined) : 1
     return end < 0 ? failed : failed.slice(0, end)
   }
 
@@ -349,7 +350,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   #stateAfter(obstacle: unknown): State {
     const state = this.#state
-    if (this.first.original !== undefined) return 'answered'
+    if (isJoined(this.first)) return 'answered'
     if (obstacle === fenced) return 'fenced'
     if (obstacle === needsRoom) return 'reserving'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
@@ -418,7 +419,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
    * the cache drops what was read. The snapshot of a sliced execution keeps it.
    */
   #load(miss: unknown): void {
-    if (!(miss instanceof CacheMiss) || this.first.original !== undefined) return
+    if (!(miss instanceof CacheMiss) || isJoined(this.first)) return
     const { first, units } = this
     this.#loads ??= { count: 0, wastedUnits: 0, furthest: -1, stalls: 0, running: undefined }
     const loads = this.#loads
