@@ -1,8 +1,8 @@
 // BatchingDelay: lets the callers that share a connection to a distant cluster share its round trips too.
 //
-// Many programs have callers that each send their next request when they get a reply. These requests arrive one by one, shortly
-// after the replies. The first would begin a job, and the others would wait for its round trip before they begin their own.
-// A connection that shows this pattern therefore waits for the rest of the requests before it decodes the first.
+// The calls of a `Promise.all`, or of workers that have got their replies together, arrive one by one within a short time. The
+// first would begin a job, and the others would wait for its round trip before they begin their own. A connection that
+// shows this pattern therefore waits for the rest of the requests before it decodes the first.
 //
 // A *cycle* lasts from the time at which input could be decoded until that input is answered. It shows the pattern if further
 // input has arrived, and all of it early. Requests that arrive at random times, or all at once, are hardly ever delayed.
@@ -11,9 +11,9 @@ import type { ServerView } from '../commands/base/caller.ts'
 
 /** Timers are too coarse for shorter round trips. */
 const roundTripMsMin = 1.5
-/** The score rises with each cycle that shows the pattern, and falls with each other one. */
-const delayingScore = 4
-const scoreMax = 8
+/** The score rises by 1 for the pattern. It falls by 2 for late input, and by 1 for a delay without further input. */
+const delayingScore = 5
+const scoreMax = 9
 /** The delay follows an earlier end of the input by this factor for each cycle. */
 const decay = 0.75
 
@@ -28,6 +28,8 @@ export class BatchingDelay {
   #beganMs: number | undefined
   #decodedMs = 0
   #receivedMs: number | undefined
+  /** The next cycle has input that came too late for the last one. That nothing follows it says nothing about the pattern. */
+  #isRestNext = false
   #end: (() => void) | undefined
 
   /** `roundTripMs` is the time to a majority of the members and back. */
@@ -47,7 +49,7 @@ export class BatchingDelay {
     this.#receivedMs = undefined
     if (!mayDelay || this.#score < delayingScore) return undefined
     return new Promise((resolve) => {
-      const cancel = this.#clock.after(Math.ceil(this.#delayMs), () => this.end())
+      const cancel = this.#clock.after(Math.floor(this.#delayMs) + 1, () => this.end())
       this.#end = () => {
         cancel()
         this.#end = undefined
@@ -65,11 +67,18 @@ export class BatchingDelay {
   /** The decoded input is answered. */
   answered(): void {
     if (this.#beganMs === undefined) return
-    const spreadMs = (this.#receivedMs ?? Number.POSITIVE_INFINITY) - this.#beganMs
-    const waitedMs = this.#clock.monotonicMs() - this.#decodedMs
+    const beganMs = this.#beganMs
+    const wasRest = this.#isRestNext
     this.#beganMs = undefined
+    this.#isRestNext = this.#receivedMs !== undefined && this.#receivedMs >= this.#decodedMs
+    if (this.#receivedMs === undefined) {
+      if (this.#score >= delayingScore && !wasRest) this.#score--
+      return
+    }
+    const spreadMs = this.#receivedMs - beganMs
+    const waitedMs = this.#clock.monotonicMs() - this.#decodedMs
     const isEarly = spreadMs < Math.min(waitedMs / 2, this.#roundTripMs())
-    this.#score = Math.max(0, Math.min(scoreMax, this.#score + (isEarly ? 1 : -1)))
+    this.#score = isEarly ? Math.min(scoreMax, this.#score + 1) : Math.max(0, this.#score - 2)
     if (isEarly) this.#delayMs = Math.max(spreadMs, decay * this.#delayMs)
   }
 }
