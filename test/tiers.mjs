@@ -161,7 +161,8 @@ export const longParts = {
 /** `npm run test:long -- --release` runs every test that CI leaves out, at its short size. These lists complete its plan. */
 export const releaseCheck = {
   /** CI may skip these files, because they need mounts, strace or namespaces. So the check runs them whole. */
-  privileged: `system/cluster/disk-full system/cluster/partition system/cluster/power-cut system/deploy/volume
+  privileged: `system/clients/lost-leader
+    system/cluster/disk-full system/cluster/partition system/cluster/power-cut system/deploy/volume
     system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
     system/library/power-cut system/library/refused-calls system/processes/accounts`,
   /** These files take minutes, so they start before the others of their kind. */

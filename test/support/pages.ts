@@ -30,6 +30,15 @@ export function pageAt(path: string): string {
   return page.text
 }
 
+/** The text from a heading up to the next one. */
+export function sectionOf(path: string, heading: string): Page {
+  const text = pageAt(path)
+    .split(/^#+ /m)
+    .find((section) => section.startsWith(`${heading}\n`))
+  if (text === undefined) throw new Error(`${path} has no section "${heading}".`)
+  return { path, text }
+}
+
 /** The code blocks of a page in the given language. */
 export const blocksOf = ({ text }: Page, language: string): readonly string[] =>
   [...text.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\``, 'gm'))].map(([, block]) => block ?? '')

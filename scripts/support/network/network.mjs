@@ -1,5 +1,5 @@
 // Network: gives each member its own network namespace, connected to one bridge, so that iptables can cut single
-// directions between members. The clients run at the bridge; their traffic is never cut.
+// directions between members. The clients run at the bridge; only `silence` cuts their traffic.
 //
 //   10.77.0.1, .2, .3 (e0 of varve-<pid>-1, …)  ─veth─  bridge of varve-<pid>-0, 10.77.0.254
 import { execFileSync, spawn } from 'node:child_process'
@@ -64,6 +64,7 @@ export class Network {
     const [hub = ''] = this.#names
     run('ip', '-n', hub, 'link', 'add', 'bridge', 'type', 'bridge')
     run('ip', '-n', hub, 'link', 'set', 'bridge', 'up')
+    run('ip', '-n', hub, 'link', 'set', 'lo', 'up')
     run('ip', '-n', hub, 'addr', 'add', '10.77.0.254/24', 'dev', 'bridge')
     for (let member = 1; member <= count; member++) {
       const name = this.#nameOf(member)
@@ -87,6 +88,16 @@ export class Network {
   }
 
   /**
+   * The command line that runs a command in the namespace of a member, or with 0 in that of the bridge.
+   *
+   * @param {number} member
+   * @param {readonly string[]} command
+   */
+  inside(member, command) {
+    return ['ip', 'netns', 'exec', this.#nameOf(member), ...command]
+  }
+
+  /**
    * Starts a process in the namespace of a member, or with 0 in that of the bridge.
    *
    * @param {number} member
@@ -106,9 +117,9 @@ export class Network {
   serve(machine, { id, directory, peers, sections }) {
     const others = peers.filter((peer) => peer !== machine).map((peer) => ({ host: this.addressOf(peer), port: 9100 }))
     const member = { id, directory, port: 9000, peerPort: 9100, peers: others }
-    const server = { host: this.addressOf(machine), insecure: true }
+    const server = { ...sections.server, host: this.addressOf(machine), insecure: true }
     writeFileSync(`${directory}.yaml`, memberConfig(member, { ...sections, server }))
-    const node = ['ip', 'netns', 'exec', this.#nameOf(machine), process.execPath]
+    const node = this.inside(machine, [process.execPath])
     const started = spawnVarve(['-f', `${directory}.yaml`], { node })
     this.#track(started.child)
     return started
@@ -137,6 +148,15 @@ export class Network {
    */
   cut(cuts) {
     for (const { at, from } of cuts) this.#filter(at, '-A', 'INPUT', '-s', this.addressOf(from), '-j', 'DROP')
+  }
+
+  /**
+   * Makes a member a black hole, also for clients: nothing resets its connections, and new ones hang.
+   *
+   * @param {number} member
+   */
+  silence(member) {
+    for (const chain of ['OUTPUT', 'INPUT']) this.#filter(member, '-A', chain, '-j', 'DROP')
   }
 
   /** Removes all cuts. */

@@ -19,11 +19,17 @@ export class PartedCluster {
   /**
    * @param {string} directory
    * @param {ConstructorParameters<typeof Network>[1]} [track]
+   * @param {Record<string, object>} [sections] Further sections for the configuration of each member.
    */
-  constructor(directory, track) {
+  constructor(directory, track, sections = {}) {
     this.network = new Network(members.length, track)
     this.#directory = directory
-    this.#servers = members.map((id) => this.#start(id))
+    this.#servers = members.map((id) => this.#start(id, sections))
+  }
+
+  /** @param {number} member */
+  async kill(member) {
+    await this.#servers[member - 1].end()
   }
 
   async close() {
@@ -103,8 +109,8 @@ export class PartedCluster {
     }
   }
 
-  #start(id) {
-    const sections = { node: { role: id === 1 ? 'leader' : 'follower' }, logging: { level: 'error' } }
+  #start(id, more) {
+    const sections = { node: { role: id === 1 ? 'leader' : 'follower' }, logging: { level: 'error' }, ...more }
     const server = this.network.serve(id, {
       id,
       directory: join(this.#directory, `node${id}`),

@@ -8,7 +8,7 @@ import { describe, expect, test } from 'vitest'
 import { serve } from '../../../server/start/index.ts'
 import { atEnd } from '../../server/support/served.ts'
 import { scratch } from '../../support/directory.ts'
-import { blocksOf, pageAt, withPorts } from '../../support/pages.ts'
+import { blocksOf, sectionOf, withPorts } from '../../support/pages.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { tracked } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
@@ -20,6 +20,7 @@ interface Library {
   readonly debianPackage: string
   readonly language: 'ruby' | 'python'
   readonly worker: Command
+  readonly workerOfCluster?: Command
   readonly client: Command
   readonly prints: object
 }
@@ -55,17 +56,14 @@ const libraries: readonly Library[] = [
     debianPackage: 'python3-rq',
     language: 'python',
     worker: ['/usr/bin/rq', 'worker', '--config', 'settings', '--with-scheduler'],
+    workerOfCluster: [python, 'settings.py'],
     client: [python, 'rq_jobs.py'],
     prints: { results: ['Grüße', 2, 42], failure: 'ZeroDivisionError: division by zero', scheduled: true, workers: 1 }
   }
 ]
 
 /** The section of a library has its settings for a server, and then those for a cluster. */
-function settingsOf({ name, language }: Library): readonly string[] {
-  const path = 'docs/queues.md'
-  const sections = pageAt(path).split(/^#+ /m)
-  return blocksOf({ path, text: sections.find((text) => text.startsWith(`${name}\n`)) ?? '' }, language)
-}
+const settingsOf = ({ name, language }: Library) => blocksOf(sectionOf('docs/queues.md', name), language)
 
 async function expectJobsDone(library: Library, settings: string): Promise<void> {
   const cwd = scratch()
@@ -104,6 +102,6 @@ describe.each(libraries)('$name', (library) => {
     const cluster = await ClusterProcesses.start(withoutElections)
     atEnd(() => cluster[Symbol.asyncDispose]())
     const ports = cluster.nodes.map(({ port }) => port)
-    await expectJobsDone(library, withPorts(ofCluster, ports))
+    await expectJobsDone({ ...library, worker: library.workerOfCluster ?? library.worker }, withPorts(ofCluster, ports))
   })
 })

@@ -6,7 +6,10 @@ from datetime import timedelta
 from rq import Queue, Retry, Worker
 from rq.cli.helpers import get_redis_from_config, read_config_file
 
-queue = Queue(connection=get_redis_from_config(read_config_file('settings')), default_timeout=3600)
+import settings
+
+connection = getattr(settings, 'connection', None) or get_redis_from_config(read_config_file('settings'))
+queue = Queue(connection=connection, default_timeout=3600)
 
 
 def ended(job):
