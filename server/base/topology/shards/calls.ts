@@ -6,14 +6,16 @@ export interface ShardMessage {
   readonly bytes?: Uint8Array | undefined
   /** Queries have a connection of their own, so that their results delay no move. */
   readonly isOfQuery?: boolean
+  /** The receiver calls all shards before it answers, so the time limit follows the slowest one. */
+  readonly involvesAll?: boolean
 }
 
 /** The error of a leader whose release lacks the call. */
 export const unknownCall = (name: unknown): string => `The shard does not accept the request ${name}.`
 
 export interface ShardCalls {
-  /** How long the slowest shard has lately needed for a sync (ClusterView.quorumSyncMs). The time limits grow with it. */
-  readonly syncMs?: number
+  /** How long a shard has lately needed for a sync (ClusterView.quorumSyncMs). The time limits of its calls grow with it. */
+  syncMsOf?(shardId: string): number
   /** Makes one attempt, with a time limit. If it rejects, the request may have been executed, or may be executed later. */
   call(shardId: string, name: string, request: ShardMessage): Promise<ShardMessage>
   /** The handler runs on the member that takes itself for the leader. The caller receives the message of its error. */

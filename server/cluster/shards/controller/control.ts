@@ -123,7 +123,7 @@ export class Control implements ShardControl {
     const holder = holderIn(await this.#etcd.get(key).catch((error) => Promise.reject(refusalOf(error))))
     if (holder === undefined) throw refusal(this.#registration?.error ?? noController, true)
     const { fields } = await shards.calls
-      .call(holder.shardId, 'control.change', { fields: change })
+      .call(holder.shardId, 'control.change', { fields: change, involvesAll: true })
       .catch(({ message }: Error) => {
         throw refusal(`The controller in the shard ${holder.shard} does not answer: ${message}`, true)
       })

@@ -37,8 +37,11 @@ export interface Poll {
   readonly operation: ShardOperation | undefined
 }
 
-/** A change needs a poll and an announcement within the time limit of one call. Each may wait for a commit. */
-const answerMsWith = (syncMs = 0): number => 2_000 + 6 * syncMs
+/**
+ * A change needs a poll and an announcement within the time limit of one call. Each may wait for a commit.
+ * A poll has to end before the command line gives up, after 30 seconds.
+ */
+const answerMsWith = (syncMs = 0): number => Math.min(2_000 + 6 * syncMs, 20_000)
 
 export const newestOf = (...operations: readonly (ShardOperation | undefined)[]): ShardOperation | undefined =>
   operations.reduce((newest, each) => ((each?.serial ?? 0) > (newest?.serial ?? 0) ? each : newest))
@@ -50,7 +53,7 @@ export async function ask(
   fields: Fields
 ): Promise<Fields> {
   const answer = shards.calls.call(shardId, `control.${name}`, { fields })
-  const ms = answerMsWith(shards.calls.syncMs)
+  const ms = answerMsWith(shards.calls.syncMsOf?.(shardId))
   return (await withinMs(clock, ms, answer, `Its leader has not answered for ${Math.round(ms / 1_000)} s.`)).fields
 }
 

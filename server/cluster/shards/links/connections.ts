@@ -19,7 +19,7 @@ export interface Recipient {
 }
 
 interface CallLimits {
-  /** @see ShardCalls.syncMs */
+  /** @see ShardCalls.syncMsOf */
   readonly syncMs?: number
   readonly queuedBytesMax?: number
 }

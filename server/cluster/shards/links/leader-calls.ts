@@ -5,7 +5,7 @@
 //   answer   { fields, syncMs } or { error }; from a member that does not lead { isFollower: true, leader }
 //
 // `syncMs` tells another shard how slow the disks of this one are. The followers of this shard are told of the slowest shard
-// instead, because only leaders call the other shards regularly. It is missing if the disks are quick, and in varve 0.6.0.
+// instead, because they rarely call other shards. It is missing if the disks are quick, and in varve 0.6.0.
 
 import { fieldsOf, isCount, withinMs } from '../../../../lib/internal/base.ts'
 import { type ShardCalls, type ShardMessage, unknownCall } from '../../../base/topology/shards/calls.ts'
@@ -49,26 +49,27 @@ export class LeaderCalls implements ShardCalls {
     live.onChange(() => this.#mapChanged())
   }
 
-  get syncMs(): number {
-    const { view, clock } = this.#context
-    let slowestMs = view.quorumSyncMs ?? 0
-    for (const [id, { syncMs, atMs }] of this.#slow) {
-      if (clock.monotonicMs() - atMs > reportedMsMax) this.#slow.delete(id)
-      else slowestMs = Math.max(slowestMs, syncMs)
-    }
-    return slowestMs
+  syncMsOf(shardId: string): number {
+    return shardId === this.#live.ownId ? (this.#context.view.quorumSyncMs ?? 0) : this.#reportedMsOf(shardId)
   }
 
   handle(name: string, handler: Handler): void {
     this.#handlers.set(name, handler)
   }
 
-  async call(shardId: string, name: string, { fields, bytes, isOfQuery }: ShardMessage): Promise<ShardMessage> {
+  async call(
+    shardId: string,
+    name: string,
+    { fields, bytes, isOfQuery, involvesAll }: ShardMessage
+  ): Promise<ShardMessage> {
     if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
     const request = { head: { name, fields }, bytes }
     const kind = isOfQuery === true ? 'query' : bytes === undefined ? 'short' : 'long'
     const isLocal = shardId === this.#live.ownId && leads(this.#context.view)
-    const answer = await (isLocal ? this.#answerOwn(request, shardId) : this.#search(shardId, kind, request))
+    const knownMs = involvesAll === true ? this.#slowestMs : this.syncMsOf(shardId)
+    const answer = await (isLocal
+      ? this.#answerOwn(request, shardId, knownMs)
+      : this.#search(shardId, kind, request, knownMs))
     const { error, fields: result, syncMs } = fieldsOf(answer.head)
     if (typeof error === 'string') throw new Error(error)
     if (isCount(syncMs) && !isLocal) this.#slow.set(shardId, { syncMs, atMs: this.#context.clock.monotonicMs() })
@@ -84,15 +85,26 @@ export class LeaderCalls implements ShardCalls {
       const handler = this.#handlers.get(name)
       if (handler === undefined) throw new Error(unknownCall(name))
       const answer = await handler({ fields: fieldsOf(fields), bytes }, fromShardId)
-      const syncMs = Math.ceil(fromShardId === this.#live.ownId ? this.syncMs : (this.#context.view.quorumSyncMs ?? 0))
+      const syncMs = Math.ceil(
+        fromShardId === this.#live.ownId ? this.#slowestMs : (this.#context.view.quorumSyncMs ?? 0)
+      )
       return { head: { fields: answer.fields, ...(syncMs > 0 && { syncMs }) }, bytes: answer.bytes }
     } catch (error) {
       return { head: { error: faultOf(error).message } }
     }
   }
 
-  #answerOwn(request: CallMessage, ownId: string): Promise<CallMessage> {
-    const ms = answerMsWith(this.syncMs)
+  get #slowestMs(): number {
+    return Math.max(this.#context.view.quorumSyncMs ?? 0, ...[...this.#slow.keys()].map((id) => this.#reportedMsOf(id)))
+  }
+
+  #reportedMsOf(shardId: string): number {
+    const { syncMs = 0, atMs = 0 } = this.#slow.get(shardId) ?? {}
+    return this.#context.clock.monotonicMs() - atMs <= reportedMsMax ? syncMs : 0
+  }
+
+  #answerOwn(request: CallMessage, ownId: string, syncMs: number): Promise<CallMessage> {
+    const ms = answerMsWith(syncMs)
     const silence = `This member has not finished the request within ${Math.round(ms / 1_000)} s.`
     return withinMs(this.#context.clock, ms, this.answer(request, ownId), silence)
   }
@@ -109,7 +121,7 @@ export class LeaderCalls implements ShardCalls {
     return own ?? guessed ?? members.find((member) => member.id === leaderId) ?? members[0]
   }
 
-  async #search(shardId: string, kind: Recipient['kind'], request: CallMessage): Promise<CallMessage> {
+  async #search(shardId: string, kind: Recipient['kind'], request: CallMessage, syncMs: number): Promise<CallMessage> {
     const shard = this.#live.shard(shardId)
     if (shard === undefined) throw new Error(`The cluster has no shard with the id ${shardId}.`)
     const stamp = String(shard.stamp)
@@ -120,7 +132,7 @@ export class LeaderCalls implements ShardCalls {
     for (let member = this.#firstOf(shard); member !== undefined && tried.size < attemptsMax; ) {
       tried.add(placeOf(member))
       try {
-        const answer = await this.#ask({ shardId, member, kind }, shard, request)
+        const answer = await this.#ask({ shardId, member, kind }, shard, request, syncMs)
         const { isFollower, leader } = fieldsOf(answer.head)
         this.#guesses.set(shardId, { stamp, member })
         if (isFollower !== true) return answer
@@ -137,12 +149,12 @@ export class LeaderCalls implements ShardCalls {
     throw new Error(`The leader of shard ${shard.name} cannot be reached. ${cause}`)
   }
 
-  #ask(recipient: Recipient, shard: Shard, request: CallMessage): Promise<CallMessage> {
+  #ask(recipient: Recipient, shard: Shard, request: CallMessage, syncMs: number): Promise<CallMessage> {
     return new Promise((resolve, reject) => {
       const waiting: Waiting = { ...recipient, reject }
       this.#waiting.set(waiting, shard)
       void this.#connections
-        .call(recipient, request, { syncMs: this.syncMs })
+        .call(recipient, request, { syncMs })
         .then(resolve, reject)
         .then(() => {
           waiting.cancel?.()
@@ -153,7 +165,8 @@ export class LeaderCalls implements ShardCalls {
 
   /** A call to a leader that has gone silent need not wait for its time limit once another one is known. */
   #mapChanged(): void {
-    for (const id of this.#guesses.keys()) if (this.#live.shard(id) === undefined) this.#guesses.delete(id)
+    for (const known of [this.#guesses, this.#slow])
+      for (const id of known.keys()) if (this.#live.shard(id) === undefined) known.delete(id)
     for (const [waiting, before] of this.#waiting) {
       const { leaderId } = this.#live.shard(before.id) ?? before
       if (leaderId === before.leaderId || leaderId === waiting.member.id) continue

@@ -52,8 +52,8 @@ function site(syncMsOfB: number) {
     follower: memberOf('a', 'follower', 0),
     b: memberOf('b', 'leader', syncMsOfB),
     pass,
-    call: ({ calls }: { calls: LeaderCalls }, to: string, ms: number) =>
-      isAnswered(calls.call(to, 'control.wait', { fields: { ms } }), ms),
+    call: ({ calls }: { calls: LeaderCalls }, to: string, ms: number, involvesAll = false) =>
+      isAnswered(calls.call(to, 'control.wait', { fields: { ms }, involvesAll }), ms),
     ask: ({ calls }: { calls: LeaderCalls }, to: string, ms: number) =>
       isAnswered(ask({ shards: { calls }, clock } as never, to, 'wait', { ms }), ms)
   }
@@ -72,11 +72,12 @@ test('the limits grow with the syncs that another shard has reported, and stay f
   expect([await call(a, 'b', 24_000), await ask(a, 'b', 12_000)]).toEqual([false, false])
 })
 
-test('a follower learns of them from its leader', async () => {
+test('a call to a quick shard follows the slowest one only if it involves all shards, also at a follower', async () => {
   const { a, follower, call } = site(1_500)
   await call(a, 'b', 0)
   await call(follower, 'a', 0)
-  expect(await call(follower, 'b', 12_000)).toBe(true)
+  for (const member of [a, follower])
+    expect([await call(member, 'a', 5_100), await call(member, 'a', 12_000, true)]).toEqual([false, true])
 })
 
 test('they shrink again when the disks are quick, or their shard has been silent for long', async () => {
