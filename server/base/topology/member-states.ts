@@ -1,7 +1,6 @@
 // MemberStates: the latest reports of the members about themselves, with their ages.
 //
-// The table counts the ticks of its member instead of measuring time, so a member that was blocked does not consider the
-// others silent. The times of syncs have their own table (member/syncs/sync-reports.ts), because they must expire sooner.
+// At most a second counts of each pause between two ticks, so a member that was blocked does not consider the others silent.
 import type { Condition } from './condition.ts'
 import type { Position } from './position.ts'
 import type { Shortage } from './shortage.ts'
@@ -16,10 +15,12 @@ type Row = { [K in Kind]?: { readonly report: Reports[K] | undefined; readonly a
 
 /** An older report does not describe the present. */
 const silentMs = 5_000
+const pauseMsMax = 1_000
 
 export class MemberStates {
   readonly #rows = new Map<number, Row>()
   #nowMs = 0
+  #tickedMs: number | undefined
 
   /** The members of which anything is known. */
   get ids(): number[] {
@@ -55,11 +56,12 @@ export class MemberStates {
     return (this.ageMs(id, kind) ?? 0) >= silentMs
   }
 
-  /** Lets time pass. A node that is no member is forgotten once all its reports are too old. */
-  tick(ms: number, isMember: (id: number) => boolean): void {
-    this.#nowMs += ms
+  /** A node that is no member is forgotten once its reports are too old. A condition stays until `forget`. */
+  tick(monotonicMs: number, isMember: (id: number) => boolean): void {
+    this.#nowMs += Math.min(monotonicMs - (this.#tickedMs ?? monotonicMs), pauseMsMax)
+    this.#tickedMs = monotonicMs
     for (const [id, row] of this.#rows) {
-      if (isMember(id)) continue
+      if (isMember(id) || row.condition !== undefined) continue
       if (Object.keys(row).every((kind) => this.isSilent(id, kind as Kind))) this.#rows.delete(id)
     }
   }

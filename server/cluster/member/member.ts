@@ -441,7 +441,7 @@ export class ClusterMember implements Store {
     this.#addMissedTicks()
     this.#leaseClock?.tick()
     const members = membersOf(this.#driver.status.membership)
-    this.states.tick(this.#options.tickMs ?? defaultTickMs, (id) => members.includes(id))
+    this.states.tick(this.#options.nowMs(), (id) => members.includes(id))
     this.syncs.tick()
     this.#driver.tick()
     this.handover.tick()
