@@ -28,7 +28,7 @@ export class BatchingDelay {
   #beganMs: number | undefined
   #decodedMs = 0
   #receivedMs: number | undefined
-  /** The next cycle has input that came too late for the last one. That nothing follows it says nothing about the pattern. */
+  /** The next cycle handles input that has missed the last one, so it does not lower the score. */
   #isRestNext = false
   #end: (() => void) | undefined
 

@@ -140,6 +140,7 @@ export class DecisionQueue {
   #isScheduled = false
   /** The number of synced batches that are being written. */
   #syncing = 0
+  #lastSynced: Promise<unknown> | undefined
   /** The calls of `hurry` that have not ended, and whether one has ended since the last batch. */
   #hurries = 0
   #wasHurried = false
@@ -464,15 +465,17 @@ export class DecisionQueue {
 
   /**
    * Counts a synced batch until it is written. The next batch begins before the calls of this batch resolve, to keep
-   * the disk busy.
+   * the disk busy. Batches end in their order, which is that of their messages.
    */
   #counted(written: Promise<unknown>, sync: boolean): Promise<unknown> {
     if (!sync && !this.#isAlwaysSynced) return written
-    this.#syncing++
-    return written.finally(() => {
+    const earlier = this.#syncing++ > 0 ? this.#lastSynced : undefined
+    const ended = written.finally(() => {
       this.#syncing--
       this.#run()
     })
+    this.#lastSynced = earlier === undefined ? ended : ended.finally(() => earlier.catch(noop))
+    return this.#lastSynced
   }
 
   #track<Result>(work: Promise<Result>): Promise<Result> {

@@ -1,6 +1,7 @@
 // Clients of a leader whose followers are far away. The test moves the clocks, and counts ticks and entries.
 import { expect, test } from 'vitest'
 import { seedOf } from '../../support/campaign.ts'
+import { atEnd } from '../../support/cleanup.ts'
 import { peerAt } from '../support/ask.ts'
 import { bytesOf, type RawClient, requestOf } from '../support/raw-client.ts'
 import { ServedMembers } from './support/served-members.ts'
@@ -16,13 +17,15 @@ async function start() {
     await members.quiet()
     for (let i = 0; i < ticks; i++, await members.quiet()) members.tick()
   }
-  /** Resolves when the server has read the request. */
-  const send = async (client: RawClient, ...words: string[]) => {
-    const bytes = bytesOf(requestOf(...words))
+  /** Resolves when the server has read the requests. */
+  const send = async (client: RawClient, ...lines: string[]) => {
+    const bytes = Buffer.concat(lines.map((line) => bytesOf(requestOf(...line.split(' ')))))
     const end = counts.bytesReceived + bytes.length
     client.send(bytes)
     await expect.poll(() => counts.bytesReceived, { interval: 1 }).toBe(end)
   }
+  // A member closes only when its writes are answered.
+  atEnd(() => pass(3 * roundTripTicks))
   delay = roundTripTicks / 2
   await pass(120)
   const connect = () => peerAt(group.server(1).address)
@@ -34,7 +37,7 @@ test('a write takes one round trip although earlier ones are not committed, and 
   const clients = [await connect(), await connect(), await connect()]
   const { lastIndex } = status()
   for (const client of clients) {
-    await send(client, 'INCR', 'n')
+    await send(client, 'INCR n')
     await pass(2)
   }
   expect(status()).toMatchObject({ commit: lastIndex, lastIndex: lastIndex + 3 })
@@ -48,11 +51,27 @@ test('no write in flight gets a reply if the leader is cut off', async () => {
   const clients = [await connect(), await connect()]
   group.members.isolate(1)
   for (const client of clients) {
-    await send(client, 'INCR', 'n')
+    await send(client, 'INCR n')
     await pass(1)
   }
   await pass(80)
   expect(await Promise.all(clients.map((client) => client.rest()))).toEqual(['', ''])
+})
+
+test('a batch without writes publishes before a later write, and does not delay it', async () => {
+  const { pass, send, connect } = await start()
+  const [subscriber, reader, first, second] = [await connect(), await connect(), await connect(), await connect()]
+  await subscriber.reply('SUBSCRIBE', 'news')
+  // The barrier of this read is under way, so that of the first transaction begins a round trip later.
+  await send(reader, 'GET k')
+  await pass(1)
+  await send(first, 'MULTI', 'DEL k', 'PUBLISH news old', 'EXEC')
+  await pass(1)
+  await send(second, 'MULTI', 'SET k new', 'PUBLISH news new', 'EXEC')
+  await pass(roundTripTicks)
+  expect((await subscriber.ask([], 1))[0]).toContain('old')
+  expect((await subscriber.ask([], 1))[0]).toContain('new')
+  expect((await second.ask([], 4)).at(-1)).toBe('*2\r\n+OK\r\n:1\r\n')
 })
 
 /** Three callers of one connection send their requests a tick apart, until they share an entry. */
@@ -64,7 +83,7 @@ async function gathered() {
   for (let round = 0; entries.at(-1) !== 1 && round < 30; round++) {
     const { lastIndex } = status()
     for (let caller = 0; caller < 3; caller++) {
-      await send(client, 'INCR', 'n')
+      await send(client, 'INCR n')
       await pass(1)
     }
     await pass(2 * roundTripTicks)
@@ -82,7 +101,7 @@ test('callers of one connection that send shortly after each other come to share
 test('a write that is being delayed runs at once if its client closes the connection', async () => {
   const { group, client, pass, send, status } = await gathered()
   const { lastIndex } = status()
-  await send(client, 'INCR', 'n')
+  await send(client, 'INCR n')
   await group.members.quiet()
   expect(status().lastIndex).toBe(lastIndex)
   client.close()

@@ -8,9 +8,10 @@
 // 2. If leadership is lost before a proposed write is applied, the write rejects with OUTCOME_UNKNOWN. Any other error
 //    means that nothing was proposed.
 // 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
-//    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
+//    that this member still led when it decided. The commit of a later entry confirms that too. If the decision saw an
+//    entry as expired, an empty record commits that first.
 
-import { CacheMiss, type Source, type Spans } from '../../../../lib/internal/base.ts'
+import { CacheMiss, noop, type Source, type Spans } from '../../../../lib/internal/base.ts'
 import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/internal/member.ts'
 import { addWrite, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
@@ -74,6 +75,8 @@ export class LeaderWrites {
   #applied: LogIndex
   /** The last entry that this leader has proposed in its term. */
   #proposed: LogIndex = 0
+  /** The decisions without writes that the commit of the next entry will confirm. */
+  readonly #unconfirmed = new Set<() => void>()
   #isClosing = false
 
   constructor(context: LeaderWritesContext) {
@@ -227,6 +230,8 @@ export class LeaderWrites {
     if (result?.status !== 'appended') throw this.#notReady()
     this.#proposed = result.lastIndex
     this.#backlog.proposed(result.lastIndex, body.payload.length)
+    for (const confirm of this.#unconfirmed) this.#proposals.wait(result.lastIndex).then(confirm, noop)
+    this.#unconfirmed.clear()
     return result.lastIndex
   }
 
@@ -269,8 +274,20 @@ export class LeaderWrites {
     }
     // Without a write, the result is valid only if the entries read are committed and this member still led.
     const seen = this.#proposed > this.#applied ? this.#proposals.wait(this.#proposed) : undefined
-    await Promise.all([seen, this.#reads.wait()])
+    await Promise.all([seen, this.#confirmed()])
     this.#checkLeads(term)
+  }
+
+  /** Resolves when a quorum has confirmed the leader after this call. A read barrier may have to wait for an earlier one. */
+  #confirmed(): Promise<unknown> {
+    return new Promise<unknown>((resolve, reject) => {
+      const confirm = (): void => resolve(undefined)
+      this.#unconfirmed.add(confirm)
+      void this.#reads
+        .wait()
+        .then(resolve, reject)
+        .then(() => this.#unconfirmed.delete(confirm))
+    })
   }
 
   #checkLeads(term: number): void {
