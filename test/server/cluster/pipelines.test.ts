@@ -1,112 +1,11 @@
-// Histories of deep pipelines that read and increment counters at all members, under partitions and changes of leader.
-// A counter only grows, so a history is linearizable if no request shows less than one that had ended before it was sent.
+// Histories of deep pipelines at all members, under partitions and changes of leader. support/pipelines/ has the checks.
 import { expect, test } from 'vitest'
-import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { seedCountOf, seedOf } from '../../support/campaign.ts'
-import { askLines } from '../support/ask.ts'
-import { type Random, randomOf } from '../support/random.ts'
-import { RawClient } from '../support/raw-client.ts'
-import { ids, ServedMembers } from './support/served-members.ts'
+import { runPipelines } from './support/pipelines/run.ts'
 
 const firstSeed = seedOf('pipelines')
 const seeds = Array.from({ length: seedCountOf('pipelines', { short: 3, long: 300 }) }, (_, i) => firstSeed + i)
-const keys = ['a', 'b']
-
-/** The last reply of each is the counter. SORT_RO cannot join a mixed group, and SETNX stores nothing. */
-const forms = [
-  { increments: true, lines: ['INCR K'] },
-  { increments: true, lines: ['MULTI', 'INCR K', 'EXEC'] },
-  { increments: false, lines: ['GET K'] },
-  { increments: false, lines: ['PUBLISH news 1', 'MGET K'] },
-  { increments: false, lines: ['SETNX K 0', 'GET K'] },
-  { increments: false, lines: ['SORT_RO list BY nosort GET K*'] }
-]
-
-class History {
-  answered = 0
-  readonly faults: string[] = []
-  /** The highest value of each counter that a client has seen. */
-  readonly seen = new Map(keys.map((key) => [key, 0]))
-  readonly sent = new Map(keys.map((key) => [key, 0]))
-  readonly #results = new Set<string>()
-
-  async pipeline(client: RawClient, random: Random): Promise<void> {
-    const isReadOnly = random.below(3) === 0
-    const choice = forms.filter(({ increments }) => !(increments && isReadOnly))
-    const calls = Array.from({ length: 1 + random.below(40) }, () => ({
-      key: random.pick(keys),
-      ...random.pick(choice)
-    }))
-    for (const { key, increments } of calls) if (increments) this.sent.set(key, (this.sent.get(key) as number) + 1)
-    const least = new Map(this.seen)
-    const all = calls.flatMap(({ key, lines }) => lines.map((line) => line.replace(/ K\b/, ` ${key}`)))
-    const replies = await askLines(client, ...all)
-    for (const { key, increments, lines } of calls) {
-      const reply = replies.splice(0, lines.length).at(-1) as string
-      if (reply.startsWith('-')) continue
-      const value = Number(/\d+$/.exec(reply)?.[0])
-      const floor = (least.get(key) as number) + Number(increments)
-      if (!(value >= floor)) this.faults.push(`${lines.join(', ')} of ${key} gave ${reply}, but needs ${floor} or more`)
-      if (increments && this.#results.has(`${key} ${value}`)) this.faults.push(`${key} reached ${value} twice`)
-      if (increments) this.#results.add(`${key} ${value}`)
-      least.set(key, value)
-      this.seen.set(key, Math.max(value, this.seen.get(key) as number))
-      this.answered++
-    }
-  }
-}
-
-async function disturb(group: ServedMembers, random: Random): Promise<void> {
-  const { members } = group
-  await members.elected()
-  const leader = members.leader?.id as number
-  const kind = random.below(3)
-  if (kind === 0)
-    await group
-      .view(leader)
-      .transferLeadership()
-      .catch(() => undefined)
-  else members.isolate(kind === 1 ? leader : random.pick(ids))
-  await members.pass(10 + random.below(60))
-  members.mend()
-  await members.pass(10 + random.below(20))
-}
 
 test.each(seeds)('pipelines are linearizable, and no write runs twice (seed %i)', async (seed) => {
-  const random = randomOf(seed)
-  const group = await ServedMembers.start(seed, {
-    version: newestClusterVersion,
-    delayTicks: (from, to) => (from + to + seed) % 2
-  })
-  const direct = await group.connect(1)
-  await direct('MSET a 0 b 0')
-  expect(await direct('RPUSH list', '')).toBe(':1')
-  const history = new History()
-  let isOver = false
-  const clients = [...ids, ...ids].map(async (id) => {
-    while (!isOver) {
-      using client = await RawClient.connect(group.server(id).address)
-      // The connection closes if the outcome of a write is unknown.
-      while (
-        !isOver &&
-        (await history.pipeline(client, random).then(
-          () => true,
-          () => false
-        ))
-      )
-        await group.members.pass(1 + random.below(4))
-    }
-  })
-  for (let round = 0; round < 4; round++) await disturb(group, random)
-  isOver = true
-  await Promise.all(clients)
-  await group.members.elected()
-  const last = await group.connect(1)
-  expect(history.faults).toEqual([])
-  expect(history.answered).toBeGreaterThan(0)
-  for (const key of keys) {
-    const value = Number((await last(`GET ${key}`)).split(' ')[1])
-    expect(value).toBeGreaterThanOrEqual(history.seen.get(key) as number)
-    expect(value).toBeLessThanOrEqual(history.sent.get(key) as number)
-  }
+  expect((await runPipelines({ seed })).violation).toBeUndefined()
 })

@@ -6,6 +6,7 @@ import { mixedMutants } from '../../lib/support/mixed/mutants.ts'
 import { mutants as coreMutants } from '../../server/cli/simulation/support/mutants.ts'
 import { lastingMutants, productionMutants } from '../../server/cli/simulation/support/production-mutants.ts'
 import { shardMutants } from '../../server/cli/simulation/support/shard-mutants.ts'
+import { pipelineMutants } from '../../server/cluster/support/pipelines/mutants.ts'
 import { turnMutants } from '../../server/core/execute/support/mutants.ts'
 import { recoveryMutants } from '../../server/support/recovery/mutants.ts'
 import { report, seedOf } from '../campaign.ts'
@@ -48,6 +49,11 @@ export const suites = {
     mutants: turnMutants,
     randomTest: { file: 'test/server/core/execute/support/run.ts', exportName: 'runTurns' },
     seedsMax: 2_000
+  },
+  pipelines: {
+    mutants: pipelineMutants,
+    randomTest: { file: 'test/server/cluster/support/pipelines/run.ts', exportName: 'runPipelines' },
+    seedsMax: 100
   },
   recovery: {
     mutants: recoveryMutants,
