@@ -36,6 +36,8 @@ export class Network {
   readonly #cuts = new Map<number, number>()
   readonly #usualConditions: NetworkConditions
   conditions: NetworkConditions
+  /** What a link adds to the delay of each message. */
+  distanceMs: (link: Link) => number = () => 0
 
   constructor(scheduler: Scheduler, random: Random, conditions: NetworkConditions, deliveries: Deliveries) {
     this.#scheduler = scheduler
@@ -57,17 +59,18 @@ export class Network {
   }
 
   #carry(message: PeerMessage, copy: () => PeerMessage): void {
-    this.#scheduler.after(this.delayMs(), () => {
+    this.#scheduler.after(this.delayMs(message), () => {
       if (this.isCut(message.from, message.to)) this.#deliveries.lost(message)
       else this.#deliveries.deliver(copy())
     })
   }
 
-  /** The delay of the next message, also of those between clients and nodes. */
-  delayMs(): number {
+  /** The delay of the next message, also of those between clients and nodes, which have no link. */
+  delayMs(link?: Link): number {
     const { delayMsMin, delayMsMax, strayPercent } = this.conditions
     const delayMs = this.#random.between(delayMsMin, delayMsMax)
-    return strayPercent > 0 && this.#random.chance(strayPercent) ? 10 * delayMs : delayMs
+    const distanceMs = link === undefined ? 0 : this.distanceMs(link)
+    return distanceMs + (strayPercent > 0 && this.#random.chance(strayPercent) ? 10 * delayMs : delayMs)
   }
 
   isCut(from: NodeId, to: NodeId): boolean {

@@ -12,13 +12,14 @@ import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } fro
 import type { SnapshotEvent } from '../../../cluster/snapshots/context.ts'
 import { ByteReader, ByteWriter } from '../../../cluster/transport/bytes.ts'
 import { MessageCodec } from '../../../cluster/transport/message-codec.ts'
-import { Network } from '../network.ts'
+import { type Link, Network } from '../network.ts'
 import { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Trace } from '../trace.ts'
 import { Violation } from '../violation.ts'
 import { Bandwidth } from './bandwidth.ts'
 import { Host } from './host.ts'
+import { Links } from './links.ts'
 import { type NodeContext, ProductionNode } from './node.ts'
 import { memberInfoOf } from './peers.ts'
 import type { ProductionSettings } from './settings.ts'
@@ -46,6 +47,8 @@ export class ProductionCluster {
   readonly trace: Trace
   readonly network: Network
   readonly bandwidth: Bandwidth
+  /** Undefined if all paths between nodes are alike. */
+  readonly links: Links | undefined
   /** The nodes that have not left the cluster. */
   nodes: readonly ProductionNode[] = []
   /** The newest member list that a node has applied. */
@@ -71,6 +74,8 @@ export class ProductionCluster {
   majorityJumpMs = 0
   /** The size of the largest snapshot that the production code has begun to send. */
   largestSnapshotBytes = 0
+  /** The nodes that have begun to send one. */
+  readonly snapshotSources = new Set<NodeId>()
   readonly #random: Random
   readonly #options: ClusterOptions
   readonly #copies: ProductionCluster[] = []
@@ -95,6 +100,7 @@ export class ProductionCluster {
       deliver: (message) => this.#deliver(message),
       lost: (message) => this.#lost(message)
     })
+    this.links = settings.silentMs === undefined ? undefined : this.#startLinks(settings.silentMs)
     const voters = Array.from({ length: settings.voters }, (_, at) => firstId + at)
     const members = voters.map((id) => memberInfoOf(id))
     this.memberList = memberListOf(storedOf({ ...emptyMembership, voters }, { members, version: newestClusterVersion }))
@@ -183,6 +189,7 @@ export class ProductionCluster {
     if (!node.isRunning) return
     this.counts.powerCuts++
     node.crash('power')
+    this.links?.forget(node.id)
   }
 
   /** Ends the process of a node. The operating system closes its connections, so the other nodes notice. */
@@ -190,6 +197,7 @@ export class ProductionCluster {
     if (!node.isRunning) return
     this.counts.kills++
     node.crash('kill')
+    this.links?.forget(node.id)
     this.#tellLost(node.id)
   }
 
@@ -216,6 +224,12 @@ export class ProductionCluster {
     for (const host of this.#hosts) host.release()
   }
 
+  #startLinks(silentMs: number): Links {
+    const links = new Links({ scheduler: this.scheduler, silentMs, onClosed: (link) => this.#tellUnreachable(link) })
+    this.network.distanceMs = (link) => links.pathOf(link).delayMs
+    return links
+  }
+
   #nodeContext(settings: ProductionSettings, time: VirtualTime): NodeContext {
     return {
       scheduler: this.scheduler,
@@ -231,18 +245,19 @@ export class ProductionCluster {
       },
       sendPeerMessage: (from, to, message) => {
         if (this.#random.chance(this.network.conditions.lossPercent)) return
-        this.#carry(to, message.length, () =>
-          this.scheduler.after(this.network.delayMs(), () => {
+        this.#carry({ from, to }, message.length, () =>
+          this.scheduler.after(this.network.delayMs({ from, to }), () => {
             if (!this.network.isCut(from, to)) this.node(to)?.receivePeerMessage(from, message)
           })
         )
       },
       bandwidth: this.bandwidth,
+      links: this.links,
       snapshotsOf: (id) => this.node(id)?.snapshots,
       onSnapshot: (id, event) => this.#noteSnapshot(id, event),
       ship: (message, version) => this.#ship(message, version),
       requestTables: (from, leader, index) =>
-        this.scheduler.after(this.network.delayMs(), () => {
+        this.scheduler.after(this.network.delayMs({ from, to: leader }), () => {
           if (!this.network.isCut(from, leader)) this.node(leader)?.sendTables(from, index)
         }),
       leads: (id, status) => this.#leads(id, status),
@@ -266,20 +281,30 @@ export class ProductionCluster {
     const send = (): void => this.network.send(message, () => decoded(message, bytes))
     if (message.kind === 'append') {
       for (const entry of message.entries) this.#payloadBytes.set(entry.index, payloadBytes(entry))
-      this.#carry(message.to, bytes.length, send)
+      const link = { from: message.from, to: message.to }
+      if (this.links?.isClosed(link) === true) this.#tellUnreachable(link)
+      this.#carry(link, bytes.length, send)
     } else send()
   }
 
   /** The channel `log` has the appends and the peer messages. It carries nothing to a node that is down. */
-  #carry(to: NodeId, bytes: number, send: () => void): void {
-    if (this.node(to)?.isRunning === true) this.bandwidth.carry(to, 'log', bytes, send)
-    else send()
+  #carry(link: Link, bytes: number, send: () => void): void {
+    const { bandwidth, links } = this
+    if (this.node(link.to)?.isRunning !== true) send()
+    else if (links === undefined) bandwidth.carry(link.to, 'log', bytes, send)
+    else if (!links.isClosed(link)) bandwidth.carry(link.to, 'log', bytes, () => links.send(link, bytes, send))
+  }
+
+  #tellUnreachable({ from, to }: Link): void {
+    this.trace.note('unreachable', from, to)
+    this.scheduler.after(0, () => this.node(from)?.operate((store) => store.unreachable(to)))
   }
 
   #noteSnapshot(id: NodeId, event: SnapshotEvent): void {
     if (event.kind === 'receiving') {
       this.trace.note('receiving', id, event.source, event.bytes, event.heldBytes)
       this.largestSnapshotBytes = Math.max(this.largestSnapshotBytes, event.bytes)
+      this.snapshotSources.add(event.source)
     } else if (event.kind === 'received') {
       this.trace.note('snapshot', id, event.index)
       this.counts.snapshots++
@@ -287,6 +312,7 @@ export class ProductionCluster {
   }
 
   #isConnected(from: NodeId, to: NodeId): boolean {
+    if (this.links?.isClosed({ from, to }) || this.links?.isClosed({ from: to, to: from })) return false
     return this.node(to)?.store !== undefined && !this.network.isCut(from, to) && !this.network.isCut(to, from)
   }
 
@@ -294,7 +320,7 @@ export class ProductionCluster {
   #sendReport(from: NodeId, to: NodeId, report: Report): void {
     const recipient = this.node(to)?.store
     if (this.#random.chance(this.network.conditions.lossPercent)) return
-    this.scheduler.after(this.network.delayMs(), () =>
+    this.scheduler.after(this.network.delayMs({ from, to }), () =>
       this.node(to)?.operate((store) => {
         if (store === recipient && !this.network.isCut(from, to))
           store.participation?.acknowledgements.receive(from, report)
@@ -342,7 +368,7 @@ export class ProductionCluster {
   #tellLost(id: NodeId): void {
     for (const other of this.nodes) {
       if (other.id === id) continue
-      this.scheduler.after(this.network.delayMs(), () => {
+      this.scheduler.after(this.network.delayMs({ from: id, to: other.id }), () => {
         if (!this.network.isCut(id, other.id)) other.operate((store) => store.lost(id))
       })
     }

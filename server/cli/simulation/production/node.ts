@@ -307,7 +307,7 @@ export class ProductionNode {
   }
 
   #serve(member: Member): void {
-    const { scheduler, settings } = this.#context
+    const { scheduler, settings, links } = this.#context
     this.sent.check(member)
     const { tickMs, driftPercent } = settings
     this.#member = member
@@ -325,6 +325,7 @@ export class ProductionNode {
       sendPeerMessage: (to, message) => {
         if (incarnation === this.#incarnation) this.#context.sendPeerMessage(this.id, to, message)
       },
+      ...(links !== undefined && { receivedBytes: (from: NodeId) => links.receivedBytes({ from, to: this.id }) }),
       peers: this.peers,
       addressOf: (id) => `node-${id}:6379`,
       nowMs: () => scheduler.nowMs,

@@ -62,6 +62,8 @@ export interface ProductionSettings {
   readonly disk: DiskSettings
   readonly client: ClientSettings
   readonly conditions: NetworkConditions
+  /** With it, the paths between nodes differ and carry connections (links.ts), which are closed after this silence. */
+  readonly silentMs?: number
   /** Average time between two faults. */
   readonly faultEveryMs: number
 }

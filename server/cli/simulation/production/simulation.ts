@@ -80,6 +80,8 @@ export interface ProductionTotals {
   /** Under lasting conditions: the bytes that a member has needed to catch up, and that were sent to it. */
   readonly neededBytes?: number
   readonly sentBytes?: number
+  /** Under lasting conditions: the number of connections that have stalled behind a large message. */
+  readonly stalls?: number
   readonly applied: number
   /** Number of histories whose check was given up because the search took too long. */
   readonly undecided: number

@@ -13,9 +13,11 @@ import { Snapshots } from '../../../cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../cluster/transport/fault.ts'
 import type { Bandwidth } from './bandwidth.ts'
 import type { Host } from './host.ts'
+import type { Links } from './links.ts'
 
 export interface SnapshotsContext {
   readonly bandwidth: Bandwidth
+  readonly links: Links | undefined
   isConnected(from: NodeId, to: NodeId): boolean
   sendPeerMessage(from: NodeId, to: NodeId, message: Buffer): void
   snapshotsOf(id: NodeId): SimulatedSnapshots | undefined
@@ -111,6 +113,7 @@ export class SimulatedSnapshots {
   ): AsyncGenerator<Buffer, void> {
     const from = this.#process
     const to = peer.#process
+    const { links } = this.#context
     const chunks = bytes[Symbol.asyncIterator]()
     try {
       for (;;) {
@@ -121,6 +124,7 @@ export class SimulatedSnapshots {
         for (let at = 0; at < value.length; at += sliceBytes) {
           const slice = Buffer.from(value.subarray(at, at + sliceBytes))
           await new Promise<void>((resolve) => this.#context.bandwidth.carry(to.id, 'snapshots', slice.length, resolve))
+          if (links !== undefined && !(await links.sendChunk({ from: from.id, to: to.id }, slice.length))) throw lost()
           if (this.#hasEnded || peer.#hasEnded || !this.#context.isConnected(from.id, to.id)) throw lost()
           to.host.wake()
           yield slice

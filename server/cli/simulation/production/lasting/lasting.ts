@@ -8,7 +8,8 @@ import type { ProductionNode } from '../node.ts'
 import type { Operator } from '../operator.ts'
 import { Load } from './load.ts'
 import { Lookups } from './lookups.ts'
-import type { Conditions } from './plan.ts'
+import { Networks } from './networks.ts'
+import { type Conditions, electionMsUnder, type NetworkPlan } from './plan.ts'
 import { Availability, CatchUp } from './progress.ts'
 
 const restartMs = 300
@@ -18,8 +19,8 @@ const clearlySlowMs = 400
 const lagMax = 8
 
 export class Lasting {
-  /** The bytes that the member which caught up has needed, and that were sent to it. */
-  readonly counts = { neededBytes: 0, sentBytes: 0 }
+  /** The bytes that the member which caught up has needed, and that were sent to it; the connections that have stalled. */
+  readonly counts = { neededBytes: 0, sentBytes: 0, stalls: 0 }
   readonly #cluster: ProductionCluster
   readonly #operator: Operator
   readonly #conditions: Conditions
@@ -34,21 +35,22 @@ export class Lasting {
     this.#conditions = conditions
     this.#random = random
     this.#load = new Load(cluster, random.stream('load'), conditions.dataBytes)
-    this.#availability = new Availability(cluster, this.#load, 0)
+    this.#availability = new Availability(cluster, this.#load, 0, 0)
   }
 
   *phases(): Generator<Phase> {
     const cluster = this.#cluster
     const load = this.#load
-    const { event, writtenBytesPerSecond, linkBytesPerSecond, syncMs } = this.#conditions
+    const { event, writtenBytesPerSecond, linkBytesPerSecond, syncMs, network } = this.#conditions
     void load.fill()
     yield until('the first data', () => load.isFilled && cluster.leader !== undefined)
-    this.#availability = new Availability(cluster, load, syncMs)
+    this.#availability = new Availability(cluster, load, syncMs, electionMsUnder(network))
     cluster.bandwidth.bytesPerSecond = linkBytesPerSecond
     load.start(writtenBytesPerSecond)
     this.#slowDown()
     yield this.#pass(this.#random.between(200, 1_000 + 2 * syncMs))
-    if (event === 'join') yield* this.#join()
+    if (network !== undefined) yield* this.#onPaths(network)
+    else if (event === 'join') yield* this.#join(this.#follower())
     else if (event === 'absence' || event === 'full') yield* this.#absence()
     else if (event === 'restart') yield* this.#restart()
     else yield* this.#endure()
@@ -78,6 +80,27 @@ export class Lasting {
     for (const node of nodes) if (slow.includes(node)) node.host.syncs.syncMs = syncMs
     // A slow leader may hand over, but only to a better disk.
     if (slowMembers !== 'all' && slow.some((node) => node === leader)) this.#availability.allowElection()
+  }
+
+  *#onPaths(plan: NetworkPlan): Generator<Phase> {
+    const { event } = this.#conditions
+    const parts = { cluster: this.#cluster, load: this.#load, random: this.#random, availability: this.#availability }
+    const phases = {
+      checked: this.#checked.bind(this),
+      pass: this.#pass.bind(this),
+      nextWrite: () => this.#nextWrite()
+    }
+    const networks = new Networks({ ...parts, ...phases }, plan)
+    yield* networks.begin()
+    if (event === 'failovers') yield* networks.failovers()
+    else if (event === 'value') yield* networks.largeValue()
+    else if (event === 'drops') yield* networks.drops()
+    else {
+      yield* this.#join(this.#followers.find(({ id }) => !networks.far.has(id)) as ProductionNode)
+      networks.checkSources()
+    }
+    networks.end()
+    this.counts.stalls = this.#cluster.links?.stalls ?? 0
   }
 
   *#endure(): Generator<Phase> {
@@ -124,11 +147,11 @@ export class Lasting {
     return this.#checked('a write', () => this.#load.acknowledgedAtMs > nowMs, Number.POSITIVE_INFINITY)
   }
 
-  *#join(): Generator<Phase> {
+  *#join(wiped: ProductionNode): Generator<Phase> {
     const cluster = this.#cluster
     const known = cluster.nodes
     const joiner = (): ProductionNode | undefined => cluster.nodes.find((node) => !known.includes(node))
-    this.#operator.wipe(this.#follower())
+    this.#operator.wipe(wiped)
     yield this.#checked('an admission', () => joiner() !== undefined)
     yield* this.#return(joiner() as ProductionNode, this.#tableBytes)
   }

@@ -10,7 +10,7 @@ const filledAtOnce = 8
 const openMax = 32
 
 export class Load {
-  /** The bytes of all acknowledged values. */
+  /** The bytes of all acknowledged values of the usual size. */
   writtenBytes = 0
   acknowledgedAtMs = 0
   /** The error of the last write that has failed. */
@@ -48,16 +48,21 @@ export class Load {
     this.#cluster.scheduler.after(Math.round((1_000 * valueBytes) / bytesPerSecond), () => this.start(bytesPerSecond))
   }
 
-  async #write(keys: readonly number[]): Promise<boolean> {
+  /** Resolves to whether the value was acknowledged. */
+  writeLarge(bytes: number): Promise<boolean> {
+    return this.#write([this.#keys], bytes)
+  }
+
+  async #write(keys: readonly number[], bytes = valueBytes): Promise<boolean> {
     const { leader, scheduler } = this.#cluster
     if (leader?.store === undefined) return false
-    const value = Buffer.alloc(valueBytes, `${++this.#serial} `)
+    const value = Buffer.alloc(bytes, `${++this.#serial} `)
     const written = leader.store.write(keys.map((key) => ({ type: 'put', key: Buffer.from(`load ${key}`), value })))
     leader.host.wake()
     this.#open++
     try {
       await written
-      this.writtenBytes += keys.length * valueBytes
+      if (bytes === valueBytes) this.writtenBytes += keys.length * valueBytes
       this.acknowledgedAtMs = scheduler.nowMs
       return true
     } catch (error) {

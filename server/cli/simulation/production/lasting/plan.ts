@@ -6,6 +6,22 @@ import { drawSettings, type ProductionSettings } from '../settings.ts'
 
 export type SlowMembers = 'leader' | 'follower' | 'majority' | 'all'
 
+type NetworkEvent = 'failovers' | 'value' | 'drops'
+
+/** The paths between members. Those from and to a far member have the delay and the rate, and the others are clear. */
+export interface NetworkPlan {
+  /** A minority consists of followers. */
+  readonly farMembers: 'minority' | 'all'
+  /** The longest delay in one direction, and the lowest rate. */
+  readonly delayMs: number
+  readonly bytesPerSecond: number
+  /** For the event `value`: its size, and for how long the leader's connections are down while it travels. */
+  readonly valueBytes: number
+  readonly outageMs: number
+  /** For the event `drops`. The paths *of* a member are those from it and to it. */
+  readonly droppingPaths: 'from the leader' | 'of the leader' | 'to a majority' | 'of a minority' | 'all'
+}
+
 export interface Conditions {
   /**
    * What happens under the conditions:
@@ -17,8 +33,16 @@ export interface Conditions {
    *   full      the disk of a member is full while `missedBytes` are written, and is then enlarged
    *   join      a follower loses its disk, and joins under a new id
    *   absence   a follower is down while `missedBytes` are written, and returns
+   *
+   * The other events need a `network`:
+   *
+   *   failovers  one leader after the other ends, and starts again
+   *   value      a large value is written
+   *   drops      some paths begin to drop large packets
    */
-  readonly event: 'nothing' | 'failover' | 'outage' | 'restart' | 'full' | 'join' | 'absence'
+  readonly event: 'nothing' | 'failover' | 'outage' | 'restart' | 'full' | 'join' | 'absence' | NetworkEvent
+  /** Without it, all paths between members are short and alike. */
+  readonly network?: NetworkPlan
   readonly dataBytes: number
   readonly writtenBytesPerSecond: number
   readonly slowMembers: SlowMembers
@@ -54,6 +78,18 @@ const usual: Conditions = {
   interruptions: 0,
   leaderChange: 'none'
 }
+
+const usualNetwork: NetworkPlan = {
+  farMembers: 'all',
+  delayMs: 0,
+  bytesPerSecond: Number.POSITIVE_INFINITY,
+  valueBytes: 0,
+  outageMs: 0,
+  droppingPaths: 'all'
+}
+
+/** The manual asks for ten times the longest round trip, and the default is the minimum. */
+export const electionMsUnder = (network?: NetworkPlan): number => Math.max(500, 20 * (network?.delayMs ?? 0))
 
 const slowSyncs = (random: Random): Partial<Conditions> => ({
   slowMembers: random.oneOf(['leader', 'follower', 'majority', 'all', 'all']),
@@ -102,7 +138,36 @@ const classes: Readonly<Record<string, (random: Random) => Partial<Conditions>>>
     syncMs: random.oneOf([0, 5, 10]),
     interruptions: 2,
     leaderChange: random.oneOf(['transfer', 'restart'])
-  })
+  }),
+  distances: (random) => ({
+    event: 'failovers',
+    network: { ...usualNetwork, farMembers: random.oneOf(['minority', 'all', 'all']), delayMs: random.between(20, 150) }
+  }),
+  zones: (random) => {
+    const far = { delayMs: random.between(40, 150), bytesPerSecond: random.oneOf([200, 400]) * KiB }
+    return { ...transfer(random, 10), event: 'join', network: { ...usualNetwork, ...far, farMembers: 'minority' } }
+  },
+  // On the quickest path, the value takes 4 s or more.
+  values: (random) => {
+    const bytesPerSecond = random.oneOf([32, 64]) * KiB
+    const value = { valueBytes: random.between(8, 12) * bytesPerSecond, outageMs: random.oneOf([0, 100, 400]) }
+    return {
+      event: 'value',
+      writtenBytesPerSecond: 8 * KiB,
+      syncMs: random.oneOf([0, 0, 700, 3_500]),
+      network: { ...usualNetwork, ...value, bytesPerSecond, delayMs: random.oneOf([0, 20]) }
+    }
+  },
+  packets: (random) => {
+    const droppingPaths = random.oneOf([
+      'from the leader',
+      'of the leader',
+      'to a majority',
+      'of a minority',
+      'all'
+    ] as const)
+    return { event: 'drops', network: { ...usualNetwork, droppingPaths, delayMs: random.oneOf([0, 5, 25]) } }
+  }
 }
 
 interface LastingClass {
@@ -120,16 +185,19 @@ export const lastingClasses: readonly LastingClass[] = Object.entries(classes).m
   conditions: (random) => ({ ...usual, ...draw(random) })
 }))
 
-/** The network loses and reorders nothing, and values are not compressed, so that bytes can be compared. */
-export function settingsUnder({ snapshotBytesPerSecond, diskBytes }: Conditions, random: Random): ProductionSettings {
+/** No message is lost or reordered by chance, and values are not compressed, so that bytes can be compared. */
+export function settingsUnder(conditions: Conditions, random: Random): ProductionSettings {
+  const { snapshotBytesPerSecond, diskBytes, network } = conditions
+  const { core, transport } = timeoutsOf(electionMsUnder(network))
   const client = { count: 3, thinkMsMax: 600, attemptTimeoutMs: 2_500, readPercent: 25 }
   const drawn = drawSettings(random, { client, bulkEvery: 1_000_000, memtableBytes: 128 * KiB, paddingBytesMax: 10 })
   const delayMs = random.oneOf([1, 2, 5])
   return {
     ...drawn,
+    ...(network !== undefined && { silentMs: transport.silentMs as number }),
     node: {
       ...drawn.node,
-      electionTicks: timeoutsOf().core.electionTicks,
+      electionTicks: core.electionTicks,
       driftPercent: random.oneOf([0, 5]),
       messageBytesMax: 32 * KiB,
       inflightMessagesMax: 256,

@@ -9,6 +9,7 @@ export class Availability {
   readonly #cluster: ProductionCluster
   readonly #load: Load
   readonly #syncMs: number
+  readonly #electionMs: number
   readonly #firstTerm: number
   #termsMax = 0
   /** The last term whose leader was short of space. */
@@ -16,10 +17,11 @@ export class Availability {
   /** The time until which a pause of the writes has a reason. */
   #excusedUntilMs: number
 
-  constructor(cluster: ProductionCluster, load: Load, syncMs: number) {
+  constructor(cluster: ProductionCluster, load: Load, syncMs: number, electionMs: number) {
     this.#cluster = cluster
     this.#load = load
     this.#syncMs = syncMs
+    this.#electionMs = electionMs
     this.#firstTerm = this.#term
     this.#excusedUntilMs = cluster.scheduler.nowMs
   }
@@ -38,10 +40,14 @@ export class Availability {
     this.#termsMax += count
   }
 
-  /** Allows an election with two split votes. Each round takes a timeout, and the syncs of a term and a vote. */
-  allowElection(afterMs = 0): void {
-    this.#termsMax += 3
-    const ms = afterMs + 3 * (1_000 + 3 * this.#syncMs)
+  /** Allows an election, by default with two split votes. Each round takes a timeout, and the syncs of a term and a vote. */
+  allowElection(afterMs = 0, terms = 3): void {
+    this.#termsMax += terms
+    this.allowPause(afterMs + 3 * (2 * this.#electionMs + 3 * this.#syncMs))
+  }
+
+  /** Allows a pause, but no further term. */
+  allowPause(ms: number): void {
     this.#excusedUntilMs = Math.max(this.#excusedUntilMs, this.#cluster.scheduler.nowMs + ms)
   }
 
@@ -61,6 +67,16 @@ export class Availability {
     const sentence = `A majority works, and no write was acknowledged for ${nowMs - acknowledgedAtMs} ms. ${lastError}`
     throw new Violation('writes go on', sentence.trim())
   }
+}
+
+/** A leader whose entries do not arrive gives way after so many election timeouts, by the manual. */
+export const stalledTimeouts = 6
+
+/** How many leaders can give way within so many election timeouts, if each member waits twice as long as it did before. */
+export function stalledLeadersMax(members: number, timeouts: number): number {
+  let leaders = -1
+  for (let left = timeouts; left >= 0; left -= stalledTimeouts * 2 ** Math.floor(leaders / members)) leaders++
+  return leaders
 }
 
 /** Covers the headers of messages, the writes of the clients, and what is on its way when a process ends. */
