@@ -391,5 +391,76 @@ export const lastingMutants: readonly Mutant[] = [
     edits: [
       { file: 'server/cluster/snapshots/sources.ts', find: 'if (tables.length === 0) return 0', replace: 'return 0' }
     ]
+  },
+  {
+    name: 'keeps its leadership although its entries do not arrive',
+    seedClass: 'packets',
+    edits: [
+      {
+        file: 'server/cluster/member/stalled-leader.ts',
+        find: 'if (status === undefined || status.commit === status.lastIndex) {',
+        replace: 'if (true) {'
+      }
+    ]
+  },
+  {
+    name: 'gives way again and again although no successor fares better',
+    seedClass: 'packets',
+    edits: [
+      {
+        file: 'server/cluster/member/stalled-leader.ts',
+        find: 'const doublingsMax = 5',
+        replace: 'const doublingsMax = 0'
+      }
+    ]
+  },
+  {
+    name: 'takes a slow link for one that drops its entries',
+    seedClass: 'values',
+    edits: [
+      {
+        file: 'server/cluster/member/stalled-leader.ts',
+        find: 'const progressBytes = 8 * 2 ** 10',
+        replace: 'const progressBytes = Number.POSITIVE_INFINITY'
+      }
+    ]
+  },
+  {
+    name: 'takes a slow disk for a link that drops its entries',
+    seedClass: 'values',
+    edits: [
+      {
+        file: 'server/cluster/member/member.ts',
+        find: 'this.#driver.writingTicks > 0 || this.isInstalling',
+        replace: 'this.isInstalling'
+      }
+    ]
+  },
+  {
+    name: 'repeats a large value that is still on its way',
+    seedClass: 'values',
+    edits: [
+      {
+        file: 'server/cluster/raft/replication.ts',
+        find: 'peer.probedBytes <= settings.repeatedBytesMax',
+        replace: 'true'
+      }
+    ]
+  },
+  {
+    name: 'spaces the campaigns of distant members like those of near ones',
+    seedClass: 'distances',
+    edits: [
+      {
+        file: 'server/cluster/member/driver.ts',
+        find: 'Math.max(spacingTicksMin, roundTripTicks)',
+        replace: 'spacingTicksMin'
+      }
+    ]
+  },
+  {
+    name: 'lets a distant member send a snapshot',
+    seedClass: 'zones',
+    edits: [{ file: 'server/cluster/snapshots/sources.ts', find: ' && !roundTrips.isFarther(id, to)', replace: '' }]
   }
 ]
