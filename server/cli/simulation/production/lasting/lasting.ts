@@ -83,7 +83,7 @@ export class Lasting {
   }
 
   *#onPaths(plan: NetworkPlan): Generator<Phase> {
-    const { event } = this.#conditions
+    const { event, writtenBytesPerSecond } = this.#conditions
     const parts = { cluster: this.#cluster, load: this.#load, random: this.#random, availability: this.#availability }
     const phases = {
       checked: this.#checked.bind(this),
@@ -93,7 +93,7 @@ export class Lasting {
     const networks = new Networks({ ...parts, ...phases }, plan)
     yield* networks.begin()
     if (event === 'failovers') yield* networks.failovers()
-    else if (event === 'value') yield* networks.largeValue()
+    else if (event === 'value') yield* networks.largeValue(writtenBytesPerSecond)
     else if (event === 'drops') yield* networks.drops()
     else {
       yield* this.#join(this.#followers.find(({ id }) => !networks.far.has(id)) as ProductionNode)

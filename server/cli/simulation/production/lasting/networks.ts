@@ -82,21 +82,22 @@ export class Networks {
   }
 
   /** A value takes longer to arrive than a stalled leader may stay. It causes no term, and each member gets it once. */
-  *largeValue(): Generator<Phase> {
+  *largeValue(writtenBytesPerSecond: number): Generator<Phase> {
     const { cluster, load, availability, checked, pass, nextWrite } = this.#context
     const { valueBytes, bytesPerSecond, outageMs } = this.#plan
     const travelMs = Math.ceil((1_000 * valueBytes) / bytesPerSecond)
     const { id: from } = cluster.leader as ProductionNode
     const followers = this.#followers(cluster.nodes.length)
     let isWritten = false
-    availability.allowPause(travelMs)
+    const lostMs = outageMs > 0 ? Math.round(travelMs / 4) : 0
+    // The writes that wait behind the value form one long entry, so the path stays busy until it has caught up with them.
+    availability.allowPause(((lostMs + outageMs + travelMs) * bytesPerSecond) / (bytesPerSecond - writtenBytesPerSecond))
     void load.writeLarge(valueBytes).then((isAcknowledged) => {
       isWritten = isAcknowledged
     })
     if (outageMs > 0) {
-      yield pass(Math.round(travelMs / 4))
+      yield pass(lostMs)
       for (const { id: to } of followers) this.#links.close({ from, to }, outageMs)
-      availability.allowPause(outageMs + travelMs)
     }
     const catchUps = followers.map((node) => new CatchUp(cluster, load, node, valueBytes))
     const economical = (isReached: () => boolean) => (): boolean => {
