@@ -53,8 +53,13 @@ export interface DriverEvents {
   readonly atEnd: (call: () => void) => void
 }
 
-/** The campaigns of two voters that have lost the same leader are a round trip apart, and at least this long. */
 const spacingTicksMin = 2
+/**
+ * The time between the campaigns of two voters that have lost the same leader. If the second one is next to the leader
+ * and the first one far away, the request for a vote arrives a whole round trip after the second one has noticed the
+ * loss. The margin is for routes of unequal length, and for the first tick, which may come at once.
+ */
+const spacingOf = (roundTripTicks: number): number => Math.max(spacingTicksMin, Math.floor(1.5 * roundTripTicks) + 1)
 /** A voter that has granted a pre-vote delays its own campaign by so many spacings, so that the candidate can win. */
 const grantedSpacings = 3
 
@@ -188,7 +193,7 @@ export class Driver {
       if (leader !== peer) return
       this.#node.forgetLeader()
       const before = membership.voters.filter((voter) => voter !== peer && voter < id).length
-      const spacing = Math.max(spacingTicksMin, roundTripTicks)
+      const spacing = spacingOf(roundTripTicks)
       if (before === 0) this.#node.campaign()
       else this.#plannedCampaign = { term, position: before, spacing, ticks: before * spacing }
     })

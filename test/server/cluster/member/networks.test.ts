@@ -96,6 +96,21 @@ test('distant members elect a successor in the first attempt', async () => {
   expect([members.leader?.id, termOf(members)]).toEqual([2, term + 1])
 })
 
+test.each([4, 5])('a near member waits for a distant one that learns of the loss %i ticks later', async (lateTicks) => {
+  let delay = 0
+  const members = await start({ delayTicks: (from, to) => (from === 2 || to === 2 ? delay : 0) })
+  delay = 4
+  await members.pass(3 * second)
+  const term = termOf(members)
+  members.isolate(1)
+  await members.pass(delay + 2)
+  members.store(3).lost(1)
+  await members.pass(lateTicks)
+  members.store(2).lost(1)
+  await members.until(() => (members.leader?.id ?? 1) !== 1)
+  expect([members.leader?.id, termOf(members)]).toEqual([2, term + 1])
+})
+
 test('a transfer without a name chooses the near member', async () => {
   const group = await ServedMembers.start(seed, { delayTicks: (from, to) => (from === 2 || to === 2 ? 2 : 0) })
   expect(await group.view(1).transferLeadership()).toBe('3')

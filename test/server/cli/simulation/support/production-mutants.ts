@@ -453,7 +453,7 @@ export const lastingMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'server/cluster/member/driver.ts',
-        find: 'Math.max(spacingTicksMin, roundTripTicks)',
+        find: 'spacingOf(roundTripTicks)',
         replace: 'spacingTicksMin'
       }
     ]
