@@ -91,7 +91,9 @@ export class Networks {
     let isWritten = false
     const lostMs = outageMs > 0 ? Math.round(travelMs / 4) : 0
     // The writes that wait behind the value form one long entry, so the path stays busy until it has caught up with them.
-    availability.allowPause(((lostMs + outageMs + travelMs) * bytesPerSecond) / (bytesPerSecond - writtenBytesPerSecond))
+    availability.allowPause(
+      ((lostMs + outageMs + travelMs) * bytesPerSecond) / (bytesPerSecond - writtenBytesPerSecond)
+    )
     void load.writeLarge(valueBytes).then((isAcknowledged) => {
       isWritten = isAcknowledged
     })
