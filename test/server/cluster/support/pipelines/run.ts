@@ -85,7 +85,8 @@ async function faultsOf(seed: number): Promise<string[]> {
   const random = randomOf(seed)
   const group = await ServedMembers.start(seed, {
     version: newestClusterVersion,
-    delayTicks: (from, to) => (from + to + seed) % 2
+    // With every third seed, no majority is near the leader, so it has several batches in flight.
+    delayTicks: (from, to) => ((from + to + seed) % 2) + Number(seed % 3 === 0)
   })
   const direct = await group.connect(1)
   await direct('MSET a 0 b 0')
