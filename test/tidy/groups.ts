@@ -194,7 +194,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 
   'server/cluster/raft': [],
   'server/cluster/transport': [...internal('base names'), ...base('net peers'), ...cluster('raft')],
-  'server/cluster/snapshots': [...internal('base member'), ...base('peers'), ...cluster('raft transport')],
+  'server/cluster/snapshots': [...internal('base member'), ...base('peers topology'), ...cluster('raft transport')],
   'server/cluster/member': [
     'lib',
     ...internal('base names workspace collections store member indexes'),

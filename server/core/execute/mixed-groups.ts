@@ -52,8 +52,6 @@ export function asWrite(request: AdmittedRequest): AdmittedRequest {
   return { ...request, command: publishInJob, kind: 'write', original: request }
 }
 
-export const isJoined = ({ original }: AdmittedRequest): boolean => original !== undefined
-
 /** Whether a follower sends this request of a mixed group to the leader. */
 export const isForwarded = ({ original }: AdmittedRequest): boolean =>
   original?.kind !== 'answered' && original?.kind !== 'local'

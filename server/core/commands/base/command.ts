@@ -122,6 +122,8 @@ export interface AdmittedRequest extends CommandRequest {
   readonly original?: AdmittedRequest
 }
 
+export const isJoined = ({ original }: AdmittedRequest): boolean => original !== undefined
+
 export const isHeavy = ({ command, args }: AdmittedRequest): boolean =>
   command.isHeavy?.(args) ?? command.flags.includes('heavy')
 

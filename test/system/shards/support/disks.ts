@@ -7,7 +7,7 @@ import { leaderOf, leads, memberOf } from '../../../../server/base/topology/view
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { aloneMs } from '../../../../server/cluster/member/membership/join.ts'
 import { startMsMax } from '../../../../server/cluster/shards/controller/loss-check.ts'
-import { answerMsMax } from '../../../../server/cluster/shards/links/connections.ts'
+import { answerMsWith } from '../../../../server/cluster/shards/links/connections.ts'
 import { electionMsMax } from '../../../../server/cluster/shards/links/guard.ts'
 import { mapProbeMsMax } from '../../../../server/cluster/shards/links/map-probe.ts'
 import type { Config } from '../../../../server/start/options.ts'
@@ -32,7 +32,7 @@ export function configure(group: readonly ServedMember[], config: Config): void 
 export function startWithoutTimeouts(): void {
   const [{ after }, { tick }] = [systemClock, ClusterMember.prototype]
   const pauses = [aloneMs, startMsMax]
-  const limits = [mapProbeMsMax, answerMsMax, electionMsMax]
+  const limits = [mapProbeMsMax, answerMsWith(), electionMsMax]
   systemClock.after = (ms, call) => after(pauses.includes(ms) ? 0 : limits.includes(ms) ? 60_000 : ms, call)
   const started = new WeakSet<ClusterMember>()
   ClusterMember.prototype.tick = function (this: ClusterMember): void {
