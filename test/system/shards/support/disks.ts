@@ -9,6 +9,7 @@ import { aloneMs } from '../../../../server/cluster/member/membership/join.ts'
 import { startMsMax } from '../../../../server/cluster/shards/controller/loss-check.ts'
 import { answerMsWith } from '../../../../server/cluster/shards/links/connections.ts'
 import { electionMsMax } from '../../../../server/cluster/shards/links/guard.ts'
+import { LeaderCalls } from '../../../../server/cluster/shards/links/leader-calls.ts'
 import { mapProbeMsMax } from '../../../../server/cluster/shards/links/map-probe.ts'
 import type { Config } from '../../../../server/start/options.ts'
 import { ServedMember, ServedShards, until } from '../../../server/cluster/shards/support/served-shards.ts'
@@ -34,6 +35,9 @@ export function startWithoutTimeouts(): void {
   const pauses = [aloneMs, startMsMax]
   const limits = [mapProbeMsMax, answerMsWith(), electionMsMax]
   systemClock.after = (ms, call) => after(pauses.includes(ms) ? 0 : limits.includes(ms) ? 60_000 : ms, call)
+  // A slow sync would change the limit of a call, which would then not be recognized.
+  const { syncMsOf } = LeaderCalls.prototype
+  LeaderCalls.prototype.syncMsOf = () => 0
   const started = new WeakSet<ClusterMember>()
   ClusterMember.prototype.tick = function (this: ClusterMember): void {
     const view = this.cluster
@@ -43,6 +47,7 @@ export function startWithoutTimeouts(): void {
   }
   atEndOfFile(() => {
     systemClock.after = after
+    LeaderCalls.prototype.syncMsOf = syncMsOf
     ClusterMember.prototype.tick = tick
   })
 }
