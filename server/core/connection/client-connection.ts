@@ -446,9 +446,11 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
       this.onAnswered?.()
-      if (this.#reader.hasUndecoded && !this.goesOn) this.#order.drop()
-      if (this.#stage === stages.closing) this.#end()
-      if (!this.goesOn) return undefined
+      if (!this.goesOn) {
+        if (this.#reader.hasUndecoded) this.#order.drop()
+        if (this.#stage === stages.closing) this.#end()
+        return undefined
+      }
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
       if (this.inputBytes > 0 && this.hasInput && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
       const delay = this.#delay !== undefined && this.hasInput ? this.#delay.begin(this.#hasRoomInChunk) : undefined

@@ -160,6 +160,10 @@ export class RequestReader {
     const segment = this.#text && this.#nextSegment(this.#text)
     if (segment !== undefined) return segment
     this.#chunkBytes = this.#chunkHeapBytes = 0
+    if (this.#inbox.bytes === 0) {
+      if (this.#holder.decodedBytes > 0) this.#account()
+      return undefined
+    }
     const isSmall = this.#inbox.bytes > smallChunkBytes && this.#memory.lacksHeap(this.#holder)
     let { chunkBytesMax } = this.#limits
     if (isSmall) chunkBytesMax = Math.min(chunkBytesMax, smallChunkBytes)
@@ -171,9 +175,7 @@ export class RequestReader {
     // The requests of one chunk share their wait for a sync.
     const sharesWait = !isLong && !isEarly && this.#caller.server.store.isAlwaysSynced === true
     const chunk = sharesWait ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
-    if (chunk !== undefined) return this.#decode(chunk)
-    if (this.#holder.decodedBytes > 0) this.#account()
-    return undefined
+    return this.#decode(chunk as Buffer, isEarly)
   }
 
   /** Whether there is memory for the rest of its request. All decoded requests have to be answered. */
@@ -219,13 +221,13 @@ export class RequestReader {
     return !this.#caller.isAuthenticated && !this.#isCopy
   }
 
-  #decode(chunk: Buffer): Requests {
+  #decode(chunk: Buffer, isEarly: boolean): Requests {
     if (this.codec === undefined && chunk[0] !== star) {
       this.#text = new TextInput(this.#limits, chunk)
       this.codec = this.#text.codec
     }
     const { decoder } = this
-    decoder.limits = this.#isEarly ? earlyLimits : this.#limits
+    decoder.limits = isEarly ? earlyLimits : this.#limits
     this.#chunkBytes = chunk.length
     const requests =
       this.#text === undefined
@@ -262,7 +264,7 @@ export class RequestReader {
     const chunk = this.#afterText
     if (chunk === undefined) return undefined
     this.#text = this.#afterText = undefined
-    return this.#decode(chunk)
+    return this.#decode(chunk, this.#isEarly)
   }
 
   #requestsOf(decoded: Decoded[], codec: Codec): Requests {

@@ -159,10 +159,11 @@ const puts = new Gathering<Asker, Store>((all, store) => inGroups(all, 4, (asker
 
 /** Stores the SETs. With `mayGather`, it waits until the turn has served its other connections. */
 export function storeSets(asker: Asker, store: Store, mayGather: boolean): void {
-  if (mayGather && isShort(asker.burst)) puts.add(asker, store)
+  const { burst } = asker
+  if (mayGather && isShort(burst)) puts.add(asker, store)
   else {
     puts.flush()
-    put([asker], asker.burst, store)
+    put([asker], burst, store)
   }
 }
 
@@ -171,7 +172,10 @@ export const storeGatheredSets = (): void => puts.flush()
 
 function put(askers: readonly Asker[], spans: Spans, store: Store): void {
   const answer = (): void => {
-    for (const asker of askers) asker.answered(oks(asker.burst.count - asker.burst.from))
+    for (const asker of askers) {
+      const { from, count } = asker.burst
+      asker.answered(oks(count - from))
+    }
   }
   const refuse = (error: unknown): void => {
     for (const asker of askers) asker.reject(error)
