@@ -69,7 +69,9 @@ export class Snapshots {
   async #direct({ to, from: leader, term, snapshot }: InstallSnapshot): Promise<void> {
     const asked = { to, leader, term, index: snapshot.index, resumedIndex: this.#context.member.log.firstIndex - 1 }
     const { source, order } = await this.#sources.choose(asked)
-    await (source === leader ? this.#sender.send(order) : this.#delegate(source, order))
+    // Meanwhile the peer may have replayed its spool, and so have reached the log.
+    const { state = 'snapshot' } = this.#context.store.raftStatus.progress.find(({ id }) => id === to) ?? {}
+    if (state === 'snapshot') await (source === leader ? this.#sender.send(order) : this.#delegate(source, order))
     this.#sources.forget(to)
   }
 

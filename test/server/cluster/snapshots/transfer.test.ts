@@ -47,6 +47,7 @@ const freshWorld = () => ({
   term: 1,
   nowMs: 0,
   isFollowerReady: false,
+  receiverState: 'snapshot',
   roundTrips: new RoundTrips(),
   isOutdated: false,
   version: undefined as number | undefined,
@@ -115,6 +116,7 @@ const storeOf = (id: number, member: Member): SnapshotStore => ({
       state: world.isFollowerReady ? 'replicate' : 'probe',
       match: 100
     }))
+    progress.push({ id: receiver, state: world.receiverState, match: 0 })
     return { id, leader: world.leader, term: world.term, commit: member.applied.index, progress } as unknown as Status
   },
   isDamaged: false,
@@ -377,6 +379,13 @@ test.each([
   world.roundTrips.note(receiver, receiverMs)
   await send()
   expect([leader, follower].filter((id) => node(id).counts.sentBytes > 0)).toEqual([source])
+})
+
+test('a receiver that has caught up with the log while it was asked gets no snapshot', async () => {
+  const sent = send()
+  world.receiverState = 'replicate'
+  await sent
+  expect([leader, follower].map((id) => node(id).counts.sentBytes)).toEqual([0, 0])
 })
 
 test('another source starts again once the first one has been absent for a while, and its files are removed', async () => {
