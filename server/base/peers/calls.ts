@@ -27,12 +27,17 @@ const answerMsMax = 5_000
 export class PeerCalls {
   readonly #context: PeerCallsContext
   readonly #handlers = new Map<unknown, Handler>()
-  readonly #pending: PendingCalls<Fields>
+  /** Each call keeps the id of its recipient. */
+  readonly #pending: PendingCalls<Fields, number>
 
   constructor(context: PeerCallsContext) {
     this.#context = context
     this.#pending = new PendingCalls(context)
     context.dispatcher.on('call', fieldsOf, (from, body) => this.#receive(from, body))
+    context.dispatcher.onLost((peer) => {
+      for (const [id, to] of this.#pending)
+        if (to === peer) this.#pending.reject(id, new Error('The member has closed its connections.'))
+    })
   }
 
   /** The caller receives the result of the handler, or the message of its error. */
@@ -46,7 +51,7 @@ export class PeerCalls {
     if (to === ownId) return this.#execute(name, argument, ownId)
     const id = newId()
     const onTimeout = (): void => this.#pending.reject(id, new Error('The member has not answered for 5 s.'))
-    const answer = this.#pending.add(id, undefined, { ms: answerMsMax, onTimeout })
+    const answer = this.#pending.add(id, to, { ms: answerMsMax, onTimeout })
     if (!isConnected(to) || !send(to, encodePeerMessage('call', { id, name, argument })))
       this.#pending.reject(id, new Error('The member cannot be reached.'))
     return answer

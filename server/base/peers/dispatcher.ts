@@ -8,6 +8,7 @@ type Receiver<From> = (from: From, body: unknown) => void
 
 export class PeerDispatcher<From> {
   readonly #receivers = new Map<PeerMessageKind, Set<Receiver<From>>>()
+  readonly #lossListeners: ((peer: From) => void)[] = []
 
   /**
    * Calls `handle` for each message of this kind, until the returned function is called. `parse` checks the shape of
@@ -25,6 +26,15 @@ export class PeerDispatcher<From> {
     const receivers = this.#receivers.get(kind) ?? new Set()
     this.#receivers.set(kind, receivers.add(receiver))
     return () => void receivers.delete(receiver)
+  }
+
+  onLost(listener: (peer: From) => void): void {
+    this.#lossListeners.push(listener)
+  }
+
+  /** The process of a peer has ended, and its last messages were dispatched. */
+  lost(peer: From): void {
+    for (const listener of this.#lossListeners) listener(peer)
   }
 
   /** Returns false, without decoding the message, if its kind has no handler. Invalid bytes are dropped. */

@@ -523,6 +523,7 @@ export class ClusterMember implements Store {
   lost(peer: NodeId): void {
     // Earlier messages of the same peer come first.
     this.#inbox.flush()
+    this.peerDispatcher.lost(peer)
     this.syncs.lost(peer)
     const roundTripMs = this.time.roundTrips.longestMs(this.#driver.status.membership.voters)
     this.#driver.lost(peer, Math.ceil(roundTripMs / (this.#options.tickMs ?? defaultTickMs)))
