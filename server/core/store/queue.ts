@@ -140,7 +140,8 @@ export class DecisionQueue {
   #isScheduled = false
   /** The number of synced batches that are being written. */
   #syncing = 0
-  #lastSynced: Promise<unknown> | undefined
+  /** Resolves when all synced batches so far have ended. */
+  #allSynced: Promise<unknown> | undefined
   /** The calls of `hurry` that have not ended, and whether one has ended since the last batch. */
   #hurries = 0
   #wasHurried = false
@@ -360,7 +361,7 @@ export class DecisionQueue {
     try {
       const written = this.#database.decide(run, { sync, mayBlock: fetches >= fetchesMax })
       isLate = true
-      await this.#counted(written, sync)
+      await this.#counted(written, sync, () => ran?.batch.hasResults === true)
       ran?.workspace.written()
       for (const [i, outcome] of ran?.outcomes.entries() ?? []) {
         if ('error' in outcome) waiting[i]?.reject(outcome.error)
@@ -465,17 +466,20 @@ export class DecisionQueue {
 
   /**
    * Counts a synced batch until it is written. The next batch begins before the calls of this batch resolve, to keep
-   * the disk busy. Batches end in their order, which is that of their messages.
+   * the disk busy. Synced batches resolve in the order in which they began, so their messages are published in that order.
+   * A batch that fails or has no results publishes nothing, and waits for no other.
    */
-  #counted(written: Promise<unknown>, sync: boolean): Promise<unknown> {
+  #counted(written: Promise<unknown>, sync: boolean, hasResults = (): boolean => true): Promise<unknown> {
     if (!sync && !this.#isAlwaysSynced) return written
-    const earlier = this.#syncing++ > 0 ? this.#lastSynced : undefined
+    const earlier = this.#allSynced
+    this.#syncing++
     const ended = written.finally(() => {
       this.#syncing--
       this.#run()
     })
-    this.#lastSynced = earlier === undefined ? ended : ended.finally(() => earlier.catch(noop))
-    return this.#lastSynced
+    const inOrder = ended.then(() => (hasResults() ? earlier : undefined))
+    this.#allSynced = inOrder.catch(noop).then(() => earlier)
+    return inOrder
   }
 
   #track<Result>(work: Promise<Result>): Promise<Result> {

@@ -75,7 +75,7 @@ export class LeaderWrites {
   #applied: LogIndex
   /** The last entry that this leader has proposed in its term. */
   #proposed: LogIndex = 0
-  /** The decisions without writes that the commit of the next entry will confirm. */
+  /** The commit of the next entry calls these, to confirm earlier decisions without writes. */
   readonly #unconfirmed = new Set<() => void>()
   #isClosing = false
 
