@@ -32,7 +32,7 @@ export class PeerDispatcher<From> {
     this.#lossListeners.push(listener)
   }
 
-  /** The process of a peer has ended, and its last messages were dispatched. */
+  /** A peer has closed all its connections, and its last messages were dispatched. */
   lost(peer: From): void {
     for (const listener of this.#lossListeners) listener(peer)
   }

@@ -1,6 +1,6 @@
 // MemberStates: the latest reports of the members about themselves, with their ages.
 //
-// At most a second counts of each pause between two ticks, so a member that was blocked does not consider the others silent.
+// A pause between two ticks counts as one second at most, so a member that was blocked does not consider the others silent.
 import type { Condition } from './condition.ts'
 import type { Position } from './position.ts'
 import type { Shortage } from './shortage.ts'

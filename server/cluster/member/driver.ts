@@ -36,7 +36,7 @@ import type { Voting } from './syncs/voting.ts'
 export interface DriverEvents {
   /** Sends the messages at once. The order of the messages to each peer must be kept. */
   readonly send: (messages: readonly RaftMessage[]) => void
-  /** Resolves once the peer has installed the snapshot, and rejects if it has not. */
+  /** Resolves once the peer has installed the snapshot or needs none, and rejects otherwise. */
   readonly sendSnapshot: (message: InstallSnapshot) => Promise<void>
   /** These entries are about to become visible. */
   readonly onApplying?: (entries: readonly Entry[]) => void

@@ -38,7 +38,7 @@ export class Snapshots {
     this.#sources = new Sources(context)
   }
 
-  /** On the leader: resolves once the peer has a snapshot that the log continues. */
+  /** On the leader: resolves once the peer has a snapshot that the log continues, or needs none. */
   async send(message: InstallSnapshot): Promise<void> {
     try {
       if (this.#running >= transfersMax) throw new Error('Other snapshots are being sent.')

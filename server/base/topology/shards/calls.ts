@@ -6,7 +6,7 @@ export interface ShardMessage {
   readonly bytes?: Uint8Array | undefined
   /** Queries have a connection of their own, so that their results delay no move. */
   readonly isOfQuery?: boolean
-  /** The receiver calls all shards before it answers, so the time limit follows the slowest one. */
+  /** The receiver calls other shards before it answers, so the time limit follows the slowest one. */
   readonly involvesAll?: boolean
 }
 

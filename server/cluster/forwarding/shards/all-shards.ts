@@ -179,7 +179,7 @@ export class AllShardsRequest {
   /** Resolves to the error reply for a shard that has not copied the declarations. */
   async #letCopy(answers: readonly ShardAnswer[], fields: Fields = {}): Promise<Reply | undefined> {
     const copies = answers.map(({ shard }) =>
-      this.#links.calls.call(shard.id, copyCallName, { fields }).then(
+      this.#links.calls.call(shard.id, copyCallName, { fields, involvesAll: true }).then(
         () => undefined,
         (error: unknown) => unavailable(shard, `It cannot update its indexes. ${messageOf(error)}`)
       )

@@ -50,7 +50,10 @@ export class LeaderCalls implements ShardCalls {
   }
 
   syncMsOf(shardId: string): number {
-    return shardId === this.#live.ownId ? (this.#context.view.quorumSyncMs ?? 0) : this.#reportedMsOf(shardId)
+    const { view } = this.#context
+    const { ownId = '' } = this.#live
+    if (shardId === ownId) return view.quorumSyncMs ?? 0
+    return this.#reportedMsOf(shardId) || (leads(view) ? 0 : this.#reportedMsOf(ownId))
   }
 
   handle(name: string, handler: Handler): void {

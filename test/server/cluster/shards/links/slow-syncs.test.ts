@@ -78,6 +78,7 @@ test('a call to a quick shard follows the slowest one only if it involves all sh
   await call(follower, 'a', 0)
   for (const member of [a, follower])
     expect([await call(member, 'a', 5_100), await call(member, 'a', 12_000, true)]).toEqual([false, true])
+  expect(await call(follower, 'b', 12_000)).toBe(true)
 })
 
 test('they shrink again when the disks are quick, or their shard has been silent for long', async () => {
