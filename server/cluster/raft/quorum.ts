@@ -34,6 +34,12 @@ export function majorityIndex(voters: readonly NodeId[], acknowledged: Acknowled
   return descending[majorityOf(voters.length) - 1] ?? 0
 }
 
+/** The time of the slowest voter in the quickest majority; undefined unless a majority has a time. */
+export function majorityMs(halves: Halves, msOf: (id: NodeId) => number | undefined): number | undefined {
+  const ms = -jointIndex(halves, (id) => -(msOf(id) ?? Number.POSITIVE_INFINITY))
+  return Number.isFinite(ms) ? ms : undefined
+}
+
 export function jointIndex(halves: Halves, acknowledged: Acknowledged): LogIndex {
   return Math.min(majorityIndex(halves.voters, acknowledged), majorityIndex(halves.votersOutgoing, acknowledged))
 }

@@ -5,7 +5,7 @@ import { type Fields, isCount } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import type { DiskState } from '../../../base/topology/view.ts'
 import { membersOf } from '../../raft/membership.ts'
-import { jointIndex } from '../../raft/quorum.ts'
+import { majorityMs } from '../../raft/quorum.ts'
 import type { Membership, NodeId } from '../../raft/types.ts'
 import type { SyncFigures, SyncTimes } from './sync-times.ts'
 
@@ -135,11 +135,10 @@ export class SyncReports {
    */
   #ofMajority(membership: Membership, msOf: (report: SyncReport) => number): number | undefined {
     const { id: ownId, takesReports } = this.#context
-    const ms = -jointIndex(membership, (id) => {
+    return majorityMs(membership, (id) => {
       const report = this.#reports.get(takesReports(id) ? id : ownId)
-      return report === undefined ? Number.NEGATIVE_INFINITY : -msOf(report)
+      return report && msOf(report)
     })
-    return Number.isFinite(ms) ? ms : undefined
   }
 }
 

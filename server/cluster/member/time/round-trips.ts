@@ -1,5 +1,5 @@
 // RoundTrips: how far away the other members are, from the answers to the questions about their clocks.
-import { type Halves, jointIndex } from '../../raft/quorum.ts'
+import { type Halves, majorityMs } from '../../raft/quorum.ts'
 import type { NodeId } from '../../raft/types.ts'
 
 /** The shortest of so many counts, because a busy member or a full link only adds to the time. */
@@ -21,8 +21,7 @@ export class RoundTrips {
   }
 
   update(voters: Halves, ownId: NodeId): void {
-    const ms = -jointIndex(voters, (id) => (id === ownId ? 0 : -(this.#msOf(id) ?? Number.POSITIVE_INFINITY)))
-    this.quorumMs = Number.isFinite(ms) ? Math.abs(ms) : 0
+    this.quorumMs = majorityMs(voters, (id) => (id === ownId ? 0 : this.#msOf(id))) ?? 0
   }
 
   /** 0 if none of these members has answered. */
