@@ -7,6 +7,7 @@ import { mergeRanges, type ShardMap } from '../../../base/topology/shards/map.ts
 import type { MoveProgress } from '../../../base/topology/shards/moves.ts'
 import type { ShardOperation } from '../../../base/topology/shards/operation.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
+import { leaderWaitMsWith } from '../../../core/store/waiting-list.ts'
 import { type ControlContext, mapOf } from './context.ts'
 
 export interface Report extends Pick<ShardRecord, 'owned' | 'move'> {
@@ -37,11 +38,8 @@ export interface Poll {
   readonly operation: ShardOperation | undefined
 }
 
-/**
- * A change needs a poll and an announcement within the time limit of one call. Each may wait for a commit.
- * A poll has to end before the command line gives up, after 30 seconds.
- */
-const answerMsWith = (syncMs = 0): number => Math.min(2_000 + 6 * syncMs, 20_000)
+/** A poll has to end before the command line gives up, after 30 seconds. */
+const answerMsMax = 20_000
 
 export const newestOf = (...operations: readonly (ShardOperation | undefined)[]): ShardOperation | undefined =>
   operations.reduce((newest, each) => ((each?.serial ?? 0) > (newest?.serial ?? 0) ? each : newest))
@@ -53,7 +51,7 @@ export async function ask(
   fields: Fields
 ): Promise<Fields> {
   const answer = shards.calls.call(shardId, `control.${name}`, { fields })
-  const ms = answerMsWith(shards.calls.syncMsOf?.(shardId))
+  const ms = Math.min(leaderWaitMsWith(shards.calls.syncMsOf?.(shardId)), answerMsMax)
   return (await withinMs(clock, ms, answer, `Its leader has not answered for ${Math.round(ms / 1_000)} s.`)).fields
 }
 

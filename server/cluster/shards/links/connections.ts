@@ -2,6 +2,7 @@
 // connection is opened by its first call, and closed after a minute without one.
 
 import type { Shard, ShardMember } from '../../../base/topology/shards/map.ts'
+import { leaderWaitMsWith } from '../../../core/store/waiting-list.ts'
 import { hostsOf, parseAddress } from '../../transport/address.ts'
 import { faultOf, TransportFault } from '../../transport/fault.ts'
 import type { ShardRoute } from '../../transport/handshake.ts'
@@ -25,8 +26,8 @@ interface CallLimits {
 }
 
 const idleMsMax = 60_000
-/** A call may contain two others in a row, each with up to six syncs (controller/poll.ts). */
-export const answerMsWith = (syncMs = 0): number => 5_000 + 12 * syncMs
+/** A request to the controller contains a poll and an announcement, and each may wait for a commit (controller/poll.ts). */
+export const answerMsWith = (syncMs = 0): number => 1_000 + 2 * leaderWaitMsWith(syncMs)
 const stopping = 'This member is stopping.'
 /** The refused member recognizes these sentences, also those of version 0.3.0. */
 const replaced = 'A restored group has replaced shard'
