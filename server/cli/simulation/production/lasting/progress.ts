@@ -69,7 +69,7 @@ export class Availability {
   }
 }
 
-/** A leader whose entries do not arrive gives way after so many election timeouts, by the manual. */
+/** The manual says that a leader steps down after this many election timeouts in which its entries do not arrive. */
 export const stalledTimeouts = 6
 
 /** How many leaders can give way within so many election timeouts, if each member waits twice as long as it did before. */
