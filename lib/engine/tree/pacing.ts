@@ -93,17 +93,18 @@ export class Pacing {
     this.update()
   }
 
-  #watchReads(): void {
+  #watchReads(diskReads?: number): void {
     if (this.#readsAlarm.isSet) return
     if (this.#job !== undefined && this.#context.hasPostponedMerges()) {
-      this.#diskReads = this.#context.diskReads()
+      this.#diskReads = diskReads ?? this.#context.diskReads()
       this.#readsAlarm.set(manyDiskReads.intervalMs)
     } else this.#yieldsToReads = false
   }
 
   #checkReads(): void {
-    this.#yieldsToReads = this.#context.diskReads() - this.#diskReads >= manyDiskReads.count
-    this.#watchReads()
+    const diskReads = this.#context.diskReads()
+    this.#yieldsToReads = diskReads - this.#diskReads >= manyDiskReads.count
+    this.#watchReads(diskReads)
     this.update()
   }
 
@@ -111,6 +112,7 @@ export class Pacing {
   update(): void {
     if (this.#flushJob !== undefined) native.throttle(this.#flushJob, Math.round(this.flushRate))
     if (this.#job === undefined) return
+    this.#watchReads()
     const rate = this.compactionRate
     const yieldsToSyncs = rate !== fullSpeed && this.#hasSyncs
     if (yieldsToSyncs && !this.#yieldsToSyncs) this.yields++
@@ -160,7 +162,6 @@ export class Pacing {
     this.#isUrgent = isUrgent
     this.#job = job
     this.#yieldsToSyncs = false
-    this.#watchReads()
     this.update()
   }
 

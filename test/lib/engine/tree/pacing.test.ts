@@ -77,11 +77,13 @@ test.each([
 
 test.each([
   { rate: 24_000, when: 'only reads wait' },
+  { rate: 24_000, when: 'the steady writes end while it runs', beginsEarly: true },
   { rate: 0, when: 'a call waits for it', isNeededSoon: true },
   { rate: 0, when: 'level 0 fills up', backlog: 12 },
   { rate: 0, when: 'tiering has not postponed it', isPostponed: false }
 ])('beside reads from the disk, a merge has the rate $rate if $when', (row) => {
-  const { rate, isNeededSoon = false, backlog = 9, isPostponed = true } = row
+  const { rate, isNeededSoon = false, backlog = 9, isPostponed = true, beginsEarly = false } = row
+  let hasSteadyWrites = beginsEarly
   const alarms: (() => void)[] = []
   onTestFinished(() => void vi.restoreAllMocks())
   vi.spyOn(timers, 'after').mockImplementation((_, ring) => {
@@ -94,7 +96,7 @@ test.each([
     workload: { hasSteadyWrites: false, bytesPerMs: 0 },
     isNeededSoon: () => isNeededSoon,
     hasCache: () => false,
-    hasPostponedMerges: () => isPostponed,
+    hasPostponedMerges: () => isPostponed && !hasSteadyWrites,
     diskReads: () => diskReads
   } as unknown as PacingContext)
   const rateAfter = (reads: number) => {
@@ -104,6 +106,8 @@ test.each([
   }
   // The addon ignores the rate of a job that does not exist.
   pacing.begin(0)
+  hasSteadyWrites = false
+  if (beginsEarly) pacing.update()
   expect([3, 300, 300, 3, 300].map(rateAfter)).toEqual([0, rate, rate, 0, rate])
   pacing.end()
   rateAfter(300)
