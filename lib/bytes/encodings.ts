@@ -112,14 +112,14 @@ export interface Encodings {
   readonly valueEncoding: Encoding
 }
 
-type Given = { readonly keyEncoding?: unknown; readonly valueEncoding?: unknown } | undefined
+type Given = { readonly keyEncoding?: unknown; readonly valueEncoding?: unknown } | null | undefined
 
 /**
  * Resolves the encodings in the options of a call. Those that are left out are taken from `otherwise`.
  * @internal
  */
 export function encodingsOf(given: Given, otherwise: Encodings): Encodings {
-  if (given === undefined || (given.keyEncoding === undefined && given.valueEncoding === undefined)) return otherwise
+  if (given?.keyEncoding === undefined && given?.valueEncoding === undefined) return otherwise
   return {
     keyEncoding: given.keyEncoding === undefined ? otherwise.keyEncoding : keyEncodingOf(given.keyEncoding),
     valueEncoding: given.valueEncoding === undefined ? otherwise.valueEncoding : valueEncodingOf(given.valueEncoding)

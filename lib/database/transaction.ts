@@ -339,7 +339,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   }
 
   #encodings(options: CallEncodings<KeyEncoding, ValueEncoding> | undefined): Encodings {
-    return encodingsOf(options ?? undefined, this.#access)
+    return encodingsOf(options, this.#access)
   }
 }
 

@@ -21,7 +21,7 @@ export const never = 0
  * @internal
  */
 export function expiresAtOf(options: ExpiryOptions | undefined, now: () => number): number {
-  if (options === undefined) return never
+  if (options === undefined || options === null) return never
   const { ttl, expiresAt } = options
   if (ttl === undefined && expiresAt === undefined) return never
   if (ttl !== undefined && expiresAt !== undefined) throw invalid('Give either ttl or expiresAt, not both.')

@@ -61,7 +61,7 @@ function read<Result>(
     indexes.push(live)
     return live
   }
-  const encodings = encodingsOf(query ?? {}, scope.encodings)
+  const encodings = encodingsOf(query, scope.encodings)
   const planned = plannedOf(query, named, encodings.keyEncoding)
   const { snapshot, signal, filter } = query
   const work = LocalReader.open(scope, indexes, { snapshot, signal, encodings }).then(async (reader) => {

@@ -156,6 +156,21 @@ test('clear of the library refuses a second argument that would change its selec
   }
 })
 
+test('the calls of the library that name their keys take null for no options', async () => {
+  const { db } = await siteOf('database')
+  const none = null as never
+  const space = db.space('other', none)
+  await space.put('a', '1', none)
+  space.putSync('b', '2', none)
+  await space.putIf('c', '3', { absent: true }, none)
+  expect(await space.getMany(['a', 'b', 'c'], none)).toEqual(['1', '2', '3'])
+  expect([await space.get('a', none), space.getSync('b', none), await space.has('c', none)]).toEqual(['1', '2', true])
+  await space.del('a', none)
+  space.delSync('b', none)
+  await space.delIf('c', { value: '3' }, none)
+  expect(await space.count()).toBe(0)
+})
+
 test('load of a space copies the bytes, and warns if the encodings differ', async () => {
   const db = await opened()
   const source = db.space('source', { valueEncoding: 'json' })
