@@ -90,6 +90,7 @@ try {
     }
   for (const writer of names)
     checks[`what ${writer} wrote opens on ${names.join(', ')}`] = () => {
+      if (!existsSync(join(project, `data-${writer}`))) throw new Unreachable(`${writer} has written nothing`)
       for (const reader of names) runOn(reader, project, ['exchange.mjs', 'check', `data-${writer}`])
     }
   runChecks('platforms', checks)
