@@ -20,7 +20,7 @@ export const holdMs = { least: 250, most: 4000 } as const
 /** Other calls wait behind a held write for the time of two attempts. If that is outside these limits, they wait `least`. */
 const briefMs = { least: 50, most: 250 } as const
 
-/** Before `retries` runs out, all calls wait for twice the longest attempt, and at least this long. */
+/** Before `retries` runs out, all calls may wait for three times the longest attempt, and at least this long. */
 const lastHoldMsMin = 1000
 
 /** After this many failed holds, the transaction would starve unless more calls wait for it, or wait longer. */
@@ -119,7 +119,7 @@ export class Contest<Outcome> {
 
   #holdOptions(): HoldOptions {
     if (this.#isNearLimit) {
-      const ms = Math.min(Math.max(lastHoldMsMin, 2 * this.#longestAttemptMs), holdMs.most)
+      const ms = Math.min(Math.max(lastHoldMsMin, 3 * this.#longestAttemptMs), holdMs.most)
       return { reads: this.reads, msMax: ms, behindMs: ms, stopsUncertain: true }
     }
     const failures = this.#needsLongerWaits ? failedHoldsMax : this.#failedHolds.expired + this.#failedHolds.missed

@@ -199,6 +199,26 @@ for (const [kind, msOfRun] of Object.entries<(run: number) => number>({
   )
 }
 
+// With fewer retries, at most one run holds plain writes.
+test.each([5, 6])('the last hold of %i retries outlasts a run that a synchronous read has spoiled', (retries) =>
+  withDb(async (db) => {
+    let isDone = false
+    let runs = 0
+    const write = async (): Promise<void> => {
+      for (; !isDone; await pause(23)) await db.put('hot', runs)
+    }
+    const read = async (): Promise<void> => {
+      for (; !isDone; await pause(37)) db.getSync('hot')
+    }
+    const work = async (tx: Transaction<string, unknown>): Promise<void> => {
+      await Promise.all([tx.get('hot'), pause(600 + 30 * ++runs)])
+      tx.put('result', 1)
+    }
+    await Promise.all([write(), read(), db.transaction(work, { retries }).finally(() => (isDone = true))])
+    expect(await db.get('result')).toBe(1)
+  })
+)
+
 test.each([150, 500])('a transaction of %i ms needs seven runs beside steady writes', (ms) =>
   withDb(async (db) => expect(await runsBesideSteadyWrites(db, () => ms)).toBe(7))
 )
