@@ -13,7 +13,7 @@ import { callNative, type Disk, isFull, isNotFound, isWriteDenied } from '../dis
 import { entriesOf, firstSequenceOf, type LogEntry } from '../engine/log/entry.ts'
 import type { Log } from '../engine/log/log.ts'
 import type { Turn } from '../engine/read/turn.ts'
-import { type Lineage, lineageOf, sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
+import { gapMin, type Lineage, lineageOf, notInHistory, sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import type { Writer } from '../engine/write/writer.ts'
 
@@ -40,7 +40,7 @@ export interface LogEnd {
   readonly timeMs: number
 }
 
-export interface LogRecord extends Pick<LogEntry, 'kind' | 'index' | 'timeMs' | 'payload'> {
+export interface LogRecord extends Pick<LogEntry, 'kind' | 'index' | 'timeMs' | 'operations' | 'payload'> {
   readonly sequence: number
 }
 
@@ -102,14 +102,21 @@ export class History {
     const { firstIndex } = this.context.log.state()
     const { index, sequence } = this.end
     if (since >= sequence) return index + 1
-    if (since < this.start) throw this.gone(since)
+    const { start } = this
+    if (since < start) throw this.gone(since)
     let low = firstIndex
     let high = index
+    /** The first sequence of the record at `low`, and of the one after `high`. */
+    let [first, next] = [start + 1, sequence + 1]
     while (low < high) {
       const middle = Math.ceil((low + high) / 2)
-      if (this.#sequenceAt(middle) <= since + 1) low = middle
-      else high = middle - 1
+      const found = this.#sequenceAt(middle)
+      if (found <= since + 1) [low, first] = [middle, found]
+      else [high, next] = [middle - 1, found]
     }
+    // A restored log spans the sequences that a new lineage has skipped. After a repair, only the log shows them.
+    if (next - first >= gapMin && since >= first + (this.read(low, 0)[0] as LogRecord).operations)
+      throw notInHistory(`Sequence ${since}`, sequence)
     return low
   }
 
@@ -124,8 +131,8 @@ export class History {
       return entriesOf(records)
         .slice(0, (this.context.applier?.position.index ?? Number.POSITIVE_INFINITY) - index + 1)
         .map((entry) => {
-          const { kind, index, timeMs, payload } = entry
-          return { kind, index, timeMs, payload, sequence: firstSequenceOf(records, entry) }
+          const { kind, index, timeMs, operations, payload } = entry
+          return { kind, index, timeMs, operations, payload, sequence: firstSequenceOf(records, entry) }
         })
     } catch (error) {
       throw this.#translate(error)

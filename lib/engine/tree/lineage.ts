@@ -121,7 +121,12 @@ export function sequenceOf(point: ResumePoint, lineage: Lineage, lastSequence: n
     return (lineage.ancestors ?? []).reduce((at, { last, next }) => (at === last ? next : at), point.sequence)
   }
   const position = point.line === unnamed ? `Sequence ${point.sequence}` : `The token ${encodeToken(point)}`
-  throw new VarveError(
+  throw notInHistory(position, lastSequence)
+}
+
+/** `position` begins the message. */
+export function notInHistory(position: string, lastSequence: number): VarveError {
+  return new VarveError(
     'VARVE_HISTORY_GONE',
     `${position} is not part of the history of this database, which ends at sequence ${lastSequence}. It belongs to ` +
       'other data, or the database was restored, repaired or has lost writes since. Copy the entries again, and begin a new feed.'

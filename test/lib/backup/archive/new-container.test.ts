@@ -1,5 +1,5 @@
 // What a restore meets in production: a writer that goes on, pruning, a new volume, and the feeds of the former writer.
-import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import {
@@ -7,6 +7,7 @@ import {
   type Database,
   open,
   pruneBackups,
+  repair,
   restore,
   verify,
   verifyBackup
@@ -185,6 +186,23 @@ describe('a feed of the former writer', () => {
     await db.close()
     expect([(await verify(db.path)).ok, await world.keysAt(), world.errors]).toEqual([true, [...'abcde'], []])
     if (historyBytes > 0) await check(await world.open(db.path))
+  })
+
+  test('is refused at a skipped sequence, also after a repair that keeps the log', async () => {
+    const world = await quickWorld({ restoreIfMissing })
+    const options = { historyBytes: 1 << 20 }
+    const old = await world.open(scratch(), {}, options)
+    await world.write(old, 'a', 'b')
+    await old.close()
+    const db = await world.open(scratch(), {}, options)
+    const first = db.stats().log.lastSequence
+    await world.write(db, 'c')
+    await db.close()
+    rmSync(join(db.path, 'CURRENT'))
+    await repair(db.path)
+    await using repaired = await open(db.path, options)
+    const results = await Promise.all([1, 2, 3, first - 1, first].map((since) => resumed(repaired, since)))
+    expect(results).toEqual(['bc', 'c', gone, gone, 'c'])
   })
 
   test('gets the expiries of entries from before the restore', async () => {
