@@ -9,6 +9,9 @@
 //
 // The tarball must contain the prebuilds of these platforms (npm run prebuilds). Exits with 77 if a runtime is missing,
 // or if it cannot be downloaded.
+//
+// VARVE_ARM64_ROOT replaces the download of Node.js for arm64. It names a directory into which Debian 13's package nodejs
+// for arm64 and its dependencies are unpacked with "dpkg-deb -x", and in which lib is a link to usr/lib.
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
