@@ -250,7 +250,8 @@ export class Health {
     const free = this.#freeBytes
     this.#context.onMeasured()
     if (this.#stop === undefined) {
-      if (free !== undefined && free < this.#requiredBytes(0)) this.#stopPuts(reserveError(free, this.reserveBytes), 0)
+      if (free !== undefined && free < this.#requiredBytes(0) && !this.#canAwaitCompaction(free))
+        this.#stopPuts(reserveError(free, this.reserveBytes), 0)
       return
     }
     if (free !== undefined) this.#stop.spaceBytesMax = Math.max(this.#stop.spaceBytesMax, this.spaceBytes)
@@ -267,11 +268,22 @@ export class Health {
     }
   }
 
+  // A running compaction occupies the room that is required for one, and returns it at its end. Neither puts nor copies
+  // have to stop for that, as long as the reserve is untouched and the copies could make up the rest at any time.
+  #canAwaitCompaction(free: number): boolean {
+    const { busy, aside, pins } = this.#context.tree
+    return (
+      free >= this.reserveBytes + this.#upcomingBytes() &&
+      free + pins.keptForCopiesBytes > this.#requiredBytes(0) &&
+      [...busy].some((number) => !aside.has(number))
+    )
+  }
+
   // A disk that is full anyway can still be backed up, unless the copy takes the room that deletes and compactions need.
   #takeFromCopiesIfShort(free: number, slack: number): void {
     const stop = this.#stop
     const lacking = Math.max(this.#requiredBytes(stop === undefined ? 0 : slack), stop?.neededBytes ?? 0) - free
-    if (lacking <= 0) return
+    if (lacking <= 0 || (stop === undefined && this.#canAwaitCompaction(free))) return
     const { pins } = this.#context.tree
     const hasGivenWay = pins.keptForCopiesBytes > Math.min(lacking, this.spaceBytes) && pins.giveWay(lacking)
     if (hasGivenWay || this.keptLog?.giveWay(lacking) === true) this.#releases.noted++
