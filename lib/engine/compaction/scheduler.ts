@@ -296,6 +296,7 @@ export class Scheduler {
   *#compact(compaction: Compaction): Task<void> {
     const { tree, picker, health } = this.#context
     yield* this.#compactions.run(compaction, picker.outputLimitsOf(compaction, tree.version, health.spaceBytes))
+    health.noteCompacted()
     this.#failing.delete('compaction')
   }
 

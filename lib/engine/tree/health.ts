@@ -99,6 +99,8 @@ export class Health {
   #checkingLock: Promise<void> | undefined
   #reported: HealthState = 'ok'
   #isClosed = false
+  /** Whether a compaction has ended since the free space was last judged. */
+  #hasCompacted = false
   /** How often copies have let go of files, and how many of those times the measured free space includes. */
   readonly #releases = { noted: 0, measured: 0 }
   /** Set in a member. It gives way if no copy does. */
@@ -252,6 +254,7 @@ export class Health {
     if (this.#stop === undefined) {
       if (free !== undefined && free < this.#requiredBytes(0) && !this.#canAwaitCompaction(free))
         this.#stopPuts(reserveError(free, this.reserveBytes), 0)
+      this.#hasCompacted = false
       return
     }
     if (free !== undefined) this.#stop.spaceBytesMax = Math.max(this.#stop.spaceBytesMax, this.spaceBytes)
@@ -273,10 +276,16 @@ export class Health {
   #canAwaitCompaction(free: number): boolean {
     const { busy, aside, pins } = this.#context.tree
     return (
+      !this.#hasCompacted &&
       free >= this.reserveBytes + this.#upcomingBytes() &&
       free + pins.keptForCopiesBytes > this.#requiredBytes(0) &&
       [...busy].some((number) => !aside.has(number))
     )
+  }
+
+  /** If space is lacking at the next check, this compaction has not returned it, and the next one may not fit. */
+  noteCompacted(): void {
+    this.#hasCompacted = true
   }
 
   // A disk that is full anyway can still be backed up, unless the copy takes the room that deletes and compactions need.
