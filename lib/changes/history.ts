@@ -106,13 +106,19 @@ export class History {
     if (since < start) throw this.gone(since)
     let low = firstIndex
     let high = index
-    /** The first sequence of the record at `low`, and of the one after `high`. */
-    let [first, next] = [start + 1, sequence + 1]
+    // The first sequence of the record at `low`, and of the one after `high`.
+    let first = start + 1
+    let next = sequence + 1
     while (low < high) {
       const middle = Math.ceil((low + high) / 2)
       const found = this.#sequenceAt(middle)
-      if (found <= since + 1) [low, first] = [middle, found]
-      else [high, next] = [middle - 1, found]
+      if (found <= since + 1) {
+        low = middle
+        first = found
+      } else {
+        high = middle - 1
+        next = found
+      }
     }
     // A restored log spans the sequences that a new lineage has skipped. After a repair, only the log shows them.
     if (next - first >= gapMin && since >= first + (this.read(low, 0)[0] as LogRecord).operations)
