@@ -88,7 +88,8 @@ export const longOnly = `long/
  */
 export const longParts = {
   mutants: { tests: 'long/' },
-  'mixed-model': { tests: 'lib/campaigns/ system/library/metamorphic' },
+  'mixed-model': { tests: 'lib/campaigns/' },
+  metamorphic: { tests: 'system/library/metamorphic' },
   library: { tests: 'lib/ native-binding/' },
   simulation: { tests: 'server/cli/simulation/ system/cluster/simulation' },
   commands: { tests: 'server/core/commands/' },
