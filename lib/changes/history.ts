@@ -94,7 +94,7 @@ export class History {
   get start(): number {
     const { firstIndex } = this.context.log.state()
     const { index, sequence } = this.end
-    return firstIndex > index ? sequence : this.#sequenceAt(firstIndex) - 1
+    return firstIndex > index ? sequence : this.#recordAt(firstIndex).sequence - 1
   }
 
   /** Returns the index of the first record that may have a change after this sequence. */
@@ -102,32 +102,23 @@ export class History {
     const { firstIndex } = this.context.log.state()
     const { index, sequence } = this.end
     if (since >= sequence) return index + 1
-    const { start } = this
-    if (since < start) throw this.gone(since)
-    let low = firstIndex
-    let high = index
-    // The first sequence of the record at `low`, and of the one after `high`.
-    let first = start + 1
-    let next = sequence + 1
-    while (low < high) {
-      const middle = Math.ceil((low + high) / 2)
-      const found = this.#sequenceAt(middle)
-      if (found <= since + 1) {
-        low = middle
-        first = found
-      } else {
-        high = middle - 1
-        next = found
-      }
+    let low = firstIndex > index ? undefined : this.#recordAt(firstIndex)
+    if (low === undefined || since + 1 < low.sequence) throw this.gone(since)
+    let high = { index: index + 1, sequence: sequence + 1 }
+    while (low.index + 1 < high.index) {
+      const middle = this.#recordAt(Math.floor((low.index + high.index) / 2))
+      if (middle.sequence <= since + 1) low = middle
+      else high = middle
     }
+    const last = low.sequence + low.operations - 1
     // A restored log spans the sequences that a new lineage has skipped. After a repair, only the log shows them.
-    if (next - first >= gapMin && since >= first + (this.read(low, 0)[0] as LogRecord).operations)
-      throw notInHistory(`Sequence ${since}`, sequence)
-    return low
+    if (since > last && high.sequence - last > gapMin) throw notInHistory(`Sequence ${since}`, sequence)
+    // A write that has met a full disk leaves a gap, too.
+    return since < last ? low.index : high.index
   }
 
-  #sequenceAt(index: number): number {
-    return (this.read(index, 0)[0] as LogRecord).sequence
+  #recordAt(index: number): LogRecord {
+    return this.read(index, 0)[0] as LogRecord
   }
 
   /** Returns at least one record, and further ones up to `bytesMax`. REQUIRES: the log has the first one. */

@@ -3,7 +3,9 @@
 import { createHash } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { vi } from 'vitest'
+import type native from '#native'
 import { timers } from '../../../lib/base/timers.ts'
+import { openIn } from '../../../lib/database/open.ts'
 import {
   type ArchiveOptions,
   type Database,
@@ -12,6 +14,7 @@ import {
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
+import { realEnvironment } from '../../../lib/options/options.ts'
 import { keyOption } from '../../../lib/options/values.ts'
 import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
@@ -52,6 +55,8 @@ export async function archiveWorld(more: Partial<ArchiveOptions> = {}, newDirect
       atEnd(() => db.close())
       return db
     },
+    openOn: (fs: native.FileSystem, archive: Partial<ArchiveOptions> = {}): Promise<Database> =>
+      openIn('/data', options(archive), () => ({ ...realEnvironment(), fs })),
     /** Writes each key a second after the one before, and uploads it. */
     async write(db: Database, ...keys: string[]): Promise<void> {
       for (const key of keys) {
@@ -74,14 +79,15 @@ export async function archiveWorld(more: Partial<ArchiveOptions> = {}, newDirect
 export type ArchiveWorld = Awaited<ReturnType<typeof archiveWorld>>
 
 /** Restores the archive into a new database. The bucket refuses each log object after the fence. */
-export async function openDeniedAfterFence(world: ArchiveWorld): Promise<Database> {
+export async function openDeniedAfterFence(world: ArchiveWorld, fs?: native.FileSystem): Promise<Database> {
   let uploads = 0
   world.s3.fault = ({ method, key }) =>
     method === 'PUT' && key.includes('/log/') && uploads++ > 0 ? errorReply(403, 'AccessDenied') : undefined
   // A slow restore would set a second fence.
   const nowMs = timers.monotonicMs()
   using _ = vi.spyOn(timers, 'monotonicMs').mockReturnValue(nowMs)
-  return await world.open(undefined, { restoreIfMissing: true })
+  if (fs === undefined) return await world.open(undefined, { restoreIfMissing: true })
+  return await world.openOn(fs, { restoreIfMissing: true })
 }
 
 export const digestOf = (state: unknown): string => createHash('sha256').update(JSON.stringify(state)).digest('hex')

@@ -1,7 +1,9 @@
 // What a restore meets in production: a writer that goes on, pruning, a new volume, and the feeds of the former writer.
 import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import native from '#native'
 import {
   type ArchiveOptions,
   type Database,
@@ -203,6 +205,32 @@ describe('a feed of the former writer', () => {
     await using repaired = await open(db.path, options)
     const results = await Promise.all([1, 2, 3, first - 1, first].map((since) => resumed(repaired, since)))
     expect(results).toEqual(['bc', 'c', gone, gone, 'c'])
+  })
+
+  test('resumes after a container whose first write has met a full disk', async () => {
+    const world = await quickWorld({ restoreIfMissing })
+    const old = await world.open()
+    await world.write(old, 'a')
+    const tokens = [tokenOf(old)]
+    await world.write(old, 'b')
+    await old.close()
+    const fs = native.memoryFileSystem()
+    await using db = await openDeniedAfterFence(world, fs)
+    tokens.push(tokenOf(db))
+    native.memoryFaults(fs, { atCall: 1, forever: true, errno: constants.errno.ENOSPC })
+    await expect(db.put('refused', '')).rejects.toMatchObject({ code: 'VARVE_DISK_FULL' })
+    native.memoryFaults(fs, null)
+    await db.resume()
+    await db.put('c', 'c')
+    // A new session chooses the start of the timeline again.
+    await db.close()
+    world.s3.fault = undefined
+    await using again = await world.openOn(fs)
+    await world.write(again, 'd')
+    await again.close()
+    const next = await world.open()
+    expect(await next.keys().all()).toEqual([...'abcd'])
+    expect(await Promise.all(tokens.map((since) => resumed(next, since)))).toEqual(['bcd', 'cd'])
   })
 
   test('gets the expiries of entries from before the restore', async () => {
