@@ -73,10 +73,10 @@ export async function open(options) {
 export const load = () =>
   measured(() => fillStore(store, shape.entries, (number) => [data.key(number), data.value(number, 0)]))
 
-/** Lets the compactions end, so that the next workload has the disk to itself. */
+/** Lets the compactions end, also the postponed ones, so that the next workload has the disk to itself. */
 export async function rest() {
   await store.flush()
-  await settle(sized(500, 1))
+  await settle(sized(8000, 1))
 }
 
 /** @param {{ name: string, seconds: number }} options */

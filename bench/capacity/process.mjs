@@ -90,6 +90,9 @@ export function mark() {
 export async function drain() {
   await db.flush()
   await db.drain()
+  // The merges that steady writes have postponed would otherwise become due only after two idle seconds.
+  db.components.scheduler.noteQuiet()
+  await db.drain()
   const lastLevel = db.stats().levels.findLastIndex(({ tables }) => tables > 0)
   return { ...sinceMark(), hasRewrittenData: hasLargeValues ? collections > 0 : mergedLevels.has(lastLevel) }
 }
