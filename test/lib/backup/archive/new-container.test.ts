@@ -4,9 +4,9 @@ import { constants } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
+import { Database } from '../../../../lib/database/database.ts'
 import {
   type ArchiveOptions,
-  type Database,
   open,
   pruneBackups,
   repair,
@@ -217,9 +217,13 @@ describe('a feed of the former writer', () => {
     const fs = native.memoryFileSystem()
     await using db = await openDeniedAfterFence(world, fs)
     tokens.push(tokenOf(db))
-    native.memoryFaults(fs, { atCall: 1, forever: true, errno: constants.errno.ENOSPC })
+    const { log } = Database.componentsOf(db)
+    const writes = 4
+    native.memoryFaults(fs, { atCall: 1, forever: true, operations: writes, errno: constants.errno.ENOSPC })
     await expect(db.put('refused', '')).rejects.toMatchObject({ code: 'VARVE_DISK_FULL' })
     native.memoryFaults(fs, null)
+    // The creation of the next segment may have met the fault too.
+    await log.prepare().catch(() => undefined)
     await db.resume()
     await db.put('c', 'c')
     // A new session chooses the start of the timeline again.
