@@ -49,6 +49,18 @@ async function lose(cluster: ClusterProcesses, nodes: readonly Node[]): Promise<
   for (const { directory } of nodes) rmSync(directory, { recursive: true })
 }
 
+/** Sets the entries one after the other. If the followers stall, the leader closes the connection. */
+async function setEach(cluster: ClusterProcesses, count: number, entryAt: (i: number) => string[]): Promise<void> {
+  for (let i = 0; i < count; i++) {
+    try {
+      await using wire = await connect(await cluster.leader())
+      for (; i < count; i++) await wire.call('SET', ...entryAt(i))
+    } catch {
+      await answers(cluster, 'SET', ...entryAt(i)).toBe('OK')
+    }
+  }
+}
+
 /** Sends numbered batches one after the other, each until it is acknowledged, and records the digest after each. */
 function writeBatches({ nodes }: ClusterProcesses) {
   const batches: { digest: string; sentMs: number; answeredMs: number }[] = []
@@ -185,14 +197,12 @@ test('a follower keeps the flushed log that the bucket lacks, and uploads it whe
   await answers(cluster, 'SET', 'last', 'before').toBe('OK')
   await uploaded(cluster)
   s3.fault = 'down'
-  const leader = await cluster.leader()
-  await using wire = await connect(leader)
   // A follower keeps 10 000 records for its peers anyway.
-  for (let i = 0; i < 150; i++) await wire.call('SET', `large${i % 3}`, 'x'.repeat(2 ** 20))
-  for (let i = 0; i < 12_000; i++) await wire.call('SET', 'last', String(i))
+  await setEach(cluster, 150, (i) => [`large${i % 3}`, 'x'.repeat(2 ** 20)])
+  await setEach(cluster, 12_000, (i) => ['last', String(i)])
   for (const { port } of cluster.nodes)
     expect((await run(['backup', '--host', '127.0.0.1', '--port', String(port)])).code).toBe(0)
-  await lose(cluster, [leader])
+  await lose(cluster, [await cluster.leader()])
   await answers(cluster, 'INFO').toMatch(/archive_state:failing\s+archive_lag_ms:\d{4}/)
   s3.fault = undefined
   await uploaded(cluster)
