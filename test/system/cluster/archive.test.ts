@@ -55,7 +55,8 @@ async function setEach(cluster: ClusterProcesses, count: number, entryAt: (i: nu
     try {
       await using wire = await connect(await cluster.leader())
       for (; i < count; i++) await wire.call('SET', ...entryAt(i))
-    } catch {
+    } catch (error) {
+      expect(String(error)).toMatch(/closed the connection|ECONNRESET|EPIPE|leader|READONLY/)
       await answers(cluster, 'SET', ...entryAt(i)).toBe('OK')
     }
   }
@@ -197,12 +198,13 @@ test('a follower keeps the flushed log that the bucket lacks, and uploads it whe
   await answers(cluster, 'SET', 'last', 'before').toBe('OK')
   await uploaded(cluster)
   s3.fault = 'down'
+  const leader = await cluster.leader()
   // A follower keeps 10 000 records for its peers anyway.
   await setEach(cluster, 150, (i) => [`large${i % 3}`, 'x'.repeat(2 ** 20)])
   await setEach(cluster, 12_000, (i) => ['last', String(i)])
   for (const { port } of cluster.nodes)
     expect((await run(['backup', '--host', '127.0.0.1', '--port', String(port)])).code).toBe(0)
-  await lose(cluster, [await cluster.leader()])
+  await lose(cluster, [leader])
   await answers(cluster, 'INFO').toMatch(/archive_state:failing\s+archive_lag_ms:\d{4}/)
   s3.fault = undefined
   await uploaded(cluster)
