@@ -5,7 +5,6 @@ import { rmSync } from 'node:fs'
 import { vi } from 'vitest'
 import type native from '#native'
 import { timers } from '../../../lib/base/timers.ts'
-import { openIn } from '../../../lib/database/open.ts'
 import {
   type ArchiveOptions,
   type Database,
@@ -14,11 +13,11 @@ import {
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
-import { realEnvironment } from '../../../lib/options/options.ts'
 import { keyOption } from '../../../lib/options/values.ts'
 import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
+import { openMemory } from './databases.ts'
 
 /** No time limit is reached, and nothing is uploaded because time has passed. */
 export const patient = { intervalMs: 86_400_000, closeTimeoutMs: 86_400_000 } as const
@@ -55,8 +54,6 @@ export async function archiveWorld(more: Partial<ArchiveOptions> = {}, newDirect
       atEnd(() => db.close())
       return db
     },
-    openOn: (fs: native.FileSystem, archive: Partial<ArchiveOptions> = {}): Promise<Database> =>
-      openIn('/data', options(archive), () => ({ ...realEnvironment(), fs })),
     /** Writes each key a second after the one before, and uploads it. */
     async write(db: Database, ...keys: string[]): Promise<void> {
       for (const key of keys) {
@@ -87,7 +84,7 @@ export async function openDeniedAfterFence(world: ArchiveWorld, fs?: native.File
   const nowMs = timers.monotonicMs()
   using _ = vi.spyOn(timers, 'monotonicMs').mockReturnValue(nowMs)
   if (fs === undefined) return await world.open(undefined, { restoreIfMissing: true })
-  return await world.openOn(fs, { restoreIfMissing: true })
+  return await openMemory(fs, world.options({ restoreIfMissing: true }))
 }
 
 export const digestOf = (state: unknown): string => createHash('sha256').update(JSON.stringify(state)).digest('hex')

@@ -18,6 +18,7 @@ import type { Fault } from '../../../support/buckets/mock-s3.ts'
 import { withoutHttp } from '../../../support/buckets/without-http.ts'
 import { scratchInMemory as scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld, openDeniedAfterFence } from '../../support/archives.ts'
+import { openMemory } from '../../support/databases.ts'
 import { read } from '../../support/feeds.ts'
 
 const restoreIfMissing = true
@@ -229,7 +230,7 @@ describe('a feed of the former writer', () => {
     // A new session chooses the start of the timeline again.
     await db.close()
     world.s3.fault = undefined
-    await using again = await world.openOn(fs)
+    await using again = await openMemory(fs, world.options())
     await world.write(again, 'd')
     await again.close()
     const next = await world.open()
