@@ -6,9 +6,14 @@
 import { invariant } from './invariant.ts'
 import type { LogIndex } from './types.ts'
 
+/** The smallest window after rejections. It keeps the appends pipelined. */
+const messagesMin = 4
+
 export class Inflight {
   readonly #messagesMax: number
   readonly #bytesMax: number
+  /** How many appends may be in flight. Each acknowledged append adds one, up to `#messagesMax`. */
+  #window: number
   #indexes: LogIndex[] = []
   #sizes: number[] = []
   #start = 0
@@ -16,7 +21,7 @@ export class Inflight {
   #bytes = 0
 
   constructor(messagesMax: number, bytesMax: number) {
-    this.#messagesMax = messagesMax
+    this.#window = this.#messagesMax = messagesMax
     this.#bytesMax = bytesMax
   }
 
@@ -25,7 +30,7 @@ export class Inflight {
   }
 
   get isFull(): boolean {
-    return this.#count >= this.#messagesMax || this.#bytes >= this.#bytesMax
+    return this.#count >= this.#window || this.#bytes >= this.#bytesMax
   }
 
   add(index: LogIndex, bytes: number): void {
@@ -45,7 +50,16 @@ export class Inflight {
       this.#bytes -= this.#sizes[this.#start] ?? 0
       this.#start = (this.#start + 1) & mask
       this.#count--
+      if (this.#window < this.#messagesMax) this.#window++
     }
+  }
+
+  /**
+   * After a rejection the appends in flight are sent again, and each of them can be rejected in turn. With a fixed
+   * window, a network that keeps losing or reordering messages would multiply the appends.
+   */
+  halveWindow(): void {
+    if (this.#window > messagesMin) this.#window = Math.max(Math.floor(this.#window / 2), messagesMin)
   }
 
   clear(): void {

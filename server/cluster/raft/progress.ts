@@ -112,6 +112,7 @@ export class Progress {
     if (this.state === 'snapshot' || rejected <= this.match) return false
     if (this.state === 'replicate') {
       this.next = this.match + 1
+      this.inflight.halveWindow()
       this.#lowerSentCommit()
       return true
     }

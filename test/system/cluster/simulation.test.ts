@@ -110,6 +110,10 @@ describe('simulation of production code', () => {
     await checkedRun({ seed: 2274973291, steps, seedClass: 'losses' })
   })
 
+  test('reordered appends do not multiply', { tags: 'long' }, async () => {
+    await checkedRun({ seed: 1608006886, steps, seedClass: 'queues' })
+  })
+
   test('entries expire by log time while clocks jump', async () => {
     const { expired } = await checkedRun({ seed: 1, steps, seedClass: 'clocks' })
     expect(expired).toBeGreaterThan(20)

@@ -180,6 +180,28 @@ describe('flow control', () => {
     expect(group.words(2)).toHaveLength(3)
   })
 
+  test('halves the window when pipelined appends are rejected, and restores it with acknowledgements', () => {
+    const group = new Group(2, { config: { inflightMessagesMax: 64, messageBytesMax: 1 } }).elect(1)
+    const roundTrip = () => {
+      group.deliver(2)
+      group.process(2)
+      group.deliver(1)
+      group.process(1)
+      return progressOf(group, 1, 2).inflight
+    }
+    const loseFirstAppend = () => {
+      group.wire.shift()
+      roundTrip()
+      expect(progressOf(group, 1, 2).state).toBe('probe')
+      return roundTrip()
+    }
+    for (let ref = 0; ref < 500; ref++) group.node(1).propose([{ size: 1, ref }])
+    group.process(1)
+    expect(Array.from({ length: 5 }, loseFirstAppend)).toEqual([32, 16, 8, 4, 4])
+    expect(Array.from({ length: 5 }, roundTrip)).toEqual([8, 16, 32, 64, 64])
+    expect(group.settle().words(2)).toHaveLength(500)
+  })
+
   test('detects lost appends with an empty append after a heartbeat', () => {
     const group = new Group(3, { config: { inflightMessagesMax: 2, messageBytesMax: 1 } }).elect(1)
     group.isLost = ({ to, kind }) => to === 2 && kind === 'append'
