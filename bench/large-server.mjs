@@ -97,7 +97,7 @@ async function load(port, entries) {
 /** Returns the median rate of each workload. */
 async function measure(server, { entries, rounds }) {
   await load(server.port, entries)
-  await settle(sized(8000, 1), server.child.pid)
+  await settle({ pid: server.child.pid })
   return workloads.map(({ name, command, isRare }) => {
     const keys = Math.floor(isRare ? entries / stringsPerList : entries)
     const rates = Array.from({ length: rounds }, () => runLoad(server, { command, keys }, sized(20_000, 500)))

@@ -9,7 +9,6 @@ import { keyBytes, keyOf, makeRandom, makeRandomBytes } from './support/data.mjs
 import { provide } from './support/installed.mjs'
 import { hundredths, printRows } from './support/report.mjs'
 import { fillStore, nameOf, openStore } from './support/stores.mjs'
-import { sized } from './support/trial.mjs'
 import { bytesIn, meter, settle } from './support/usage.mjs'
 
 export const peer = 'rocksdb-native'
@@ -44,7 +43,7 @@ async function measure(store, { entries, valueBytes, folder }) {
   const used = meter()
   const putBytes = await overwrite(entries)
   const { ms, writtenBytes } = used()
-  await settle(sized(8000, 1))
+  await settle()
   return {
     putMBps: Math.round(putBytes / ms / 1000),
     written: hundredths(writtenBytes / putBytes),

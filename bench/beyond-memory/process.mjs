@@ -3,7 +3,6 @@
 import { makeRandom, makeZipfian } from '../support/data.mjs'
 import { Dataset } from '../support/dataset.mjs'
 import { fillStore, openStore } from '../support/stores.mjs'
-import { sized } from '../support/trial.mjs'
 import { meter, settle } from '../support/usage.mjs'
 
 let store
@@ -76,7 +75,7 @@ export const load = () =>
 /** Lets the compactions end, also the postponed ones, so that the next workload has the disk to itself. */
 export async function rest() {
   await store.flush()
-  await settle(sized(8000, 1))
+  await settle()
 }
 
 /** @param {{ name: string, seconds: number }} options */

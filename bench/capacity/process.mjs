@@ -100,7 +100,7 @@ export async function drain() {
 /** Waits for idle maintenance too, which begins five seconds after the last write. */
 export async function rest() {
   await drain()
-  await settle(sized(10_000, 10))
+  await settle({ quietMs: sized(10_000, 10) })
 }
 
 /**

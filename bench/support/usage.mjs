@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { sized } from './trial.mjs'
 
 /**
  * @param {string} file
@@ -53,9 +54,10 @@ export const bytesIn = (directory) =>
 /**
  * Waits until the store has made up for the compactions that it has put off: a `flush` of RocksDB does not wait for them.
  *
- * @param {number} quietMs for how long the process must write next to nothing
+ * The process must write next to nothing for `quietMs`. The default outlasts the idle time after which varve begins
+ * its postponed merges.
  */
-export async function settle(quietMs, pid = process.pid) {
+export async function settle({ quietMs = sized(8000, 1), pid = process.pid } = {}) {
   for (let before = Number.NEGATIVE_INFINITY; bytesWritten(pid) - before > 100_000; ) {
     before = bytesWritten(pid)
     await sleep(quietMs)
