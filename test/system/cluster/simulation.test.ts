@@ -89,7 +89,8 @@ describe('simulation of production code', () => {
   )
 
   test('the last reads of a large cache have a time limit for each key', { tags: 'long' }, async () => {
-    await checkedRun({ seed: 2274973119, steps, seedClass: 'cache' })
+    const { violation } = await simulateProduction({ seed: 2274973119, steps: 30_000, seedClass: 'cache', plan: [] })
+    expect(violation).toBeUndefined()
   })
 
   test('a node that lacks megabytes catches up at the end, although its seed has the lowest rate', {
