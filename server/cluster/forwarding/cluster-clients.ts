@@ -106,6 +106,7 @@ export class ClusterClients {
       masterName,
       relayed: this.relay.counts,
       freshness: this.#freshness,
+      conditions: this.#conditions,
       assess: () => assessCluster({ view, conditionOf: (id) => this.#conditions.of(id) })
     }
   }

@@ -118,7 +118,10 @@ export const warningsOf = ({ database, view }: Pick<MetricSources, 'database' | 
  */
 export function excusedChecksOf({ server, database }: Pick<MetricSources, 'server' | 'database'>): string[] {
   if (server === undefined || database?.health !== 'stopped') return []
-  return server.cluster === undefined || server.cluster.assess?.().verdict === 'unavailable' ? ['disk'] : []
+  const { cluster } = server
+  // Equal disks fill together. Until their next reports, all members would take the others for able to write.
+  if (cluster === undefined || cluster.conditions?.hasJustStopped) return ['disk']
+  return cluster.assess?.().verdict === 'unavailable' ? ['disk'] : []
 }
 
 /** For monitoring. Unlike readiness, these checks also fail because of another shard. */

@@ -22,6 +22,7 @@ export interface ClusterFigures {
   readonly shards?: Pick<ShardsView, 'figures' | 'health' | 'map' | 'ownId'> | undefined
   readonly watch: { readonly switches: number }
   readonly freshness?: { readonly isStale: boolean }
+  readonly conditions?: { readonly hasJustStopped: boolean }
   /** Missing while the server is starting. */
   readonly assess?: () => Assessment
   readonly relayed?: Readonly<RelayCounts> | undefined

@@ -122,6 +122,22 @@ test('the malformed parts of a report are dropped', () => {
   }
 })
 
+test('each stop of the writes is recent until the third round of reports', () => {
+  let trouble: Condition['trouble']
+  const conditions = new Conditions({ members: [], peers: [] } as unknown as ClusterView, () => trouble)
+  const beforeTick = () => {
+    const { hasJustStopped } = conditions
+    conditions.tick()
+    return hasJustStopped
+  }
+  for (let stop = 0; stop < 2; stop++) {
+    trouble = undefined
+    expect(beforeTick()).toBe(false)
+    trouble = 'stopped'
+    expect(Array.from({ length: 5 }, beforeTick)).toEqual([true, true, true, false, false])
+  }
+})
+
 describe('the findings', () => {
   const ofThird =
     <Fact>(fact: Fact) =>

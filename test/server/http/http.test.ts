@@ -119,6 +119,12 @@ describe('health', () => {
     expect(['unavailable', 'at-risk', 'degraded'].map(excusedAt)).toEqual([['disk'], [], []])
   })
 
+  test('a full member keeps its clients until the others could report their full disks', () => {
+    const database = { stats: () => store.database.stats(), health: 'stopped' } as const
+    const cluster = { assess: () => ({ verdict: 'at-risk' }), conditions: { hasJustStopped: true } } as never
+    expect(excusedChecksOf({ server: { ...figures, cluster }, database })).toEqual(['disk'])
+  })
+
   test('a server without descriptors does not blame a full disk', () => {
     const putRefusal = new VarveError('VARVE_IO_ERROR', 'Writes are refused.', {
       cause: { errno: constants.errno.EMFILE }

@@ -6,11 +6,15 @@ import { type Condition, conditionIn, type Trouble } from '../condition.ts'
 import { type ClusterView, memberOf } from '../view.ts'
 
 const silent: Condition = { trouble: 'silent', unreachable: [], lookups: [] }
+/** After this many ticks, every member that runs has sent a newer report. */
+const reportedTicks = 3
 
 export class Conditions {
   readonly #view: ClusterView
   readonly #ownTrouble: () => Trouble | undefined
   #stop: (() => void) | undefined
+  /** For how long this member has stored no writes. */
+  #stoppedTicks = 0
 
   constructor(view: ClusterView, ownTrouble: () => Trouble | undefined) {
     this.#view = view
@@ -35,15 +39,22 @@ export class Conditions {
     return memberOf(view, id)?.role === 'leader' || view.peerMessages?.isTransferring(id) ? undefined : silent
   }
 
+  /** Whether this member's writes have stopped so recently that the reports of the others may be older. */
+  get hasJustStopped(): boolean {
+    return this.#stoppedTicks < reportedTicks && this.#ownTrouble() === 'stopped'
+  }
+
   /** Has to be called about once a second. */
   tick(): void {
+    const own = this.#own()
+    this.#stoppedTicks = own.trouble === 'stopped' ? this.#stoppedTicks + 1 : 0
     const ids = this.#reporters()
     const { states } = this.#view
     for (const id of states?.ids ?? []) if (!ids.includes(String(id))) states?.forget(id, 'condition')
     // The silence of a member counts from its connection.
     for (const id of ids.map(Number))
       if (states?.ageMs(id, 'condition') === undefined) states?.note(id, 'condition', undefined)
-    this.#send(ids, false)
+    this.#send(ids, false, own)
   }
 
   close(): void {
@@ -67,9 +78,9 @@ export class Conditions {
     return peers.filter(({ id, isConnected }) => isConnected && reports(id)).map(({ id }) => id)
   }
 
-  #send(ids: readonly string[], asks: boolean): void {
+  #send(ids: readonly string[], asks: boolean, own = this.#own()): void {
     if (ids.length === 0) return
-    const message = encodePeerMessage('condition', { ...this.#own(), asks })
+    const message = encodePeerMessage('condition', { ...own, asks })
     for (const id of ids) this.#view.peerMessages?.send(id, message)
   }
 }
