@@ -89,8 +89,10 @@ describe('simulation of production code', () => {
   )
 
   test('the last reads of a large cache have a time limit for each key', { tags: 'long' }, async () => {
-    const { violation } = await simulateProduction({ seed: 2274973119, steps: 30_000, seedClass: 'cache', plan: [] })
-    expect(violation).toBeUndefined()
+    const outcome = await simulateProduction({ seed: 2274973119, steps: 30_000, seedClass: 'cache', plan: [] })
+    expect(outcome.violation).toBeUndefined()
+    // The writes take about 10 seconds, and a single limit for all reads would be 30.
+    expect(outcome.totals.virtualMs).toBeGreaterThan(42_000)
   })
 
   test('a node that lacks megabytes catches up at the end, although its seed has the lowest rate', {
