@@ -119,7 +119,7 @@ export const warningsOf = ({ database, view }: Pick<MetricSources, 'database' | 
 export function excusedChecksOf({ server, database }: Pick<MetricSources, 'server' | 'database'>): string[] {
   if (server === undefined || database?.health !== 'stopped') return []
   const { cluster } = server
-  // Equal disks fill together. Until their next reports, all members would take the others for able to write.
+  // Equal disks fill together, and until the next reports arrive, the others seem to have room.
   if (cluster === undefined || cluster.conditions?.hasJustStopped) return ['disk']
   return cluster.assess?.().verdict === 'unavailable' ? ['disk'] : []
 }

@@ -122,14 +122,16 @@ test('the malformed parts of a report are dropped', () => {
   }
 })
 
-test('each stop of the writes is recent until the third round of reports', () => {
-  let trouble: Condition['trouble']
+test('a stop of the writes is recent for three ticks, unless the member has started with it', () => {
+  let trouble: Condition['trouble'] = 'stopped'
   const conditions = new Conditions({ members: [], peers: [] } as unknown as ClusterView, () => trouble)
   const beforeTick = () => {
     const { hasJustStopped } = conditions
     conditions.tick()
     return hasJustStopped
   }
+  conditions.start()
+  expect(beforeTick()).toBe(false)
   for (let stop = 0; stop < 2; stop++) {
     trouble = undefined
     expect(beforeTick()).toBe(false)

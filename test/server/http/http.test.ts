@@ -119,7 +119,7 @@ describe('health', () => {
     expect(['unavailable', 'at-risk', 'degraded'].map(excusedAt)).toEqual([['disk'], [], []])
   })
 
-  test('a full member keeps its clients until the others could report their full disks', () => {
+  test('a member whose disk has just filled keeps its clients', () => {
     const database = { stats: () => store.database.stats(), health: 'stopped' } as const
     const cluster = { assess: () => ({ verdict: 'at-risk' }), conditions: { hasJustStopped: true } } as never
     expect(excusedChecksOf({ server: { ...figures, cluster }, database })).toEqual(['disk'])

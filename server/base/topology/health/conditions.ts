@@ -6,14 +6,14 @@ import { type Condition, conditionIn, type Trouble } from '../condition.ts'
 import { type ClusterView, memberOf } from '../view.ts'
 
 const silent: Condition = { trouble: 'silent', unreachable: [], lookups: [] }
-/** After this many ticks, every member that runs has sent a newer report. */
+/** Within this many ticks, every running member reports again. */
 const reportedTicks = 3
 
 export class Conditions {
   readonly #view: ClusterView
   readonly #ownTrouble: () => Trouble | undefined
   #stop: (() => void) | undefined
-  /** For how long this member has stored no writes. */
+  /** Consecutive ticks in which writes were refused. */
   #stoppedTicks = 0
 
   constructor(view: ClusterView, ownTrouble: () => Trouble | undefined) {
@@ -23,6 +23,8 @@ export class Conditions {
 
   /** Begins the exchange once the server listens. */
   start(): void {
+    // A member that restarts with a full disk must not seem ready, or a rollout would stop the next one.
+    if (this.#ownTrouble() === 'stopped') this.#stoppedTicks = reportedTicks
     this.#stop = this.#view.peerMessages?.on('condition', fieldsOf, (from, body) => {
       this.#view.states?.note(Number(from), 'condition', conditionIn(body))
       if (body['asks'] === true) this.#send([from], false)

@@ -355,7 +355,7 @@ export interface ServedCluster {
   readonly hold: { holds(caller: Caller): boolean; wait(caller: Caller): Promise<void> }
   /** `isStale`: this member has not been up to date for several seconds. */
   readonly freshness?: { readonly isStale: boolean }
-  readonly conditions?: { readonly hasJustStopped: boolean }
+  readonly conditions: { readonly hasJustStopped: boolean }
   readonly assess: () => Assessment
   /** The name that clients of Sentinel use for the cluster. */
   readonly masterName: string
