@@ -489,13 +489,15 @@ export class Log {
     if (!(yield* this.#trySync())) return
     let paths: string[] | undefined
     const drop = (): string[] => {
-      paths ??= native.dropSegments(this.#options.engine, index)
+      if (paths !== undefined) return paths
+      paths = native.dropSegments(this.#options.engine, index)
+      // Readers of the log can run before this task continues.
+      this.#firstIndex = this.state().firstIndex
+      this.#retention.noteFirst(this.#firstIndex)
       return paths
     }
     // A caller that blocks anyway does not wait until the event loop has heard of the end of a write thread.
     yield withShortcut(this.#options.whenFree(drop), drop)
-    this.#firstIndex = this.state().firstIndex
-    this.#retention.noteFirst(this.#firstIndex)
     yield* this.#recycled.add(drop(), isBurst)
     if (!this.#reservesAhead) yield* this.#recycled.clear()
   }

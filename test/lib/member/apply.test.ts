@@ -1,6 +1,7 @@
 // Applying the committed entries of a cluster member's log, and flushing them to tables.
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test, vi } from 'vitest'
 import native from '#native'
+import { Database } from '../../../lib/database/database.ts'
 import { batchesOf } from '../../../lib/member/member.ts'
 import { useMachineTime } from '../support/machine.ts'
 import { at, contentOf, enter, noop, put, puts, started } from '../support/members.ts'
@@ -150,6 +151,22 @@ describe('flushing', () => {
     expect(member.log.read(100, 1)).toBeUndefined()
     expect(member.log.term(100)).toBeUndefined()
     expect(member.log.term(member.log.firstIndex - 1)).toBe(1)
+    await end()
+  })
+
+  test('the first index advances together with the drop of segments', async () => {
+    const { member, fill, end } = await filledLog(1)
+    const { writer } = Database.componentsOf(member.database)
+    const whenFree = writer.whenFree.bind(writer)
+    const terms = new Set<unknown>()
+    vi.spyOn(writer, 'whenFree').mockImplementation(async (work) => {
+      const result = await whenFree(work)
+      terms.add(await (async () => member.log.term(1))().catch(String))
+      return result
+    })
+    member.keepFrom(100)
+    await fill()
+    expect([...terms]).toEqual([1, undefined])
     await end()
   })
 
