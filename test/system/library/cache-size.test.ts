@@ -20,7 +20,8 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
   const { below } = drawsOf(randomOf(1))
   const read = async (isCold: boolean) => {
     native.memoryCold(machine.fs, isCold)
-    await machine.run(db.getMany(Array.from({ length: entries }, () => `${below(entries)}`)))
+    // `getMany` would add hits, because it looks up some long values twice.
+    await machine.run(Promise.all(Array.from({ length: entries }, () => db.get(`${below(entries)}`))))
   }
   /** The room for data. */
   const capacityAfter = (ms: number) => {
