@@ -159,6 +159,7 @@ describe('flushing', () => {
     const { writer } = Database.componentsOf(member.database)
     const whenFree = writer.whenFree.bind(writer)
     const terms = new Set<unknown>()
+    // This reads before the dropping task continues. The term must be known or gone, and never an error.
     vi.spyOn(writer, 'whenFree').mockImplementation(async (work) => {
       const result = await whenFree(work)
       terms.add(await (async () => member.log.term(1))().catch(String))
