@@ -98,7 +98,7 @@ test.for([
   [
     'the manifest of a checkpoint',
     'copies',
-    /"checkpoint", source\.disk\.key/,
+    /"checkpoint", this\.#source\.disk\.key/,
     '"checkpoint"',
     /^checkpoint\/MANIFEST/m
   ]
