@@ -36,9 +36,9 @@ export const productionMutants: readonly Mutant[] = [
         // The mutant treats everything that it can read as synced, because recovery does not sync flushed entries
         // again.
         replace: `const probe = native.createEngine(environment.executor, environment.fs, 0)
-  const room = native.createMemtable(probe, settings.memtableBytes)
-  const seen = await replay(probe, directory, walNumbers, state.version, room, null, applies)
-  native.release(room)
+  const scratch = native.createMemtable(probe, settings.memtableBytes)
+  const seen = await replay(probe, directory, walNumbers, state.version, scratch, null, applies)
+  native.release(scratch)
   native.release(probe)
   const { flushed } = state.version
   const end = role === 'member' ? { ...flushed, index: seen.index, term: seen.term } : flushed
