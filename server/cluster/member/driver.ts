@@ -158,8 +158,8 @@ export class Driver {
     this.#run(() => this.#node.transferLeader(to))
   }
 
-  /** Keeps the transfer in progress from timing out in the next ticks. */
-  prolongTransfer(): void {
+  /** In the next ticks, the election timeout starts no campaign, and ends no transfer of the leadership. */
+  postpone(): void {
     this.#node.postpone()
   }
 

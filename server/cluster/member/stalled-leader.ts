@@ -7,7 +7,7 @@
 // 3. If it leads again soon and stalls again, its successor has fared no better. It then waits twice as long.
 
 import { jointIndex } from '../raft/quorum.ts'
-import type { LogIndex, NodeId, ProgressStatus } from '../raft/types.ts'
+import { type LogIndex, type NodeId, none, type ProgressStatus } from '../raft/types.ts'
 import type { Driver } from './driver.ts'
 import type { Leadership } from './leadership.ts'
 import type { SyncReports } from './syncs/sync-reports.ts'
@@ -43,6 +43,7 @@ export class StalledLeader {
   readonly #stalls = new Map<NodeId, Stall>()
   #doublings = 0
   #ticksSinceStepDown = 0
+  #abstainingTicks = 0
 
   constructor(context: StalledLeaderContext) {
     this.#context = context
@@ -51,6 +52,7 @@ export class StalledLeader {
   tick(): void {
     const { driver, leadership, reports, electionTicks, onStepDown } = this.#context
     if (++this.#ticksSinceStepDown > forgottenTimeouts * electionTicks) this.#doublings = 0
+    if (this.#abstainingTicks > 0) this.#abstain()
     const status = leadership.isLeader ? driver.status : undefined
     if (status === undefined || status.commit === status.lastIndex) {
       this.#stalls.clear()
@@ -67,7 +69,14 @@ export class StalledLeader {
     this.#ticksSinceStepDown = 0
     onStepDown()
     driver.stepDown()
-    driver.setElectionTimeout(abstainingTimeouts * electionTicks)
+    this.#abstainingTicks = abstainingTimeouts * electionTicks
+  }
+
+  // A longer election timeout would end with the term, and so with a split vote of the others.
+  #abstain(): void {
+    const { driver } = this.#context
+    this.#abstainingTicks = driver.status.leader === none ? this.#abstainingTicks - 1 : 0
+    if (this.#abstainingTicks > 0) driver.postpone()
   }
 
   #follow({ id, match, state }: ProgressStatus, lastIndex: LogIndex): void {

@@ -46,7 +46,7 @@ export class Handover {
     this.#ticks++
     const syncTicks = this.#syncTicks()
     // The accepted writes need up to two syncs. So does the successor, for the last entries and for its term.
-    if (this.#ticks < 5 * syncTicks) this.#driver.prolongTransfer()
+    if (this.#ticks < 5 * syncTicks) this.#driver.postpone()
     // A transfer to the leader itself cancels the one in progress.
     if (this.#ticks >= holdTicksMax + 5 * syncTicks) this.#transfer(this.#leadership.leader)
     if (this.#planned !== undefined && this.#ticks >= waitTicksMax + 2 * syncTicks) this.#transfer(this.#planned.to)
