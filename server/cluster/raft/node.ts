@@ -68,7 +68,7 @@ export class RawNode implements RaftNode {
 
   /**
    * Keeps the node from starting a campaign or aborting a leadership transfer, for up to about an election timeout. The
-   * caller repeats this with each tick while votes wait for slow disks. Votes, quorum checks and leases are not affected.
+   * caller repeats this with each tick for as long as it has to wait. Votes, quorum checks and leases are not affected.
    */
   postpone(): void {
     this.#raft.postpone()

@@ -192,8 +192,9 @@ describe('the account', () => {
 
 test('the tunnel reaches the port on which the console of a node listens', () => {
   const [, port] =
-    /^http: \{ host: \$\{http_host\}, port: (\d+) \}$/m.exec(readFileSync(join(root, 'terraform', 'user-data.sh.tftpl'), 'utf8')) ??
-    []
+    /^http: \{ host: \$\{http_host\}, port: (\d+) \}$/m.exec(
+      readFileSync(join(root, 'terraform', 'user-data.sh.tftpl'), 'utf8')
+    ) ?? []
   expect(readFileSync(join(root, 'terraform', 'main.tf'), 'utf8')).toMatch(/^ *http_host .* : "127.0.0.1"$/m)
   const { status, stdout, calls } = deploy('tunnel leader --console --port 9555')
   expect([status, stdout]).toEqual([0, expect.stringContaining('http://127.0.0.1:9555/')])
