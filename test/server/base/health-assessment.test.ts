@@ -123,7 +123,7 @@ test('the malformed parts of a report are dropped', () => {
 })
 
 test('a stop of the writes is recent for three ticks, unless the member has started with it', () => {
-  let trouble: Condition['trouble'] = 'stopped'
+  let trouble: 'stopped' | undefined = 'stopped'
   const conditions = new Conditions({ members: [], peers: [] } as unknown as ClusterView, () => trouble)
   const beforeTick = () => {
     const { hasJustStopped } = conditions
