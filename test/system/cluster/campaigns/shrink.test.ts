@@ -5,7 +5,6 @@ import { type Fault, planOf } from '../../../../server/cli/simulation/plan.ts'
 import { shrink } from '../../../../server/cli/simulation/shrink.ts'
 import { type ModelOptions, type ModelOutcome, simulate } from '../../../../server/cli/simulation/simulation.ts'
 import { forgetfulDisk } from '../../../server/cli/simulation/support/forgetful.ts'
-import { campaign } from '../../../support/campaign.ts'
 
 interface Failing {
   readonly options: ModelOptions
@@ -15,7 +14,7 @@ interface Failing {
 // The first failing simulations of their class in which a leader lacks a committed entry. Which seeds these are may change
 // with the core.
 function failingRuns(): readonly Failing[] {
-  const count = campaign('shrunk simulations', { short: 1, long: 3 })
+  const count = 3
   const failing: Failing[] = []
   for (let seed = 1; seed <= 40 && failing.length < count; seed++) {
     const options: ModelOptions = { seed, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
