@@ -18,10 +18,11 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
   for (let i = 0; i < entries; i++) void db.put(`${i}`, 'v'.repeat(10_000))
   await machine.run(db.flush())
   const { below } = drawsOf(randomOf(1))
+  const keys = () => Array.from({ length: entries }, () => `${below(entries)}`)
+  const readSingly = () => machine.run(Promise.all(keys().map((key) => db.get(key))))
   const read = async (isCold: boolean) => {
     native.memoryCold(machine.fs, isCold)
-    // `getMany` would add hits, because it looks up some long values twice.
-    await machine.run(Promise.all(Array.from({ length: entries }, () => db.get(`${below(entries)}`))))
+    await machine.run(db.getMany(keys()))
   }
   /** The room for data. */
   const capacityAfter = (ms: number) => {
@@ -33,7 +34,7 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
     await machine.run(db.close())
     machine.release()
   }
-  return { read, capacityAfter, [Symbol.asyncDispose]: close }
+  return { read, readSingly, capacityAfter, [Symbol.asyncDispose]: close }
 }
 
 test('the cache does not grow while reads need the disk, and grows once they do not', async () => {
@@ -57,7 +58,8 @@ test('the cache stops growing when it holds what is read', async () => {
 
 test('the cache does not grow if even its maximum would hold only a part of what is read', async () => {
   await using db = await filled(32 * MiB, { largeValueBytes: 0 }, 10_000)
-  await db.read(false)
+  // `getMany` would add hits, because it looks up some long values twice.
+  await db.readSingly()
   expect(db.capacityAfter(250)).toBe(8)
 })
 
