@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { type Fault, planOf } from '../../../../server/cli/simulation/plan.ts'
 import { shrink } from '../../../../server/cli/simulation/shrink.ts'
 import { type ModelOptions, type ModelOutcome, simulate } from '../../../../server/cli/simulation/simulation.ts'
+import type { ViolationReport } from '../../../../server/cli/simulation/violation.ts'
 import { forgetfulDisk } from '../../../server/cli/simulation/support/forgetful.ts'
 
 interface Failing {
@@ -25,6 +26,7 @@ function failingRuns(): readonly Failing[] {
   return failing
 }
 
+const fault: Fault = { kind: 'crash', atMs: 1, forMs: 2, pick: 3, second: 4 }
 const again = (known: ModelOptions) => (changed: Partial<ModelOptions>) => simulate({ ...known, ...changed })
 
 async function shrinkAndCheck({ options, outcome }: Failing): Promise<ModelOutcome> {
@@ -51,6 +53,23 @@ test('failing simulations are shrunk to the necessary crashes', async () => {
   expect(Math.min(...smallest.map(({ plan }) => plan.length))).toBeLessThanOrEqual(3)
 })
 
+test.each([[[0]], [[99]], [[49, 50]], [[3, 41, 97]]])(
+  'of 100 faults, exactly the necessary %j remain',
+  async (picks) => {
+    const plan = Array.from({ length: 100 }, (_, pick) => ({ ...fault, pick }))
+    const necessary = plan.filter(({ pick }) => picks.includes(pick))
+    const run = (tried: { plan: readonly Fault[]; steps: number }) => {
+      const isSame = tried.steps >= 500 && necessary.every((one) => tried.plan.includes(one))
+      return {
+        ...tried,
+        violation: { promised: isSame ? 'leader completeness' : 'election safety' } as ViolationReport
+      }
+    }
+    const { outcome } = await shrink(run({ plan, steps: 2_000 }), run)
+    expect([outcome.plan, outcome.steps]).toEqual([necessary, 500])
+  }
+)
+
 test('a simulation that did not fail is not shrunk', async () => {
   const well: ModelOptions = { seed: 5, steps: 500, seedClass: 'crashes' }
   const unharmed = simulate(well)
@@ -64,7 +83,6 @@ test('a simulation with the recorded plan is identical', () => {
   expect([repeated.traceHash, repeated.violation]).toEqual([outcome.traceHash, outcome.violation])
 })
 
-const fault: Fault = { kind: 'crash', atMs: 1, forMs: 2, pick: 3, second: 4 }
 test.each<[unknown, RegExp]>([
   [{}, /must be a list/],
   [[fault, { ...fault, kind: 'flood' }], /fault 1 must have a kind \(crash, /],
