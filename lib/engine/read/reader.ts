@@ -100,22 +100,28 @@ export class ManyRead {
   }
 }
 
+/** What earlier reads of several keys have shown about the values of a space. */
+class Estimates {
+  /** The slab bytes that each key took in the last `getSome`. */
+  bytesPerKey = 0
+  /** The same for the keys that were answered at a repeated attempt. */
+  bytesPerColdKey = 1024
+  /** After how many keys the long values will probably end a `getSome`. Further ones would be looked up in vain. */
+  keysPerCall: number = keysPerCallMax
+}
+
 export class Reader {
   readonly #context: ReaderContext
   readonly #slabs: Slabs
   /** The room that the next value probably needs. A value that does not fit is looked up twice. */
   #roomBytes = roomBytesMin
-  /** The slab bytes that each key took in the last `getSome`. */
-  #bytesPerKey = 0
-  /** The same for the keys that were answered at a repeated attempt. */
-  #bytesPerColdKey = 1024
-  /** How many keys the next `getSome` will probably answer. Further ones would be looked up in vain. */
-  #keysPerCall = keysPerCallMax
+  readonly #estimates: Estimates
   #weight = 1
 
-  constructor(context: ReaderContext) {
+  constructor(context: ReaderContext, estimates: Estimates = new Estimates()) {
     this.#context = context
     this.#slabs = context.slabs
+    this.#estimates = estimates
   }
 
   /** The cost of the last `get`, `getInto` or `getSome`, in point reads of short values. */
@@ -125,7 +131,7 @@ export class Reader {
 
   /** A reader of the same space in another engine. */
   on(engine: native.Engine): Reader {
-    return new Reader({ ...this.#context, engine })
+    return new Reader({ ...this.#context, engine }, this.#estimates)
   }
 
   /**
@@ -246,7 +252,9 @@ export class Reader {
   #getNext(many: ManyRead, tier: number): void {
     const { engine, space, clock } = this.#context
     const { keys, encoding, sequence, packed, sizes, values, from } = many
-    const to = Math.min(keys.length, from + this.#keysPerCall)
+    const { bytesPerKey, keysPerCall } = this.#estimates
+    const keysInSlabs = Math.floor((slabsMax * slabBytes) / Math.max(1, bytesPerKey))
+    const to = Math.min(keys.length, from + Math.min(keysPerCall, keysInSlabs))
     const slabs = this.#slabsFor(to - from)
     const answer = callNative(() =>
       native.getMany(
@@ -285,8 +293,8 @@ export class Reader {
     many.nowMs ||= this.#context.clock()
     const cold = places.map((i) => keys[i] as Key)
     const again = new ManyRead(cold, encoding, sequence, many.nowMs)
-    const usual = this.#bytesPerKey
-    this.#bytesPerKey = this.#bytesPerColdKey
+    const usual = this.#estimates.bytesPerKey
+    this.#estimates.bytesPerKey = this.#estimates.bytesPerColdKey
     this.#getNext(again, tier)
     let arrived = 0
     for (let i = 0; i < again.from; i++) {
@@ -294,14 +302,14 @@ export class Reader {
       values[places[i] as number] = again.values[i]
       arrived++
     }
-    if (arrived > 0) this.#bytesPerColdKey = (this.#bytesPerKey * again.from) / arrived
-    this.#bytesPerKey = usual
+    if (arrived > 0) this.#estimates.bytesPerColdKey = (this.#estimates.bytesPerKey * again.from) / arrived
+    this.#estimates.bytesPerKey = usual
     many.repeatable = arrived * 4 > again.from ? many.repeatable - arrived : 0
   }
 
   // If the slabs are too few, the native call has looked up further keys in vain.
   #slabsFor(keys: number): Buffer[] {
-    const count = Math.min(slabsMax, Math.ceil((keys * this.#bytesPerKey) / slabBytes))
+    const count = Math.min(slabsMax, Math.ceil((keys * this.#estimates.bytesPerKey) / slabBytes))
     const slabs = [newSlab()]
     while (slabs.length < count) slabs.push(newSlab())
     return slabs
@@ -355,8 +363,11 @@ export class Reader {
     }
     const count = Math.max(1, to - from)
     const shortBytes = slabAt * slabBytes + offset
-    this.#bytesPerKey = shortBytes / count
-    this.#keysPerCall = Math.min(keysPerCallMax, Math.ceil((count * longBytesPerCall) / Math.max(1, longBytes)))
+    this.#estimates.bytesPerKey = shortBytes / count
+    this.#estimates.keysPerCall = Math.min(
+      keysPerCallMax,
+      Math.ceil((count * longBytesPerCall) / Math.max(1, longBytes))
+    )
     this.#weight = count + weightOf(shortBytes + longBytes)
   }
 

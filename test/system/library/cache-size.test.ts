@@ -18,11 +18,9 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
   for (let i = 0; i < entries; i++) void db.put(`${i}`, 'v'.repeat(10_000))
   await machine.run(db.flush())
   const { below } = drawsOf(randomOf(1))
-  const keys = () => Array.from({ length: entries }, () => `${below(entries)}`)
-  const readSingly = () => machine.run(Promise.all(keys().map((key) => db.get(key))))
   const read = async (isCold: boolean) => {
     native.memoryCold(machine.fs, isCold)
-    await machine.run(db.getMany(keys()))
+    await machine.run(db.getMany(Array.from({ length: entries }, () => `${below(entries)}`)))
   }
   /** The room for data. */
   const capacityAfter = (ms: number) => {
@@ -34,7 +32,7 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
     await machine.run(db.close())
     machine.release()
   }
-  return { read, readSingly, capacityAfter, [Symbol.asyncDispose]: close }
+  return { read, capacityAfter, [Symbol.asyncDispose]: close }
 }
 
 test('the cache does not grow while reads need the disk, and grows once they do not', async () => {
@@ -58,8 +56,7 @@ test('the cache stops growing when it holds what is read', async () => {
 
 test('the cache does not grow if even its maximum would hold only a part of what is read', async () => {
   await using db = await filled(32 * MiB, { largeValueBytes: 0 }, 10_000)
-  // `getMany` would add hits, because it looks up some long values twice.
-  await db.readSingly()
+  await db.read(false)
   expect(db.capacityAfter(250)).toBe(8)
 })
 
