@@ -465,13 +465,15 @@ export class Log {
    * has its own limit, and ignores that.
    */
   dropBelow(index: number, isBurst = false): Promise<void> {
-    return startTask(this.#retention.isOn ? this.#dropUnneeded(index) : this.#drop(index, isBurst))
+    return startTask(this.#dropUnneeded(index, isBurst))
   }
 
-  *#dropUnneeded(index: number): Task<void> {
+  *#dropUnneeded(index: number, isBurst: boolean): Task<void> {
     const { disk, directory } = this.#options
-    const free = (yield* ignoringError(disk.freeBytes(directory))) ?? Number.POSITIVE_INFINITY
-    yield* this.#drop(Math.min(index, this.#retention.droppable(this.#activeBytes, free)), false)
+    const { isOn } = this.#retention
+    const free = (isOn ? yield* ignoringError(disk.freeBytes(directory)) : undefined) ?? Number.POSITIVE_INFINITY
+    // The limit is computed at the drop itself, because a reader may begin during the sync before it.
+    yield* this.#drop(() => Math.min(index, this.#retention.droppable(this.#activeBytes, free)), isBurst && !isOn)
   }
 
   /** `dropBelow`, if a reader has released a segment since the flush. */
@@ -481,16 +483,16 @@ export class Log {
 
   /** `dropBelow` without regard to `keepFrom`. */
   dropAll(index: number): Promise<void> {
-    return startTask(this.#drop(index, false))
+    return startTask(this.#drop(() => index, false))
   }
 
-  *#drop(index: number, isBurst: boolean): Task<void> {
+  *#drop(lastIndex: () => number, isBurst: boolean): Task<void> {
     // A segment may only be dropped when a later segment is on disk. With durability 'os' nothing else syncs the log.
     if (!(yield* this.#trySync())) return
     let paths: string[] | undefined
     const drop = (): string[] => {
       if (paths !== undefined) return paths
-      paths = native.dropSegments(this.#options.engine, index)
+      paths = native.dropSegments(this.#options.engine, lastIndex())
       // Readers of the log can run before this task continues.
       this.#firstIndex = this.state().firstIndex
       this.#retention.noteFirst(this.#firstIndex)
