@@ -106,7 +106,7 @@ class Estimates {
   bytesPerKey = 0
   /** The same for the keys that were answered at a repeated attempt. */
   bytesPerColdKey = 1024
-  /** After how many keys the long values will probably end a `getSome`. Further ones would be looked up in vain. */
+  /** How many keys a `getSome` will probably answer before it reaches `longBytesPerCall`. */
   keysPerCall: number = keysPerCallMax
 }
 
@@ -245,16 +245,15 @@ export class Reader {
 
   /** Reads the next values of `many`, with about a millisecond of work at most. */
   getSome(many: ManyRead, tier: number): void {
+    const keysInSlabs = Math.floor((slabsMax * slabBytes) / Math.max(1, this.#estimates.bytesPerKey))
     if (many.from === many.keys.length) this.#getArrived(many, tier)
-    else this.#getNext(many, tier)
+    else this.#getNext(many, tier, keysInSlabs)
   }
 
-  #getNext(many: ManyRead, tier: number): void {
+  #getNext(many: ManyRead, tier: number, keysMax: number): void {
     const { engine, space, clock } = this.#context
     const { keys, encoding, sequence, packed, sizes, values, from } = many
-    const { bytesPerKey, keysPerCall } = this.#estimates
-    const keysInSlabs = Math.floor((slabsMax * slabBytes) / Math.max(1, bytesPerKey))
-    const to = Math.min(keys.length, from + Math.min(keysPerCall, keysInSlabs))
+    const to = Math.min(keys.length, from + Math.min(this.#estimates.keysPerCall, keysMax))
     const slabs = this.#slabsFor(to - from)
     const answer = callNative(() =>
       native.getMany(
@@ -295,7 +294,8 @@ export class Reader {
     const again = new ManyRead(cold, encoding, sequence, many.nowMs)
     const usual = this.#estimates.bytesPerKey
     this.#estimates.bytesPerKey = this.#estimates.bytesPerColdKey
-    this.#getNext(again, tier)
+    // Keys that still need the disk take no room in the slabs.
+    this.#getNext(again, tier, cold.length)
     let arrived = 0
     for (let i = 0; i < again.from; i++) {
       if (again.values[i] === diskNeeded) continue
