@@ -470,10 +470,14 @@ export class Log {
 
   *#dropUnneeded(index: number, isBurst: boolean): Task<void> {
     const { disk, directory } = this.#options
-    const { isOn } = this.#retention
+    const retention = this.#retention
+    const { isOn } = retention
     const free = (isOn ? yield* ignoringError(disk.freeBytes(directory)) : undefined) ?? Number.POSITIVE_INFINITY
+    // Another drop may free segments meanwhile, which leaves this sum unchanged.
+    const freeOrSealed = free + retention.sealedBytes
     // The limit is computed at the drop itself, because a reader may begin during the sync before it.
-    yield* this.#drop(() => Math.min(index, this.#retention.droppable(this.#activeBytes, free)), isBurst && !isOn)
+    const limit = (): number => retention.droppable(this.#activeBytes, freeOrSealed - retention.sealedBytes)
+    yield* this.#drop(() => Math.min(index, limit()), isBurst && !isOn)
   }
 
   /** `dropBelow`, if a reader has released a segment since the flush. */
