@@ -1,6 +1,6 @@
 // Faults: executes the faults of a plan on a cluster of the model.
 //
-// Situations that no protocol survives are avoided: no second disk is lost, and no voter is removed, until the
+// The permanent loss of a majority is avoided: no second disk is lost, and no voter is removed, until the
 // membership has replaced the last lost one. All other faults may overlap.
 import type { NodeId } from '../../cluster/raft/types.ts'
 import type { Admin } from './admin.ts'
@@ -9,6 +9,7 @@ import { isOfLinks, type LinkFaultKind, linkFaults } from './link-faults.ts'
 import { split } from './network.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Fault, FaultKind } from './plan.ts'
+import { isQuorum } from './quorums.ts'
 import { pickOf } from './random.ts'
 import { type FaultEffect, Timetable } from './timetable.ts'
 
@@ -152,6 +153,10 @@ export class Faults {
   #wipe(target: SimulatedNode): FaultEffect {
     const voters = this.#stableVoters()
     if (voters.length < votersMin || !voters.includes(target.id)) return 'nothing'
+    // Until another node has applied the promotion of a third voter, an election needs both earlier voters.
+    const survives = (id: NodeId): boolean => id !== target.id
+    if (!this.#cluster.nodes.some(({ id, machine }) => survives(id) && isQuorum(machine.membership, survives)))
+      return 'nothing'
     const id = this.#cluster.wipe(target)
     if (id !== target.id) this.#admin.want({ kind: 'replace', id, former: target.id })
     return undefined

@@ -39,6 +39,10 @@ describe('simulation', () => {
     for (const name of counted) expect(sum?.[name]).toBeGreaterThanOrEqual(isLong ? countedMin : 1)
   })
 
+  test('a leader keeps its disk while the others know only two voters', () => {
+    expect(simulate({ seed: 3423899370, steps }).violation).toBeUndefined()
+  })
+
   test('the same seed gives the same trace hash', () => {
     const reruns = campaign('simulation reruns', { short: seedClasses.length, long: 1_000 })
     const first = seedOf('simulation reruns')
