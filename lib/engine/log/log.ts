@@ -473,10 +473,10 @@ export class Log {
     const retention = this.#retention
     const { isOn } = retention
     const free = (isOn ? yield* ignoringError(disk.freeBytes(directory)) : undefined) ?? Number.POSITIVE_INFINITY
-    // Another drop may free segments meanwhile, which leaves this sum unchanged.
-    const freeOrSealed = free + retention.sealedBytes
+    // Appends, rotations and other drops leave this sum unchanged.
+    const spaceBytes = free + this.bytes
     // The limit is computed at the drop itself, because a reader may begin during the sync before it.
-    const limit = (): number => retention.droppable(this.#activeBytes, freeOrSealed - retention.sealedBytes)
+    const limit = (): number => retention.droppable(this.#activeBytes, spaceBytes)
     yield* this.#drop(() => Math.min(index, limit()), isBurst && !isOn)
   }
 

@@ -62,7 +62,7 @@ export async function trimReplayed(
   const retention = new Retention(await segmentsOf(replayed, lastIndex), historyBytes)
   if (isArchived) retention.keepFrom(0, 'archive')
   const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
-  await drop(Math.min(droppable, retention.droppable(0, freeBytes)))
+  await drop(Math.min(droppable, retention.droppable(0, freeBytes + retention.sealedBytes)))
   retention.noteFirst(native.walState(engine).firstIndex)
   return retention
 }

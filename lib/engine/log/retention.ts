@@ -77,9 +77,11 @@ export class Retention {
     this.#sealed = this.#sealed.filter(({ lastIndex }) => lastIndex >= firstIndex)
   }
 
-  /** Returns the last entry that is not needed, or that has to go because the log is too large. */
-  droppable(activeBytes: number, freeBytes: number): number {
-    const spaceBytes = freeBytes + activeBytes + this.sealedBytes
+  /**
+   * Returns the last entry that is not needed, or that has to go because the log is too large. `spaceBytes` is the disk
+   * space that is free or used by the log.
+   */
+  droppable(activeBytes: number, spaceBytes: number): number {
     const roomBytes = spaceBytes * spaceShare
     const limits: Partial<Record<string, number>> = this.memberLimitsOf?.(spaceBytes) ?? {}
     const unneeded = Math.min(

@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
+import { read } from '../support/feeds.ts'
 
 test.each([0, 1])('a feed that opens during a drop keeps its changes (historyBytes: %i)', async (historyBytes) => {
   await using db = await open(scratch(), { historyBytes })
@@ -19,7 +20,5 @@ test.each([0, 1])('a feed that opens during a drop keeps its changes (historyByt
     return whenFree(work)
   })
   await db.flush()
-  const changes: unknown[] = []
-  for await (const change of feed ?? []) changes.push(change)
-  expect(changes).toMatchObject(keys.map((key) => ({ key })))
+  expect(feed && (await read(feed))).toEqual(keys.map((key) => `put ${key}`))
 })
