@@ -245,9 +245,12 @@ export class Reader {
 
   /** Reads the next values of `many`, with about a millisecond of work at most. */
   getSome(many: ManyRead, tier: number): void {
-    const keysInSlabs = Math.floor((slabsMax * slabBytes) / Math.max(1, this.#estimates.bytesPerKey))
     if (many.from === many.keys.length) this.#getArrived(many, tier)
-    else this.#getNext(many, tier, keysInSlabs)
+    else this.#getNext(many, tier, this.#keysInSlabs)
+  }
+
+  get #keysInSlabs(): number {
+    return Math.floor((slabsMax * slabBytes) / Math.max(1, this.#estimates.bytesPerKey))
   }
 
   #getNext(many: ManyRead, tier: number, keysMax: number): void {
