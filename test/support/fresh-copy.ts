@@ -10,6 +10,7 @@ const dist = join(root, 'dist')
 interface Entries {
   'lib/index': typeof import('../../lib/index.ts')
   'server/client/index': typeof import('../../server/client/index.ts')
+  'server/start/index': typeof import('../../server/start/index.ts')
 }
 
 export function freshCopy<Entry extends keyof Entries>(entry: Entry): Entries[Entry] {

@@ -16,6 +16,10 @@ async function isPolling(): Promise<boolean> {
 
 const wasPolling = await isPolling()
 const { timers } = await import('../../lib/base/timers.ts')
+// These modules capture clocks. If a test loaded them under a fake one, the later files would depend on their order.
+await import('../../lib/names/dialling.ts')
+await import('../../server/base/net/clock.ts')
+await import('../../server/client/clock.ts')
 const before = { ...timers }
 afterAll(async () => {
   expect(takeOpenDatabases(), 'the file must close its databases').toEqual([])

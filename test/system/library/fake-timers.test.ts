@@ -5,6 +5,7 @@ import { mock } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Database } from '../../../lib/database/database.ts'
+import { callOf } from '../../server/support/decoding-client.ts'
 import { scratch } from '../../support/directory.ts'
 import { freshCopy } from '../../support/fresh-copy.ts'
 import { root, runNode } from '../../support/varve.ts'
@@ -15,7 +16,7 @@ const library = join(root, 'dist', 'lib', 'index.js')
 const base = scratch()
 afterEach(() => {
   vi.useRealTimers()
-  mock.timers.reset()
+  mock.reset()
   vi.unstubAllGlobals()
 })
 
@@ -141,4 +142,20 @@ test('the clock option takes precedence over the date', async () => {
   nowMs += 1_000
   expect(await db.get('a')).toBeUndefined()
   await db.close()
+})
+
+test.each([
+  ['vitest', () => vi.useFakeTimers({ toFake: ['Date'], now: day })],
+  ['mock.timers', () => mock.timers.enable({ apis: ['Date'], now: day })],
+  ['mock.method', () => mock.method(Date, 'now', () => day)]
+])('a server that is loaded under the fake date of %s returns to the real one', async (_, fakeDate) => {
+  fakeDate()
+  await using server = await freshCopy('server/start/index').serve({ temporary: true, port: 0 })
+  const call = await callOf(Number(new URL(server.url).port))
+  expect(await call('TIME')).toEqual(['86400', '0'])
+  vi.useRealTimers()
+  mock.reset()
+  const before = Math.floor(Date.now() / 1_000)
+  const [seconds] = (await call('TIME')) as string[]
+  expect(Number(seconds)).toBeGreaterThanOrEqual(before)
 })
