@@ -68,6 +68,14 @@ export const releases = [
     clusterVersion: 7,
     tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
     steps: ['vendor', 'addon', 'modules']
+  },
+  {
+    version: '0.7.0',
+    commit: '9c98f58a28f4c0def22d4d1906706cb0e2938f2e',
+    format: 5,
+    clusterVersion: 7,
+    tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
+    steps: ['vendor', 'addon', 'modules']
   }
 ]
 

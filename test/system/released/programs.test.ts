@@ -19,11 +19,13 @@ const commands = [
   'api/readme.mjs api/manual-1a83d3b2.md',
   'api/readme.mjs api/manual-7f00269b.md',
   'api/readme.mjs 4e6b5974/manual.md',
+  'api/readme.mjs 9c98f58a/manual.md',
   'format-2.mjs open',
   'format-3.mjs open',
   'format-4.mjs open',
   'format-5.mjs open',
-  '4e6b5974/data.mjs open'
+  '4e6b5974/data.mjs open',
+  '9c98f58a/data.mjs open'
 ]
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
@@ -48,7 +50,7 @@ describe.runIf(skipUnless('released API', hasReleased, absent))('programs of ear
 
   test('no program and no manual is left out', () => {
     const inFolder = (folder: string) => namesIn(folder, /\.(mjs|md)$/).map((name) => `${folder}/${name}`)
-    const paths = [...namesIn('.', /\.mjs$/), ...['api', '4e6b5974'].flatMap(inFolder)]
+    const paths = [...namesIn('.', /\.mjs$/), ...['api', '4e6b5974', '9c98f58a'].flatMap(inFolder)]
     const named = commands.flatMap((command) => command.split(' ')).filter((word) => word.includes('.'))
     expect(new Set([...named, ...sharedModules])).toEqual(new Set(paths))
   })
