@@ -4,6 +4,7 @@
 //   node scripts/lint.mjs                      every check but units, which is a part of npm run test:long
 //   node scripts/lint.mjs --only=biome,types   only the named checks: biome, types, tidy, reference, actionlint,
 //                                              clang-format, cppcheck, units
+//   node scripts/lint.mjs --except=cppcheck    leaves out the named checks
 //
 // A check whose tool is not installed is skipped with a message. In CI it fails. scripts/debian-packages.txt lists the
 // tools, except actionlint, which micromamba installs from conda-forge.
@@ -17,7 +18,7 @@ import { ensureScratch, filesUnder, hasCommand, inCi, inRoot, run, runTool } fro
 
 helpIfAsked(import.meta.url)
 const { values: options } = parseArgs({
-  options: { fix: { type: 'boolean', default: false }, only: { type: 'string' } }
+  options: { fix: { type: 'boolean', default: false }, only: { type: 'string' }, except: { type: 'string' } }
 })
 const nativeFiles = [
   ...filesUnder('native', (name) => /\.(cc|h)$/.test(name)).filter((path) => !path.startsWith('native/vendor/')),
@@ -114,12 +115,13 @@ function check([name, { title, tool, isThere = () => hasCommand(tool), files, ru
 }
 
 const only = options.only?.split(',')
-const unknown = only?.find((name) => !(name in checks))
+const except = options.except?.split(',') ?? []
+const unknown = [...(only ?? []), ...except].find((name) => !(name in checks))
 if (unknown) {
   console.error(`lint: there is no check "${unknown}"; the checks are ${Object.keys(checks).join(', ')}.`)
   process.exit(2)
 }
 const results = Object.entries(checks)
-  .filter(([name, { isSlow }]) => (only ? only.includes(name) : !isSlow))
+  .filter(([name, { isSlow }]) => (only ? only.includes(name) : !isSlow) && !except.includes(name))
   .map(check)
 process.exit(results.every(Boolean) ? 0 : 1)

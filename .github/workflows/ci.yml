@@ -17,6 +17,10 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [quick, system, native]
     # Debian 12, as scripts/debian-packages.txt means it; privileged for mounts, strace and the sanitizers.
     container:
       image: node:20-bookworm
@@ -31,8 +35,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: bash .ci/run
-      - run: npm run test:native
+      - run: bash .ci/run ${{ matrix.group }}
+      - if: matrix.group == 'native'
+        run: npm run test:native
 
   newer-node:
     runs-on: ubuntu-24.04
