@@ -88,6 +88,7 @@ export const longOnly = `long/
  */
 export const longParts = {
   mutants: { tests: 'long/' },
+  lifetimes: { tests: 'lib/campaigns/lifetimes' },
   'mixed-model': { tests: 'lib/campaigns/' },
   metamorphic: { tests: 'system/library/metamorphic' },
   library: { tests: 'lib/ native-binding/' },
@@ -168,7 +169,8 @@ export const releaseCheck = {
     system/library/power-cut system/library/refused-calls system/processes/accounts`,
   /** These files take minutes, so they start before the others of their kind. */
   slow: `system/operations/alerts system/operations/archive system/project/benchmarks system/released/rolling-upgrade
-    system/released/shards-upgrade system/library/metamorphic long/library-mutants long/production-mutants`,
+    system/released/shards-upgrade system/library/metamorphic long/library-mutants long/production-mutants
+    lib/campaigns/lifetimes`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,
