@@ -5,12 +5,14 @@ import { join } from 'node:path'
 import { GCProfiler } from 'node:v8'
 import { decodeCatalogue, encodeCatalogue } from '../dist/lib/backup/copies/catalogue.js'
 import { inTurns } from '../dist/lib/disk/steps.js'
+import { nextExpiryMs } from '../dist/lib/engine/compaction/expiry.js'
 import { LeveledPicker } from '../dist/lib/engine/compaction/leveled.js'
+import { OptionalMerges } from '../dist/lib/engine/compaction/optional-merges.js'
 import { encodeStateSteps, manifestSteps } from '../dist/lib/engine/tree/manifest.js'
 import { editedLevels, filesOf, valueLevel, valueSizesOf } from '../dist/lib/engine/tree/version.js'
 import { hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
-import { GiB, lastLevel, MiB, Model, noSnapshot, writeFactorsOf } from './terabyte/model.mjs'
+import { GiB, lastLevel, MiB, Model, writeFactorsOf } from './terabyte/model.mjs'
 import { treeOf } from './terabyte/tree.mjs'
 
 const terabyte = sized(1024 * GiB, 2 * GiB)
@@ -98,18 +100,22 @@ async function measureSteps(model, directory) {
   while (made.length < edits) {
     const { version } = model
     let [picked, joined] = []
-    times.pick.push(msOf(() => (picked = picker.pick(version, none, 0, noSnapshot))))
+    times.pick.push(msOf(() => (picked = picker.pick(version, none))))
     times.join.push(msOf(() => (joined = picker.join(version, none, terabyte, GiB))))
-    times.idle.push(msOf(() => [picker.reclaim(version, none, 0, noSnapshot), picker.nextReclaimMs(version, 0)]))
     const compaction = picked ?? (made.length % 2 === 0 ? joined : undefined)
     const edit = compaction === undefined ? model.flush(defaults.memtableBytes) : model.compact(compaction)
     model.apply(edit)
     made.push(edit)
   }
   const added = made.flatMap(({ add }) => add.map(({ table }) => table))
-  const { tree, close } = await treeOf(directory, first, added)
+  const { engine, tree, close } = await treeOf(directory, first, added)
+  const health = { refusal: undefined, isNearlyFull: false, isTight: false }
+  const context = { ...defaults, engine, tree, picker, health, snapshots: () => [], expiredMs: () => 0 }
+  const optional = new OptionalMerges(context, () => {})
+  const occasion = /** @type {const} */ ({ activity: 'pausing', room: { spaceBytes: terabyte }, tiering: 'left' })
   for (const edit of made) {
     times.install.push(msOf(() => tree.install({ ...edit, add: [...edit.add] }, [])))
+    times.idle.push(msOf(() => [optional.next(occasion), nextExpiryMs(tree.version, 0)]))
     times.stats.push(msOf(() => [tree.levelSizes(), valueSizesOf(tree.version), tree.pinnedBytes()]))
     times.pin.push(msOf(() => tree.pins.pin().unpin()))
   }
@@ -123,6 +129,7 @@ async function measureSteps(model, directory) {
     await new Promise(setImmediate)
     tree.install(edit, [])
   })
+  optional.close()
   close()
   const slowOf = (/** @type {number[]} */ all) => median(all.sort((a, b) => b - a).slice(0, Math.ceil(edits / 5)))
   return { ...Object.fromEntries(Object.entries(times).map(([name, all]) => [name, slowOf(all)])), garbageTurn }

@@ -29,6 +29,7 @@ constexpr Exports (*kFiles[])() = {
     CountExports,       MergeExports,       SorterExports,  CopyExports,       SalvageExports,
     RespReadExports,    ZeroCopyPutExports, ReactorExports, ConnectionExports, PortExports,
     IndexReadExports,   MirrorExports,      ArchiveExports, VectorExports,     EncryptionExports,
+    GainExports,
 };
 
 }  // namespace

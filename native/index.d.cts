@@ -47,7 +47,8 @@ declare namespace native {
   type Receiver = number & { readonly brand: 'Receiver' }
   type Timer = number & { readonly brand: 'Timer' }
   type StoreHandle = FileSystem | Executor | Engine | Memtable | Table | Segment | Scan | AppendFile | Lock
-  type Handle = StoreHandle | Cache | Reactor | Port | PositionFile | Tail | Sorter
+  type ReadAlarm = number & { readonly brand: 'ReadAlarm' }
+  type Handle = StoreHandle | Cache | Reactor | Port | ReadAlarm | PositionFile | Tail | Sorter
   /** A job is a number. `Result` only tells the type checker what its outcome is. */
   type Job<Result> = number & { readonly result?: Result }
 
@@ -233,6 +234,9 @@ declare namespace native {
   type MemtableStats = structures.MemtableStats
   function memtableStats(memtable: Memtable): MemtableStats
   type TableProperties = structures.TableProperties
+  type GarbageFacts = structures.GarbageFacts
+  type SampledGarbage = structures.SampledGarbage
+  type ReadWork = structures.ReadWork
   /** 0: the file stays open. 1: the pool of descriptors may close it. 2: likewise, as a minor file (file/reopenable.h). */
   type Pooling = 0 | 1 | 2
   /** Sets the limit of the pool of descriptors. All handles of the real disk in a process have the same pool. */
@@ -269,13 +273,22 @@ declare namespace native {
    * it gives a rougher estimate where the index needs the disk, and loads that part on the lane `read` for the next call.
    */
   function tableOffset(table: Table, key: Uint8Array, waits?: boolean): number
-  /** Lane `read`. Estimates the share of the bytes of tables and value files that readers do not see. */
-  function sampleGarbage(engine: Engine, nowMs: number): Job<number>
-  /** Lane `read`. Estimates what a merge of the tables with these numbers drops: see compaction/garbage_sample.h. */
-  function sampleMerge(
+  /** Lane `read`. Samples so many blocks of these tables, or of all if none is named: see compaction/garbage_sample.h. */
+  function sampleGarbage(
     engine: Engine,
-    request: { readonly tables: readonly number[]; readonly expiredMs: number; readonly keepsTombstones: boolean }
-  ): Job<{ tableBytes: number[]; referredBytes: number; valueBytes: number }>
+    request: GarbageFacts & { readonly tables: readonly number[]; readonly blocks: number }
+  ): Job<SampledGarbage[]>
+  /** Lane `read`. The tables under range tombstones: see compaction/covered_tables.h. */
+  function findCoveredTables(
+    engine: Engine,
+    request: GarbageFacts & { readonly seed: number }
+  ): Job<{ table: number; isWhole: boolean; bytes: number }[]>
+  /** The read work (table/reader.h) of the tables above the last level since the last call. */
+  function takeReadWork(engine: Engine): ReadWork[]
+  /** An engine can have one alarm at a time. It does not keep the process alive. */
+  function openReadAlarm(engine: Engine, onRing: () => void): ReadAlarm
+  /** The alarm rings once, after about so much further read work. */
+  function setReadAlarm(alarm: ReadAlarm, bytes: number): void
   /** Lane `read`. The times at which one, two, … eighths of the memtable have expired. */
   function sampleExpiries(engine: Engine, memtable: Memtable): Job<number[]>
   /** Lane `compact`, or `read` if it is urgent. Reads the whole table, or a stretch of it (core/table/verify.h). */

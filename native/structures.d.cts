@@ -173,13 +173,37 @@ declare namespace structures {
     cutAfter: readonly Uint8Array[]
     /** The size from which an output ends at such a key, if that is less than half of `outputBytesMax`. */
     cutBytesMin?: number
+    /** true: each of those keys ends an output, also within a range tombstone. */
+    cutsAlways?: boolean
     table: TableOptions
     facts: MergeFacts
     /** All value files. Default: those of the engine's view. */
     values?: readonly native.Table[]
     /** true: replaces references by their values. */
     inlinesValues?: boolean
+    /** true: also drops what the other tables of the engine's view show to be garbage; see jobs.h. */
+    seesSurroundings?: boolean
+    /** The numbers of those of them that cannot be read. */
+    damaged?: readonly number[]
   }
+  /** See compaction/garbage_sample.h, also for the next one. Tables are named by their numbers. */
+  interface GarbageFacts {
+    readonly snapshots: readonly number[]
+    readonly expiredMs: number
+    readonly damaged: readonly number[]
+    readonly withMemtables: boolean
+  }
+  type SampledGarbage = {
+    table: number
+    sampledBytes: number
+    tableBytes: number
+    overwrittenBytes: number
+    denseEntries: number
+    referredBytes: number
+    valueBytes: number
+    hiddenEntries: number
+  }
+  type ReadWork = { table: number; bytes: number }
   type MemtableStats = {
     bytes: number
     /** The approximate memory in use, which is much less than `bytes` while there are few entries. */

@@ -15,7 +15,6 @@ import { applyEdit, emptyVersion, overlapOf, valueLevel } from '../../dist/lib/e
 export const [MiB, GiB] = [2 ** 20, 2 ** 30]
 export const lastLevel = valueLevel - 1
 export const entryBytes = 1024
-export const noSnapshot = Number.MAX_SAFE_INTEGER
 
 /** @param {number} number */
 const keyOf = (number) => Buffer.from(`\x01user${String(number).padStart(12, '0')}`, 'latin1')
@@ -127,9 +126,14 @@ export class Model {
   /** Runs the compactions that are due. */
   settle() {
     for (;;) {
-      const space = Number.POSITIVE_INFINITY
-      const tieredBytes = this.isTiered ? this.picker.tieredLimit(this.version, space) : 0
-      const picked = this.picker.pick(this.version, new Set(), 0, noSnapshot, space, tieredBytes)
+      const spaceBytes = Number.POSITIVE_INFINITY
+      const limitBytes = this.isTiered ? this.picker.tieredLimit(this.version, spaceBytes) : 0
+      const picked = this.picker.pick(
+        this.version,
+        new Set(),
+        { spaceBytes },
+        limitBytes > 0 ? { limitBytes } : undefined
+      )
       if (picked === undefined) return
       this.apply(this.compact(picked))
     }

@@ -51,5 +51,5 @@ export async function treeOf(directory, version, laterFiles) {
     tree.close()
     for (const handle of [engine, executor, fs]) native.release(handle)
   }
-  return { tree, close }
+  return { engine, tree, close }
 }

@@ -21,7 +21,6 @@ import { nameOf } from '../disk/files.ts'
 import { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
 import { Layout } from '../engine/compaction/layout.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
-import type { Picker } from '../engine/compaction/picker.ts'
 import { Scheduler } from '../engine/compaction/scheduler.ts'
 import { Log } from '../engine/log/log.ts'
 import { Time } from '../engine/log/time.ts'
@@ -112,7 +111,6 @@ export class Components {
   stopServing: (() => Promise<void>) | undefined
   /** The directory of a temporary database. Closing removes it. */
   temporary: { remove(): Promise<void> } | undefined
-  readonly #picker: Picker
   readonly #released = new WakeSignal()
   #isReleased = false
   /** The files that were reported as damaged, and not yet as readable again. */
@@ -162,7 +160,6 @@ export class Components {
         recovered.memtable,
         recovered.damaged
       )
-    this.#picker = new LeveledPicker({ memtableBytes, tableBytes, memoryBytes: settings.memoryBytes })
     // It is not known yet whether the other members of a cluster read format 2.
     this.layout = new Layout(settings, recovered.role === 'standalone', options?.spaces)
     this.health = this.#makeHealth()
@@ -240,6 +237,7 @@ export class Components {
         await this.log.resumeAfterFullDisk()
         await this.installer.resumeAfterFullDisk()
       },
+      compactedBytes: () => this.scheduler.compactedBytes,
       collectFiles: () => this.fileGc.collect(),
       onLost: this.#onPoison,
       onMeasured: () => this.scheduler.noteSpace(),
@@ -262,6 +260,7 @@ export class Components {
       nextNumber: this.nextNumber,
       currentNumber: () => this.#nextNumber,
       provableIndex: this.provableIndex,
+      reserveBytes: () => this.health.reserveBytes,
       onPoison: this.#onPoison,
       onFilesRemoved: () => {
         this.pins.noteView()
@@ -282,6 +281,7 @@ export class Components {
 
   #makeScheduler(): Scheduler {
     const { engine, directory, tree, log, installer, health, environment, emit } = this
+    const { memtableBytes, tableBytes, memoryBytes } = this.settings
     return new Scheduler({
       engine,
       directory,
@@ -295,7 +295,10 @@ export class Components {
       installer,
       health,
       poison: (error) => this.poison(error),
-      picker: this.#picker,
+      picker: new LeveledPicker({ memtableBytes, tableBytes, memoryBytes }),
+      memtableBytes,
+      tableBytes,
+      activity: () => this.idleMaintenance.activity,
       snapshots: () => this.pins.sequences(),
       expiredMs: () => Math.min(this.position().timeMs, this.pins.oldestTimeMs())
     })
@@ -308,7 +311,6 @@ export class Components {
       tree,
       health,
       scheduler,
-      picker: this.#picker,
       memtableBytes: settings.memtableBytes,
       now: time.local,
       pinned: () => ({

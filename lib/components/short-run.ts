@@ -12,7 +12,9 @@ import native from '#native'
 import { noop } from '../base/empty.ts'
 import { timers } from '../base/timers.ts'
 import type { OrphanGc } from '../collections/calls/orphan-gc.ts'
+import { startTask } from '../disk/tasks.ts'
 import type { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
+import { shortRunMsMax } from '../engine/compaction/scheduler.ts'
 import type { CloseDeadline } from '../engine/tree/close-deadline.ts'
 import { IndexedSpace, logWarning } from '../indexes/local/indexed-space.ts'
 import type { IndexContext } from '../indexes/local/store.ts'
@@ -27,8 +29,6 @@ type ShortRunContext = IndexContext &
     readonly orphanGc: OrphanGc
   }
 
-/** A longer run has had the time for what it has inherited. */
-const shortMsMax = 60_000
 /** The share of a close's time for indexes and caches. They may use it up in each run, and other work needs some too. */
 const indexShare = 0.8
 /** The bytes that compactions may read, for each byte that the run has written, and in all. */
@@ -62,12 +62,17 @@ export class ShortRun {
 
   get #canFinish(): boolean {
     const { scheduler, writer, health } = this.#components
-    return this.#isFinishing && !scheduler.gaveUp && (writer.failure ?? health.refusal) === undefined
+    return this.#isFinishing && !scheduler.gaveUp && (writer.failure ?? health.writeRefusal) === undefined
+  }
+
+  /** On a full disk only the work goes on that frees space. */
+  get #canPut(): boolean {
+    return this.#canFinish && this.#components.health.refusal === undefined
   }
 
   /** How much longer `close` waits for indexes and caches. */
   get remainingMs(): number {
-    return this.#canFinish ? this.#components.closeDeadline.remainingMs(indexShare) : 0
+    return this.#canPut ? this.#components.closeDeadline.remainingMs(indexShare) : 0
   }
 
   /** Reports work that no short run will finish. */
@@ -100,7 +105,7 @@ export class ShortRun {
   /** Decides whether background work continues. It has to run in the turn in which the database begins to close. */
   beginClosing(): void {
     const { scheduler, skipsUnbuiltIndexes: isServed } = this.#components
-    const isShort = !isServed && timers.monotonicMs() - this.#openedMs < shortMsMax
+    const isShort = !isServed && timers.monotonicMs() - this.#openedMs < shortRunMsMax
     const hasPredecessor = (this.#starts.at(-1) ?? 0) > 0
     this.#isFinishing = isShort && this.hasWritten && hasPredecessor && !this.hasSuccessor
     // Work that fails is not repeated, and nothing waits for it.
@@ -115,10 +120,12 @@ export class ShortRun {
 
   async #finish(): Promise<void> {
     const components = this.#components
-    const { writer, scheduler, idleMaintenance, orphanGc, spaces } = components
+    const { writer, scheduler, idleMaintenance, orphanGc, spaces, health, closeDeadline } = components
     await writer.drain()
-    if (writer.counts.records === 0) return
-    if (spaces.hasAnyDerived) await IndexedSpace.finishAll(components, () => this.#canFinish).catch(noop)
+    // A short run may end before the first check of the free space.
+    if (health.isNearlyFull) await startTask(health.measure())
+    if (writer.counts.records === 0 && health.refusal === undefined) return
+    if (spaces.hasAnyDerived) await IndexedSpace.finishAll(components, () => this.#canPut).catch(noop)
     for (const pass of [(stepsMax: number) => orphanGc.finish(stepsMax), ...this.passes])
       if (this.isFinishing) await pass(passStepsMax).catch(noop)
     if (this.requestedCompactions > 0 || !this.isFinishing) return
@@ -126,6 +133,7 @@ export class ShortRun {
     await writer.whenFree(() => freezeBeforeClose(components))
     const bytes = Math.min(Math.max(allowance.perByte * writer.counts.payloadBytes, allowance.least), allowance.most)
     const isAllowed = scheduler.allowance(bytes)
-    await idleMaintenance.finish(() => this.isFinishing && isAllowed())
+    const compact = (): Promise<void> => idleMaintenance.finish(() => this.isFinishing && isAllowed())
+    await scheduler.withDeadline(() => closeDeadline.remainingMs(), compact)
   }
 }

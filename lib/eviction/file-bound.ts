@@ -6,16 +6,19 @@ import native from '#native'
 import { noBytes } from '../base/empty.ts'
 import { spaceEnd, storedKey } from '../bytes/codec.ts'
 import { allSubEntries } from '../collections/structures/sub-entries.ts'
-import { LeveledPicker, pickLevel0Split } from '../engine/compaction/leveled.ts'
-import { fromLevel, tablesOf } from '../engine/compaction/merges.ts'
-import { type Compaction, outputBytesOf } from '../engine/compaction/picker.ts'
+import { rewriteOf } from '../engine/compaction/candidates.ts'
+import { expiredShareOf } from '../engine/compaction/expiry.ts'
+import { LeveledPicker } from '../engine/compaction/leveled.ts'
+import type { Compaction, Room } from '../engine/compaction/picker.ts'
 import type { SpaceLimit } from '../engine/compaction/scheduler.ts'
+import { garbageMax } from '../engine/tree/garbage.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
-import { bytesOf, fileBytesOf, keyLevelsOf, overlaps, type TableFile, type Version } from '../engine/tree/version.ts'
+import { bytesOf, fileBytesOf, keyLevelsOf, overlaps, type TableFile } from '../engine/tree/version.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { limits } from '../options/options.ts'
 import type { EvictionContext } from './types.ts'
 
+const lastLevel = limits.levels - 1
 /** The multiple of the bound above which the cache's files, with a copy of the upper levels, are compacted. */
 const compactsFrom = 1.55
 /**
@@ -23,16 +26,13 @@ const compactsFrom = 1.55
  * - files: all files, with the memtables and the expected output of a compaction. Above this, writers wait.
  * - level0: the tables of level 0 that no compaction has taken, with the memtables. Above this, writers wait.
  * - merge: the output of a merge that is acceptable however large the files are.
- * - overlap: the tables of the next level that the merge of one table reads. Above this, the table is cut first.
  * - piece: the output that is expected while level 0 is not being compacted.
  */
-const most = { files: 1.95, level0: 0.4, merge: 0.45, overlap: 0.35, piece: 0.25, memtable: 0.16, table: 0.1 } as const
+const most = { files: 1.95, level0: 0.4, merge: 0.45, piece: 0.25, memtable: 0.16, table: 0.1 } as const
 /** The scale uses this size in place of a smaller bound, which would cause too many flushes and files. */
 const scaleBytesMin = 16 << 20
 /** A compaction also rewrites other spaces. Garbage below this share of their size is not worth that. */
 const otherShare = 0.1
-/** The most cuts in a row. After them the table is merged as it is, because it may be impossible to cut. */
-const cutsMax = 4
 const garbageBytesMin = 32 << 10
 
 interface BoundedData {
@@ -59,7 +59,6 @@ export class FileBound implements SpaceLimit {
   readonly #onProgress: () => void
   readonly #picker: LeveledPicker
   #viewNumber = -1
-  #cuts = 0
   #putBytes = 0
   #memtable: native.Memtable | undefined
   /** The size of the cache's files when no compaction could reduce it, for example because of a snapshot. */
@@ -113,25 +112,21 @@ export class FileBound implements SpaceLimit {
     const { scale, all, own, isExcessive } = sizes
     if (!isExcessive && own < otherShare * all) return undefined
     const mergeBytes = Math.min(spaceBytes, Math.max(most.merge * scale, (most.files - most.level0) * scale - all))
-    const chosen = isExcessive
-      ? (this.#deepen(sizes, mergeBytes) ??
-        this.#deepen(sizes, spaceBytes) ??
-        this.#picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
-      : (this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, mergeBytes) ??
-        this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
-    const picked = chosen && withinBytes(chosen, tree, mergeBytes)
-    if (picked === undefined || outputBytesOf(picked) > spaceBytes) {
+    const choose = (room: Room): Compaction | undefined =>
+      isExcessive ? this.#deepen(sizes, room) : this.#picker.pick(tree.version, tree.busy, room)
+    const picked =
+      choose({ spaceBytes: mergeBytes }) ??
+      choose({ spaceBytes }) ??
+      (isExcessive ? this.#reclaim(timeMs, oldestSnapshot, spaceBytes) : undefined)
+    if (picked === undefined) {
       if (isExcessive) this.#irreducibleBytes = own
       return undefined
     }
-    const cut = this.#cuts < cutsMax ? halved(picked, tree, most.overlap * scale) : undefined
-    this.#cuts = cut === undefined ? 0 : this.#cuts + 1
-    const shaped = cut ?? aligned(picked, tree.version)
     const outputBytesMax = Math.min(
-      this.#picker.outputLimitsOf(shaped, tree.version, spaceBytes).bytes,
+      this.#picker.outputLimitsOf(picked, tree.version, spaceBytes).bytes,
       Math.ceil(most.table * scale)
     )
-    return { ...shaped, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
+    return { ...picked, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
   }
 
   /**
@@ -139,12 +134,27 @@ export class FileBound implements SpaceLimit {
    * first, because a merge of level 0 would copy their tables. Level 0 goes first only if it has enough tables for a
    * compaction, and all upper levels together are small.
    */
-  #deepen({ scale, upper }: Sizes, spaceBytes: number): Compaction | undefined {
+  #deepen({ scale, upper }: Sizes, room: Room): Compaction | undefined {
     const { version, busy } = this.#context.tree
-    const deeper = fromLevel(version, 1)
     const isDue = (version.levels[0]?.length ?? 0) >= limits.level0Trigger && upper <= most.merge * scale
-    const takesLevel0 = isDue || upper === bytesOf(version.levels[0] ?? [])
-    return this.#picker.deepen(takesLevel0 ? version : deeper, busy, spaceBytes)
+    const level = keyLevelsOf(version).findIndex((tables, at) => at > 0 && at < lastLevel && tables.length > 0)
+    const picked =
+      isDue || level < 0
+        ? this.#picker.mergeLevel0(version, busy, room)
+        : this.#picker.mergeDown(version, busy, room, level)
+    return picked && { ...picked, reason: 'garbage' }
+  }
+
+  /** Picks a rewrite of garbage that the last level or the value files are known to hold. */
+  #reclaim(timeMs: number, oldestSnapshot: number, spaceBytes: number): Compaction | undefined {
+    const { version, busy } = this.#context.tree
+    const hasGarbage = (table: TableFile): boolean =>
+      table.tombstones + table.rangeTombstones + table.snapshotSequenceLast > 0 || expiredShareOf(table, timeMs) > 0
+    const isFree = (table: TableFile): boolean =>
+      table.sequenceLast <= oldestSnapshot && table.fileBytes <= spaceBytes && !busy.has(table.number)
+    const table = version.levels[lastLevel]?.find((one) => hasGarbage(one) && isFree(one))
+    if (table !== undefined) return rewriteOf({ level: lastLevel, table }, 'garbage')
+    return this.#picker.collect(version, busy, garbageMax.idle, spaceBytes)
   }
 
   /** Estimates the cache's part of the files. All spaces share the range of sub-entries, so its size is capped. */
@@ -200,52 +210,4 @@ function bytesInSpans(tree: LsmTree, spans: readonly { start: Buffer; end: Buffe
     }
   }
   return bytes
-}
-
-/**
- * The ratio of `outputBytesMax` to the expected size of an output. A merge ends an output at a table boundary of the
- * next level once it has half of `outputBytesMax`, so with this ratio it ends at the intended boundary.
- */
-const headroom = 1.6
-const splitOutputsMax = 16
-const splitBytesMin = 16 << 10
-
-const plainBytesOf = (tables: readonly TableFile[]): number =>
-  tables.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0)
-
-/**
- * Splits level 0 instead of merging it, if the merge has deleted ranges and may write more than `bytesMax`. The picker
- * takes such a merge to write nothing, but the range of a deleted collection frees only a small part of a cache.
- */
-function withinBytes(picked: Compaction, { version, busy }: LsmTree, bytesMax: number): Compaction {
-  const [upper, lower] = picked.inputs
-  if (upper?.level !== 0 || lower === undefined) return picked
-  const tables = tablesOf(picked.inputs)
-  const isUnknown = tables.some(({ rangeTombstones }) => rangeTombstones > 0) && bytesOf(tables) > bytesMax
-  return (isUnknown ? pickLevel0Split(version, busy, lower.level) : undefined) ?? picked
-}
-
-/** If the compaction splits level 0, this sizes its outputs so that each overlaps one whole table below it. */
-function aligned(picked: Compaction, { levels }: Version): Compaction {
-  const below = levels[picked.outputLevel + 1] ?? []
-  if (picked.outputBytesMax === undefined || picked.inputs[0]?.level !== 0 || below.length === 0) return picked
-  const share = below.reduce((most, { fileBytes }) => Math.max(most, fileBytes), 0) / bytesOf(below)
-  const bytes = Math.ceil(headroom * share * plainBytesOf(picked.inputs[0].tables))
-  return { ...picked, outputBytesMax: Math.max(picked.outputBytesMax, bytes) }
-}
-
-/**
- * Returns a compaction that cuts the picked table in two, if its merge would read more than `bytesMax` of the next
- * level. That happens with ascending keys: one table has the tombstones of the oldest keys and the first new keys, and
- * so spans all other tables.
- */
-function halved({ inputs, reason }: Compaction, tree: LsmTree, bytesMax: number): Compaction | undefined {
-  const [upper, lower] = inputs
-  if (upper === undefined || upper.level === 0 || lower === undefined || lower.tables.length < 2) return undefined
-  const table = upper.tables[0] as TableFile
-  if (bytesOf(lower.tables) <= bytesMax || table.fileBytes < splitBytesMin) return undefined
-  const { keyLast } = lower.tables[(lower.tables.length - 1) >>> 1] as TableFile
-  const firstBytes = native.tableOffset(tree.table(table.number).handle, keyLast)
-  const outputBytesMax = Math.ceil(Math.max(headroom * firstBytes, plainBytesOf([table]) / splitOutputsMax))
-  return { reason, inputs: [upper], outputLevel: upper.level, isMove: false, outputBytesMax, cutAfter: [keyLast] }
 }

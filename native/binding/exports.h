@@ -24,6 +24,7 @@ Exports MemoryDiskExports();
 Exports EngineExports();
 Exports MemtableExports();
 Exports TableExports();
+Exports GainExports();
 Exports WalExports();
 Exports RecordExports();
 Exports SegmentExports();

@@ -16,16 +16,15 @@ uint32_t HandleTable::AddObject(HandleKind kind, std::shared_ptr<void> object) {
   Slot& slot = slots_[index];
   slot.kind = kind;
   slot.object = std::move(object);
-  return static_cast<uint32_t>(kind) << kKindShift | uint32_t{slot.generation} << kGenerationShift |
-         index;
+  return TagOf(kind) | uint32_t{slot.generation} << kGenerationShift | index;
 }
 
 bool HandleTable::Remove(double handle, std::shared_ptr<void>* object) {
   if (!(handle >= 1 && handle <= 0x7fffffff)) return false;
   const uint32_t bits = static_cast<uint32_t>(handle);
-  const HandleKind kind = static_cast<HandleKind>(bits >> kKindShift);
-  if (kind == HandleKind::kFree || !FindObject(kind, handle)) return false;
   const uint32_t index = bits & (kSlotsMax - 1);
+  const HandleKind kind = index < slots_.size() ? slots_[index].kind : HandleKind::kFree;
+  if (kind == HandleKind::kFree || !FindObject(kind, handle)) return false;
   Slot& slot = slots_[index];
   *object = std::move(slot.object);
   slot.object.reset();

@@ -1,6 +1,6 @@
 // HandleTable: maps the handles of an environment, which are small integers, to C++ objects.
 //
-// handle = kind << 27 | generation << 18 | slot, which fits into a small integer of V8. When a
+// handle = tag of the kind << 27 | generation << 18 | slot, which fits into a small integer of V8. When a
 // handle is released, its slot gets the next generation, and is reused only after about 1,000
 // others were released, or when the table is full. So a stale handle is practically always
 // detected, and a handle of the wrong kind always.
@@ -32,6 +32,7 @@ enum class HandleKind : uint8_t {
   kCache,
   kPositionFile,
   kTail,
+  kReadAlarm,
 };
 
 // Specialised for each type T that has handles: their kind, and the rule that error messages name.
@@ -67,10 +68,14 @@ class HandleTable {
     std::shared_ptr<void> object;
   };
 
-  static constexpr uint32_t kKindShift = 27;
+  static constexpr uint32_t kTagShift = 27;
   static constexpr uint32_t kGenerationShift = 18;
   static constexpr uint32_t kGenerationMask = 0x1ff;
 
+  // Kinds may share a tag, because the slot has the kind too. No tag is 0, so no handle is.
+  static constexpr uint32_t TagOf(HandleKind kind) {
+    return (1 + (static_cast<uint32_t>(kind) - 1) % 15) << kTagShift;
+  }
   uint32_t AddObject(HandleKind kind, std::shared_ptr<void> object);
   const std::shared_ptr<void>* FindObject(HandleKind kind, double handle) const {
     if (!(handle >= 1 && handle <= 0x7fffffff)) return nullptr;
@@ -78,8 +83,7 @@ class HandleTable {
     const uint32_t index = bits & (kSlotsMax - 1);
     if (bits != handle || index >= slots_.size()) return nullptr;
     const Slot& slot = slots_[index];
-    const uint32_t expected = static_cast<uint32_t>(kind) << kKindShift |
-                              uint32_t{slot.generation} << kGenerationShift | index;
+    const uint32_t expected = TagOf(kind) | uint32_t{slot.generation} << kGenerationShift | index;
     return bits == expected && slot.kind == kind ? &slot.object : nullptr;
   }
 

@@ -40,12 +40,7 @@ MergeFacts ReadFacts(ObjectReader* request) {
   if (request->failed()) return result;
   const napi_env env = request->env();
   ObjectReader facts(request->environment(), request->Get("facts"), "facts");
-  for (const napi_value element : facts.Elements("snapshots")) {
-    if (!ToInteger(env, element, "snapshots", kIntegerMax, &result.snapshots.emplace_back())) {
-      facts.Fail();
-      break;
-    }
-  }
+  result.snapshots = facts.Integers("snapshots");
   result.expired_ms = facts.Integer("expiredMs");
   result.bottommost = facts.Boolean("bottommost");
   for (const napi_value element : facts.Elements("deeper")) {
@@ -153,13 +148,7 @@ std::vector<View::Tables> ReadRuns(ObjectReader* request) {
 
 std::vector<View::Tables> RunsOf(const View& view) {
   std::vector<View::Tables> runs;
-  for (const View::Tables& tables : view.levels()) {
-    if (&tables == &view.levels().front()) {
-      for (const auto& table : tables) runs.push_back({table});
-    } else if (!tables.empty()) {
-      runs.push_back(tables);
-    }
-  }
+  for (const TableRun run : SortedRunsOf(view)) runs.emplace_back(run.begin(), run.end());
   return runs;
 }
 
@@ -184,6 +173,14 @@ napi_value Compact(napi_env env, napi_callback_info info) {
     work.request.output_entries_max = request.Integer("outputEntriesMax");
   }
   if (request.Has("cutBytesMin")) work.request.cut_bytes_min = request.Integer("cutBytesMin");
+  work.request.cuts_always = request.Has("cutsAlways") && request.Boolean("cutsAlways");
+  if (request.Has("damaged")) {
+    const std::vector<uint64_t> damaged = request.Integers("damaged");
+    work.request.damaged.insert(damaged.begin(), damaged.end());
+  }
+  if (request.Has("seesSurroundings") && request.Boolean("seesSurroundings")) {
+    work.request.surroundings = work.engine->view();
+  }
   const napi_value cut_after = request.Get("cutAfter");
   if (cut_after && !ReadKeys(env, cut_after, "cutAfter", &work.request.cut_after)) request.Fail();
   work.request.facts = ReadFacts(&request);

@@ -75,4 +75,14 @@ std::vector<napi_value> ObjectReader::Elements(const char* name) {
   return elements;
 }
 
+std::vector<uint64_t> ObjectReader::Integers(const char* name) {
+  std::vector<uint64_t> integers;
+  for (const napi_value element : Elements(name)) {
+    if (ToInteger(env(), element, name, kIntegerMax, &integers.emplace_back())) continue;
+    failed_ = true;
+    return {};
+  }
+  return integers;
+}
+
 }  // namespace varve::binding

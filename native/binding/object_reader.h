@@ -32,6 +32,7 @@ class ObjectReader {
   std::string Bytes(const char* name);
   FileId Id(const char* name);
   std::vector<napi_value> Elements(const char* name);
+  std::vector<uint64_t> Integers(const char* name);
   napi_value Get(const char* name);  // nullptr after a failure
 
   // Reads a handle and shares its object.

@@ -3,34 +3,17 @@
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/give.h"
+#include "binding/waker.h"
 #include "core/port.h"
 
 namespace varve::binding {
 
 // A port, and the function through which other threads wake its event loop.
 struct PortHandle {
-  PortHandle(napi_env its_env, napi_threadsafe_function its_wake) : env(its_env), wake(its_wake) {
-    napi_unref_threadsafe_function(env, wake);
-    // Hooks run in reverse order: the port is closed before Node.js destroys the function.
-    napi_add_env_cleanup_hook(env, Close, this);
-  }
-  ~PortHandle() {
-    if (!wake) return;
-    napi_remove_env_cleanup_hook(env, Close, this);
-    Close(this);
-  }
-  PortHandle(const PortHandle&) = delete;
-  PortHandle& operator=(const PortHandle&) = delete;
+  PortHandle(napi_env env, napi_value callback) : waker(env, callback, [this] { port.reset(); }) {}
 
-  static void Close(void* data) {
-    PortHandle* handle = static_cast<PortHandle*>(data);
-    handle->port.reset();
-    napi_release_threadsafe_function(std::exchange(handle->wake, nullptr), napi_tsfn_release);
-  }
-
-  const napi_env env;
-  napi_threadsafe_function wake;
   std::unique_ptr<Port> port;
+  Waker waker;
 };
 
 template <>
@@ -41,26 +24,16 @@ struct HandleTraits<PortHandle> {
 
 namespace {
 
-void OnWake(napi_env env, napi_value callback, void*, void*) {
-  napi_value global = nullptr, result = nullptr;
-  if (env == nullptr || napi_get_global(env, &global) != napi_ok) return;
-  napi_call_function(env, global, callback, 0, nullptr, &result);
-}
-
 napi_value OpenPort(napi_env env, napi_callback_info info) {
   Arguments<4> arguments(env, info);
   auto engine = arguments.Share<Engine>(0, "engine");
   const std::string name = arguments.Text(1, "name");
   const bool is_owner = arguments.Boolean(2, "isOwner");
   if (arguments.failed()) return nullptr;
-  napi_threadsafe_function wake = nullptr;
-  if (napi_create_threadsafe_function(env, arguments[3], nullptr, MakeText(env, "varve port"), 0, 1,
-                                      nullptr, nullptr, nullptr, OnWake, &wake) != napi_ok) {
-    return ThrowInvalid(env, "onMessage", "must be a function");
-  }
-  auto handle = std::make_shared<PortHandle>(env, wake);
-  const auto call = [wake] { napi_call_threadsafe_function(wake, nullptr, napi_tsfn_nonblocking); };
-  handle->port = (is_owner ? Port::Share : Port::Attach)(name, std::move(engine), call);
+  auto handle = std::make_shared<PortHandle>(env, arguments[3]);
+  if (!handle->waker.ok()) return ThrowInvalid(env, "onMessage", "must be a function");
+  const Port::Wake wake = handle->waker.Call();
+  handle->port = (is_owner ? Port::Share : Port::Attach)(name, std::move(engine), wake);
   return handle->port ? GiveHandle(&arguments.environment(), std::move(handle)) : nullptr;
 }
 
@@ -68,12 +41,7 @@ napi_value RefPort(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   const PortHandle* handle = arguments.Handle<PortHandle>(0, "port");
   const bool on = arguments.Boolean(1, "on");
-  if (arguments.failed()) return nullptr;
-  if (on) {
-    napi_ref_threadsafe_function(env, handle->wake);
-  } else {
-    napi_unref_threadsafe_function(env, handle->wake);
-  }
+  if (!arguments.failed()) handle->waker.KeepAlive(on);
   return nullptr;
 }
 

@@ -1,11 +1,10 @@
-// Opens tables, reports their sizes, samples their garbage and verifies them.
+// Opens tables, reports their sizes and verifies them.
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/give.h"
 #include "binding/jobs.h"
 #include "binding/object_reader.h"
-#include "core/compaction/garbage_sample.h"
 #include "core/file/reopenable.h"
 #include "core/table/verify.h"
 
@@ -245,97 +244,11 @@ napi_value VerifyTable(napi_env env, napi_callback_info info) {
                   VerifyTableWork{table->reader, from, to});
 }
 
-struct SampleGarbageWork {
-  std::shared_ptr<const View> view;
-  Sequence sequence = 0;
-  uint64_t now_ms = 0;
-  double share = 0;
-
-  Status Run(JobProgress* progress) {
-    return SampleGarbage(*view, sequence, now_ms, progress->cancelled, &share);
-  }
-  napi_value Result(Environment* environment) { return MakeNumber(environment->env(), share); }
-};
-
-napi_value SampleGarbageJob(napi_env env, napi_callback_info info) {
-  Arguments<2> arguments(env, info);
-  const Engine* engine = arguments.Handle<Engine>(0, "engine");
-  const uint64_t now_ms = arguments.Integer(1, "nowMs");
-  if (arguments.failed()) return nullptr;
-  if (!engine->view()) return Throw(env, Status::InvalidArgument("the engine has no view yet"));
-  return StartJob(&arguments.environment(), engine->executor(), Lane::kRead,
-                  SampleGarbageWork{engine->view(), engine->visible_sequence(), now_ms});
-}
-
-struct SampleMergeWork {
-  std::shared_ptr<const View> view;
-  Sequence sequence = 0;
-  SampledMerge merge;
-  MergeGarbage garbage;
-
-  Status Run(JobProgress* progress) {
-    return SampleMerge(*view, sequence, merge, progress->cancelled, &garbage);
-  }
-  napi_value Result(Environment* environment) {
-    napi_env env = environment->env();
-    const auto make = [env](double bytes) { return MakeNumber(env, bytes); };
-    ObjectBuilder result(env);
-    result.Set("tableBytes", MakeArray(env, garbage.table_bytes, make));
-    result.Set("referredBytes", make(garbage.referred_bytes));
-    result.Set("valueBytes", make(garbage.value_bytes));
-    return result.value();
-  }
-};
-
-napi_value SampleMergeJob(napi_env env, napi_callback_info info) {
-  Arguments<2> arguments(env, info);
-  const auto engine = arguments.Share<Engine>(0, "engine");
-  if (arguments.failed()) return nullptr;
-  SampleMergeWork work;
-  ObjectReader request(&arguments.environment(), arguments[1], "request");
-  for (const napi_value element : request.Elements("tables")) {
-    uint64_t* number = &work.merge.tables.emplace_back();
-    if (!ToInteger(env, element, "tables", kIntegerMax, number)) return nullptr;
-  }
-  work.merge.expired_ms = request.Integer("expiredMs");
-  work.merge.keeps_tombstones = request.Boolean("keepsTombstones");
-  if (request.failed()) return nullptr;
-  work.view = engine->view();
-  work.sequence = engine->visible_sequence();
-  if (!work.view) return Throw(env, Status::InvalidArgument("the engine has no view yet"));
-  return StartJob(&arguments.environment(), engine->executor(), Lane::kRead, std::move(work));
-}
-
-struct SampleExpiriesWork {
-  std::shared_ptr<Memtable> memtable;
-  std::vector<uint64_t> parts_ms;
-
-  Status Run(JobProgress*) {
-    parts_ms = SampleExpiries(*memtable);
-    return Status::Ok();
-  }
-  napi_value Result(Environment* environment) {
-    napi_env env = environment->env();
-    return MakeArray(env, parts_ms, [env](uint64_t ms) { return MakeNumber(env, ms); });
-  }
-};
-
-napi_value SampleExpiriesJob(napi_env env, napi_callback_info info) {
-  Arguments<2> arguments(env, info);
-  const Engine* engine = arguments.Handle<Engine>(0, "engine");
-  SampleExpiriesWork work;
-  work.memtable = arguments.Share<Memtable>(1, "memtable");
-  if (arguments.failed()) return nullptr;
-  return StartJob(&arguments.environment(), engine->executor(), Lane::kRead, std::move(work));
-}
-
 constexpr Export kTableExports[] = {
-    {"sampleMerge", SampleMergeJob},     {"sampleExpiries", SampleExpiriesJob},
-    {"sampleGarbage", SampleGarbageJob}, {"openTable", OpenTable<false>},
-    {"openTableNow", OpenTable<true>},   {"tableUses", TableUses},
-    {"tableOffset", TableOffset},        {"verifyTable", VerifyTable},
-    {"limitOpenFiles", LimitOpenFiles},  {"listTables", ListTables<false>},
-    {"listTablesNow", ListTables<true>},
+    {"openTable", OpenTable<false>},   {"openTableNow", OpenTable<true>},
+    {"tableUses", TableUses},          {"tableOffset", TableOffset},
+    {"verifyTable", VerifyTable},      {"limitOpenFiles", LimitOpenFiles},
+    {"listTables", ListTables<false>}, {"listTablesNow", ListTables<true>},
 };
 
 }  // namespace

@@ -67,6 +67,8 @@ class Engine {
   const std::shared_ptr<Executor>& executor() const { return executor_; }
   const std::shared_ptr<BlockCache>& cache() const { return cache_; }
   const std::shared_ptr<ReadCounters>& counters() const { return counters_; }
+  // Lets the reads count for another engine. REQUIRES: there has been none.
+  void set_counters(std::shared_ptr<ReadCounters> counters) { counters_ = std::move(counters); }
   const std::shared_ptr<Preloader>& preloader() const { return preloader_; }
   std::atomic<uint64_t>& scans() { return scans_; }  // the number of open scans; any thread
 
@@ -139,7 +141,7 @@ class Engine {
   const std::shared_ptr<FileSystem> fs_;
   const std::shared_ptr<Executor> executor_;
   const std::shared_ptr<BlockCache> cache_;
-  const std::shared_ptr<ReadCounters> counters_;
+  std::shared_ptr<ReadCounters> counters_;
   const std::shared_ptr<Preloader> preloader_ = std::make_shared<Preloader>(executor_);
   const std::shared_ptr<EmptySpans> empty_spans_ = std::make_shared<EmptySpans>();
   std::atomic<uint64_t> scans_{0};

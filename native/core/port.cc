@@ -37,6 +37,7 @@ void SharedState::NoteWrite(Slice payload, Sequence last) {
 std::unique_ptr<Port> Port::Share(const std::string& name, std::shared_ptr<Engine> engine,
                                   Wake wake) {
   auto state = std::make_shared<SharedState>();
+  state->counters_ = engine->counters();
   engine->PublishTo(state);
   auto port = std::make_unique<Port>(Key{}, state, std::move(engine), std::move(wake));
   const std::lock_guard lock(TheRegistry().mutex);
@@ -50,6 +51,7 @@ std::unique_ptr<Port> Port::Attach(const std::string& name, std::shared_ptr<Engi
   const std::lock_guard lock(registry.mutex);
   const auto found = registry.states.find(name);
   if (found == registry.states.end()) return nullptr;
+  engine->set_counters(found->second->counters_);
   return std::make_unique<Port>(Key{}, found->second, std::move(engine), std::move(wake));
 }
 

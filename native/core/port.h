@@ -32,6 +32,7 @@ class SharedState {
  private:
   friend class Port;
 
+  std::shared_ptr<ReadCounters> counters_;  // the owner's, which attached threads use too
   std::atomic<Sequence> visible_{0};
   // The last write into space 0, which describes spaces and indexes. It is only kept up to date
   // while a thread is attached.

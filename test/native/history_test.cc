@@ -1,6 +1,7 @@
-// A small database built from parts of the core, with random writes, flushes, compactions, moves
-// and snapshots. Lookups, scans in both directions and counts must agree with a model at every
-// sequence and time that can be read.
+// A small database built from parts of the core, with random writes, flushes, compactions, moves,
+// rewrites and drops of single tables, and snapshots. Lookups, scans in both directions and counts must
+// agree with a model at every sequence and time that can be read.
+#include "core/compaction/covered_tables.h"
 #include "core/compaction/jobs.h"
 #include "core/table/level_cursor.h"
 #include "history_model.h"
@@ -38,17 +39,21 @@ class History {
     CheckLeftovers();
   }
 
-  int flushes = 0, compactions = 0, moves = 0;
+  int flushes = 0, compactions = 0, moves = 0, drops = 0, cuts = 0;
+  uint64_t rewritten_away = 0;  // the entries that rewrites have dropped
 
  private:
   void Step() {
-    const uint64_t what = random_.Below(100);
+    const uint64_t what = random_.Below(108);
     if (what < 80) return WriteOne();
     if (what < 84) return Freeze();
     if (what < 88) return Flush();
     if (what < 92) return CompactLevel0();
     if (what < 95) return CompactDeeper();
     if (what < 97) return ChangeSnapshots();
+    if (what < 102) return Rewrite();
+    if (what < 104) return DropCovered();
+    if (what < 105) return Cut();
     now_ms_ += random_.Below(30);
   }
 
@@ -101,6 +106,18 @@ class History {
     return facts;
   }
 
+  // An output on level 0 is also above the tables of that level from `first` on.
+  void AddLevel0(size_t first, MergeFacts* facts) const {
+    for (size_t at = first; at < levels_[0].size(); ++at) {
+      const TableProperties& table = levels_[0][at]->properties();
+      facts->deeper.push_back({{table.key_first, table.key_last}});
+    }
+  }
+
+  std::shared_ptr<const View> NewView() const {
+    return std::make_shared<const View>(memtable_, frozen_, levels_);
+  }
+
   OutputFile NewOutput() {
     OutputFile output;
     const uint64_t number = ++files_;
@@ -119,7 +136,7 @@ class History {
     Tables tables;
     for (const JobOutput& output : result.outputs) {
       const OutputFile& file = files[output.file];
-      const Status status = TableReader::Open(&fs_, file.path, files_, file.id, cache_, nullptr,
+      const Status status = TableReader::Open(&fs_, file.path, ++tables_, file.id, cache_, nullptr,
                                               &tables.emplace_back());
       EXPECT_TRUE(status.ok()) << status.ToString();
     }
@@ -141,17 +158,7 @@ class History {
     job.output = NewOutput();
     job.table = Options();
     job.facts = Facts(0);
-    // The output of a flush is above the tables of level 0 as well.
-    auto& spans = job.facts.deeper.emplace_back();
-    for (const auto& table : levels_[0]) {
-      spans.emplace_back(table->properties().key_first, table->properties().key_last);
-    }
-    std::sort(spans.begin(), spans.end());
-    // Tables of level 0 overlap each other, so one span covers them all.
-    for (size_t i = 1; i < spans.size(); ++i) {
-      spans[0].second = std::max(spans[0].second, spans[i].second);
-    }
-    spans.resize(std::min<size_t>(spans.size(), 1));
+    AddLevel0(0, &job.facts);
     JobResult result;
     ASSERT_OK(RunFlush(job, &progress_, &result));
     const Tables tables = Open({job.output}, result);
@@ -208,7 +215,7 @@ class History {
     levels_[level] = std::move(left);
   }
 
-  Tables Merge(size_t level, const std::vector<Tables>& runs) {
+  CompactionJob NewMerge(size_t level, const std::vector<Tables>& runs) {
     CompactionJob job;
     job.fs = &fs_;
     job.runs = runs;
@@ -219,11 +226,85 @@ class History {
     }
     job.table = Options();
     job.facts = Facts(level);
+    return job;
+  }
+
+  Tables RunMerge(const CompactionJob& job) {
     JobResult result;
     const Status status = RunCompaction(job, &progress_, &result);
     EXPECT_TRUE(status.ok()) << status.ToString();
-    ++compactions;
+    if (job.surroundings) rewritten_away += result.entries_dropped;
     return Open(job.outputs, result);
+  }
+
+  Tables Merge(size_t level, const std::vector<Tables>& runs) {
+    ++compactions;
+    return RunMerge(NewMerge(level, runs));
+  }
+
+  void Replace(size_t level, size_t at, const Tables& outputs) {
+    Tables& tables = levels_[level];
+    const auto next = tables.erase(tables.begin() + static_cast<ptrdiff_t>(at));
+    tables.insert(next, outputs.begin(), outputs.end());
+    for (size_t i = 1; level > 0 && i < tables.size(); ++i) {
+      ASSERT_TRUE(EndsBefore(tables[i - 1]->properties(), tables[i]->properties().key_first));
+    }
+  }
+
+  // Rewrites one table in its place. The job has to take some of the other tables for damaged.
+  void Rewrite() {
+    const size_t level = random_.Below(kLevels);
+    if (levels_[level].empty()) return;
+    const size_t at = random_.Below(levels_[level].size());
+    CompactionJob job = NewMerge(level, {{levels_[level][at]}});
+    job.surroundings = NewView();
+    job.damaged = SomeTables();
+    job.damaged.erase(levels_[level][at]->number());
+    if (level == 0) {
+      job.output_bytes_max = ~uint64_t{0} >> 1;
+      AddLevel0(at + 1, &job.facts);
+    }
+    Replace(level, at, RunMerge(job));
+  }
+
+  TableNumbers SomeTables() {
+    TableNumbers numbers;
+    for (const Tables& tables : levels_) {
+      for (const auto& table : tables) {
+        if (random_.Below(10) == 0) numbers.insert(table->number());
+      }
+    }
+    return numbers;
+  }
+
+  // Drops some of the covered tables, because they have to be independent of each other.
+  void DropCovered() {
+    const GarbageFacts facts = {Facts(0).snapshots, 0, SomeTables()};
+    std::map<uint64_t, TableCoverage> covered;
+    ASSERT_OK(FindCoveredTables(*NewView(), facts, sequence_, &covered));
+    for (Tables& tables : levels_) {
+      drops += static_cast<int>(std::erase_if(tables, [&](const auto& table) {
+        return covered[table->number()].is_whole && random_.Below(4) > 0;
+      }));
+    }
+  }
+
+  // Cuts a table into pieces, none of which may reach across one of the keys.
+  void Cut() {
+    const size_t level = 1 + random_.Below(kLevels - 1);
+    if (levels_[level].empty()) return;
+    const size_t at = random_.Below(levels_[level].size());
+    CompactionJob job = NewMerge(level, {{levels_[level][at]}});
+    job.cuts_always = true;
+    const Tables pieces = RunMerge(job);
+    for (const auto& piece : pieces) {
+      for (const std::string& key : job.cut_after) {
+        const TableProperties& table = piece->properties();
+        ASSERT_TRUE(table.key_first > key || EndsBefore(table, key + '\0')) << key;
+      }
+    }
+    cuts += pieces.size() > 1;
+    Replace(level, at, pieces);
   }
 
   void MergeAll() {
@@ -267,7 +348,7 @@ class History {
   }
 
   void CheckAt(Sequence sequence, uint64_t now_ms, const Model& model) {
-    const auto view = std::make_shared<const View>(memtable_, frozen_, levels_);
+    const auto view = NewView();
     CheckGets(*view, sequence, now_ms, model);
     for (const bool reverse : {false, true}) {
       ScanOptions options;
@@ -286,7 +367,7 @@ class History {
   MemoryFileSystem fs_;
   std::shared_ptr<BlockCache> cache_ = std::make_shared<BlockCache>(8192);
   JobProgress progress_;
-  uint64_t files_ = 0;
+  uint64_t files_ = 0, tables_ = 0;
   std::shared_ptr<Memtable> memtable_ = std::make_shared<Memtable>(1 << 12);
   std::vector<std::shared_ptr<Memtable>> frozen_;  // from new to old
   std::vector<Tables> levels_ = std::vector<Tables>(kLevels);
@@ -296,20 +377,27 @@ class History {
   std::vector<Snapshot> snapshots_;  // in ascending order
 };
 
-TEST(History, ReadsAgreeWithAModelWhateverIsFlushedCompactedAndMoved) {
-  int flushes = 0, compactions = 0, moves = 0;
+TEST(History, ReadsAgreeWithAModelWhateverIsFlushedCompactedMovedAndDropped) {
+  int flushes = 0, compactions = 0, moves = 0, drops = 0, cuts = 0;
+  uint64_t rewritten_away = 0;
   const int seeds = static_cast<int>(SeedCount(30));
   for (int seed = 1; seed <= seeds; ++seed) {
     SCOPED_TRACE(seed);
     History history(seed);
-    ASSERT_NO_FATAL_FAILURE(history.Run(2000));
+    ASSERT_NO_FATAL_FAILURE(history.Run(2200));
     flushes += history.flushes;
     compactions += history.compactions;
     moves += history.moves;
+    drops += history.drops;
+    cuts += history.cuts;
+    rewritten_away += history.rewritten_away;
   }
   EXPECT_GT(flushes, 27 * seeds);
   EXPECT_GT(compactions, 27 * seeds);
   EXPECT_GT(moves, 10);
+  EXPECT_GT(drops, 10);
+  EXPECT_GT(cuts, 10);
+  EXPECT_GT(rewritten_away, 100u);
 }
 
 }  // namespace

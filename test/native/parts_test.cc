@@ -350,9 +350,9 @@ TEST(GarbageSample, SurvivesATableThatStatesNoDataBytes) {
   std::shared_ptr<TableReader> table;
   ASSERT_OK(OpenTable(&fs, nullptr, &table));
   const View view(std::make_shared<Memtable>(1 << 16), {}, {{table}});
-  double share = 1;
-  ASSERT_OK(SampleGarbage(view, 1, 0, std::atomic<bool>(false), &share));
-  EXPECT_EQ(share, 0);
+  std::map<uint64_t, TableGarbage> garbage;
+  ASSERT_OK(SampleGarbage(view, {}, {}, 128, std::atomic<bool>(false), &garbage));
+  for (const auto& [number, found] : garbage) EXPECT_EQ(found.table_bytes, 0);
 }
 
 TEST(FilterShape, HasAtMost256PartsThatCoverAllLines) {

@@ -2,8 +2,9 @@
 // files. All functions are pure. docs/internals/compaction.md gives the reasons for the limits.
 
 import { limits } from '../../options/options.ts'
+import { tableDiskShare } from '../tree/garbage.ts'
 import { totalsOf } from '../tree/totals.ts'
-import { type TableFile, type Version, valueLevel } from '../tree/version.ts'
+import { fileBytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
 import type { PickerOptions } from './picker.ts'
 
 const lastLevel = limits.levels - 1
@@ -26,6 +27,10 @@ export const entriesMaxOf = ({ memoryBytes = Number.POSITIVE_INFINITY }: PickerO
 /** The size of the files of a level in a small database. Puts leave room on the disk for a copy of a value file. */
 export const leastBytesOn = (level: number, { memtableBytes, tableBytes }: PickerOptions): number =>
   level === valueLevel ? Math.min(memtableBytes, tableBytes) : tableBytes
+
+/** On a small disk, tables are smaller than `tableBytes`, because puts have to leave room for their copies. */
+export const tableBytesMaxOn = ({ levels }: Version, spaceBytes: number): number =>
+  Math.max(index.blockBytes * 4, Math.floor(tableDiskShare * (fileBytesOf(levels) + spaceBytes)))
 
 /** The size at which a file of the level is complete. `spaceBytes` is the free space for compactions. */
 export function fileBytesOn(level: number, version: Version, options: PickerOptions, spaceBytes: number): number {

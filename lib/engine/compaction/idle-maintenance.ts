@@ -1,12 +1,10 @@
-// IdleMaintenance: reclaims space while nothing is being written. It compacts tables with garbage, flushes memtables
-// that hold or hide much garbage, advances the time of the log, and lets the log give back its space. Unless the disk
-// is full, it leaves out the merges that free too little for what they write (gains.ts).
+// IdleMaintenance: finds out whether the database is idle, which raises the price of space for optional merges. It then
+// also does what those depend on: it flushes memtables that hold or hide much garbage, and advances the time of the log.
+// Last, it lets the log give back its space.
 //
 // Writes, edits and closed snapshots wake it. It then checks once a second, and starts when there have been hardly any
 // writes for a few seconds. When nothing more is worth doing it sleeps, if necessary until more entries will have
 // expired. While the disk is full it does not wait for writes to stop.
-//
-// Each table of level 0 slows down all reads. So it also merges level 0 after a quiet second with many reads.
 
 import native from '#native'
 import { backoffMs } from '../../base/backoff.ts'
@@ -17,23 +15,15 @@ import { type RestClock, rest, type Wake } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { backgroundBackoff, mayPass } from '../../disk/retries.ts'
+import { startTask } from '../../disk/tasks.ts'
 import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
+import { prices } from '../tree/garbage.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
-import {
-  fileBytesOf,
-  filesOf,
-  keyLevelsOf,
-  type TableFile,
-  type Version,
-  valueSizesOf,
-  weightOf
-} from '../tree/version.ts'
-import { Gains } from './gains.ts'
-import { fromLevel } from './merges.ts'
-import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
-import { pickExpiredLevel0, pickPassing } from './reclaim.ts'
+import { expiryParts } from '../tree/version.ts'
+import { nextExpiryMs } from './expiry.ts'
+import type { Activity } from './optional-merges.ts'
 import type { Scheduler } from './scheduler.ts'
 
 export interface IdleMaintenanceCounts {
@@ -50,7 +40,6 @@ export interface IdleMaintenanceContext {
   readonly tree: LsmTree
   readonly health: Health
   readonly scheduler: Scheduler
-  readonly picker: Picker
   readonly memtableBytes: number
   readonly now: () => number
   /** The lowest sequence and the oldest time of all open snapshots and iterators. */
@@ -79,25 +68,15 @@ const quietShare = 1 / 80
 const advanceMsMin = 60_000
 /** A timer misses a suspend and a jump of the date, so the date is read this often while an expiry is awaited. */
 const readingMsMax = 60_000
-/** From this share of garbage in the files on, levels are merged. */
-const worthMerging = 1 / 6
-/** The share of garbage is estimated again when later writes may have raised it by this much. */
-const worthEstimating = 1 / 16
-/** Idle maintenance ignores memtables and databases below this size. The limit is lower if memtables are small. */
+/** Idle maintenance ignores the expired entries of memtables below this size. The limit is lower if memtables are small. */
 const worthBytes = 1 << 20
-/** Level 0 is merged for reads if they check so many filters, or scan so many entries, in a second. */
-const manyReads = 50_000
-/** A smaller level 0 is not worth rewriting the level below. */
-const level0BytesMin = 4 << 20
-/** Each refused merge costs a sample, which every short run would take again. */
-const closingRefusalsMax = 32
+/** A memtable is sampled again when it has grown by this factor. */
+const growthMin = 17 / 16
 
 export class IdleMaintenance {
   readonly #context: IdleMaintenanceContext
   readonly #worthBytes: number
-  readonly #gains: Gains
-  /** The tables whose merges have freed too little to be run in this step. */
-  readonly #passed = new Set<number>()
+  #expiries: { readonly memtable: native.Memtable; readonly bytes: number; readonly partsMs: number[] } | undefined
   /** The date from which the memtable is worth flushing for its expired entries. */
   #flushMs = Number.POSITIVE_INFINITY
   readonly #alarm = new Alarm(() => this.#tick())
@@ -110,28 +89,34 @@ export class IdleMaintenance {
   #written = 0
   /** For how many seconds nothing at all has been written. */
   #still = 0
-  /** The count of reads at the last tick; undefined after a sleep. */
-  #reads: number | undefined
-  /** The version whose level 0 was last merged for reads. A merge that has failed is not repeated. */
-  #mergedForReads: Version | undefined
   #running: Promise<void> | undefined
   /** Why the last step did nothing: because of open snapshots or iterators, or of the time between empty records. */
   #waitsForPins = false
   #waitsForTime = false
   #timePassedMs = Number.NEGATIVE_INFINITY
-  /** The state for which the share of garbage was last estimated. */
-  #estimated: { readonly version: Version; readonly sequence: number; readonly ranges: number } | undefined
   /** The runs in a row that have ended with an error that may pass. */
   #failures = 0
   #isOver = false
+  #isFinishing = false
+  #emptyRecords = 0
   /** Limits the work while the database is closing. */
   #mayGoOn = (): boolean => true
-  readonly counts: IdleMaintenanceCounts = { reclaims: 0, estimates: 0, emptyRecords: 0 }
 
   constructor(context: IdleMaintenanceContext) {
     this.#context = context
-    this.#gains = new Gains(context)
     this.#worthBytes = Math.min(worthBytes, context.memtableBytes / 4)
+  }
+
+  get counts(): IdleMaintenanceCounts {
+    const { idleMerges, optional } = this.#context.scheduler
+    return { reclaims: idleMerges, estimates: optional.surveys, emptyRecords: this.#emptyRecords }
+  }
+
+  get activity(): Activity {
+    if (this.#isOver || this.#hasWrittenSinceTick) return 'writing'
+    if (this.#isFinishing) return 'closing'
+    if (this.#quiet < quietTicks) return this.#quiet > 0 ? 'pausing' : 'writing'
+    return this.#isStill ? 'still' : 'idle'
   }
 
   /** Something was written. */
@@ -154,7 +139,7 @@ export class IdleMaintenance {
   }
 
   #tick(): void {
-    const { written, memtableBytes, health, tree } = this.#context
+    const { written, memtableBytes, health, scheduler } = this.#context
     this.#isAwake = true
     const bytes = written()
     if (bytes !== this.#written) health.check()
@@ -162,39 +147,11 @@ export class IdleMaintenance {
     this.#still = bytes === this.#written ? this.#still + 1 : 0
     this.#written = bytes
     if (health.state === 'poisoned') return
-    if (this.#quiet >= untieringTicks) this.#context.scheduler.noteQuiet()
-    if (
-      this.#hasManyReads() &&
-      this.#quiet > 0 &&
-      tree.version !== this.#mergedForReads &&
-      this.#pickForReads() !== undefined
-    ) {
-      this.#running ??= this.#mergeForReads()
-    } else if (this.#isQuiet) this.#running ??= this.#run()
+    if (this.#quiet >= untieringTicks) scheduler.noteQuiet()
+    // In a pause, reads may pay for a merge of level 0.
+    else if (this.#quiet > 0) scheduler.wake()
+    if (this.#isQuiet) this.#running ??= this.#run()
     else this.#alarm.set(tickMs)
-  }
-
-  #hasManyReads(): boolean {
-    const { filterChecks, entriesScanned } = native.engineStats(this.#context.engine)
-    const before = this.#reads
-    this.#reads = filterChecks + entriesScanned
-    return before !== undefined && this.#reads - before >= manyReads
-  }
-
-  #pickForReads(): Compaction | undefined {
-    const { tree, picker, health } = this.#context
-    if (health.refusal !== undefined || weightOf(tree.version.levels[0] ?? []) < level0BytesMin) return undefined
-    // The scheduler merges tiered levels itself, at a rate that leaves the disk to the reads.
-    if (picker.isTiered(tree.version)) return undefined
-    const picked = picker.deepen(tree.version, tree.busy, health.spaceBytes)
-    return picked && { ...picked, reason: 'level0' }
-  }
-
-  async #mergeForReads(): Promise<void> {
-    this.#mergedForReads = this.#context.tree.version
-    await this.#context.scheduler.runExclusive(() => this.#pickForReads()).catch((error) => this.#report(error))
-    this.#running = undefined
-    this.#alarm.set(tickMs)
   }
 
   get #isQuiet(): boolean {
@@ -216,8 +173,12 @@ export class IdleMaintenance {
 
   // Steady writes would give each step a new memtable to flush, so the steps would never end.
   #haveWritesResumed(): boolean {
-    const { written, memtableBytes, health } = this.#context
-    return health.refusal === undefined && written() - this.#written >= memtableBytes * quietShare
+    return this.#context.health.refusal === undefined && this.#hasWrittenSinceTick
+  }
+
+  get #hasWrittenSinceTick(): boolean {
+    const { written, memtableBytes } = this.#context
+    return written() - this.#written >= memtableBytes * quietShare
   }
 
   // A full disk is already reported, and closing is no error.
@@ -230,9 +191,8 @@ export class IdleMaintenance {
   // Sleeps until it is woken or more entries will have expired. It continues after a second while the disk is full, and
   // until the writes have ended so that the log can shrink. After an error that may pass, it continues after a backoff.
   #sleep(): void {
-    const { tree, picker, health, shrinkLog, now } = this.#context
+    const { tree, health, shrinkLog, now } = this.#context
     this.#isAwake = false
-    this.#reads = undefined
     if (health.refusal !== undefined || (shrinkLog !== undefined && !this.#isStill)) {
       this.wake()
       return
@@ -243,7 +203,7 @@ export class IdleMaintenance {
     }
     const soonestMs = this.#timePassedMs + advanceMsMin
     const flushMs = this.#flushMs > this.#steppedMs ? this.#flushMs : Number.POSITIVE_INFINITY
-    const expiryMs = Math.min(flushMs, picker.nextReclaimMs(tree.version, this.#steppedMs))
+    const expiryMs = Math.min(flushMs, nextExpiryMs(tree.version, this.#steppedMs))
     const dueMs = Math.max(soonestMs, this.#waitsForTime ? 0 : expiryMs)
     if (this.#isOver || dueMs === Number.POSITIVE_INFINITY) return
     // The `clock` of a user may stand and then jump, so no pause is longer than the whole wait.
@@ -258,19 +218,17 @@ export class IdleMaintenance {
 
   // Returns whether something was done, so that there may be more to do.
   async #step(): Promise<boolean> {
-    const { scheduler, now } = this.#context
+    const { scheduler, now, pinned, position } = this.#context
     this.#steppedMs = now()
-    this.#waitsForPins = false
     this.#waitsForTime = false
-    this.#makeRoom()
+    const { sequence, timeMs } = pinned()
+    this.#waitsForPins = sequence < position().sequence || timeMs < this.#steppedMs
+    await this.#makeRoom()
     await scheduler.drain(() => this.#mayGoOn())
     if (this.#isOver || !this.#mayGoOn()) return false
-    if (await this.#reclaim()) return true
-    if (await this.#isMemtableWorth()) return await this.#flush()
+    if (await this.#isFlushWorth()) return await this.#flush()
     if (this.#isOver) return false
-    if (this.#advanceTime()) return true
-    this.#waitsForPins = this.#reclaimable(now(), Number.MAX_SAFE_INTEGER) !== undefined
-    return (await this.#mergeDown()) || (await this.#shrinkLog())
+    return this.#advanceTime() || (await this.#shrinkLog())
   }
 
   get #isStill(): boolean {
@@ -284,59 +242,6 @@ export class IdleMaintenance {
     return await shrinkLog()
   }
 
-  #reclaimable(timeMs: number, oldestSnapshot: number): Compaction | undefined {
-    const { tree, picker, health } = this.#context
-    const passed = this.#passed
-    const pick = (version: Version): Compaction | undefined =>
-      picker.reclaim(version, tree.busy, timeMs, oldestSnapshot, health.spaceBytes, health.refusal !== undefined)
-    const picked = pickPassing(tree.version, passed, pick)
-    const upper = picked?.inputs[0]
-    const staysOnLevel0 = upper?.level === 0 && upper.tables.every(({ number }) => passed.has(number))
-    return staysOnLevel0 ? pickExpiredLevel0(tree.version, timeMs) : picked
-  }
-
-  /** The time up to which a merge drops expired entries. */
-  get #expiredMs(): number {
-    const { position, pinned } = this.#context
-    return Math.min(position().timeMs, pinned().timeMs)
-  }
-
-  #reclaim(): Promise<boolean> {
-    this.#passed.clear()
-    return this.#compact(() => this.#reclaimable(this.#expiredMs, this.#context.pinned().sequence), this.#passed)
-  }
-
-  // The picker takes the highest level that has tables. So the levels without a further merge are hidden from it.
-  #deepen(passed: ReadonlySet<number>): Compaction | undefined {
-    const { tree, picker, health } = this.#context
-    const { version } = tree
-    const highest = keyLevelsOf(version).findIndex((tables) => tables.some(({ number }) => !passed.has(number)))
-    if (highest < 0) return undefined
-    return picker.deepen(fromLevel(version, highest), new Set([...tree.busy, ...passed]), health.spaceBytes)
-  }
-
-  // Runs the first compaction that frees enough, and adds the upper tables of the others to `passed`. Returns false if
-  // there is none, or not enough space for it. It returns true without a compaction if the step has to begin again.
-  async #compact(pick: () => Compaction | undefined, passed: Set<number>): Promise<boolean> {
-    const { scheduler, health, tree } = this.#context
-    const { version } = tree
-    for (let picked = pick(); picked !== undefined && outputBytesOf(picked) <= health.spaceBytes; picked = pick()) {
-      const pays = health.refusal !== undefined || (await this.#gains.pays(picked, this.#expiredMs))
-      if (this.#isOver || tree.version !== version || this.#haveWritesResumed()) return true
-      if (pays) {
-        await scheduler.runExclusive(() => (tree.version === version ? picked : undefined))
-        this.counts.reclaims++
-        return true
-      }
-      const { size } = passed
-      for (const { number } of picked.inputs[0]?.tables ?? []) passed.add(number)
-      if (passed.size === size) break
-      await new Promise<void>((resolve) => timers.nextTurn(resolve))
-      if (this.#isOver || tree.version !== version) return true
-    }
-    return false
-  }
-
   async #flush(): Promise<boolean> {
     const { scheduler, rotate } = this.#context
     await rotate()
@@ -344,82 +249,56 @@ export class IdleMaintenance {
     return true
   }
 
-  async #isMemtableWorth(): Promise<boolean> {
-    const { tree, health, now } = this.#context
+  async #isFlushWorth(): Promise<boolean> {
+    const { tree, health, scheduler, now } = this.#context
     const { bytes, expiring } = native.memtableStats(tree.memtable)
     this.#flushMs = Number.POSITIVE_INFINITY
-    if (expiring === 0 || bytes < this.#worthBytes) return false
-    if (health.refusal !== undefined) return true
-    this.#flushMs = await this.#gains.flushPaysFromMs()
-    return !this.#isOver && this.#flushMs <= now()
+    if (expiring > 0 && bytes >= this.#worthBytes) {
+      if (health.refusal !== undefined) return true
+      this.#flushMs = await this.flushPaysFromMs()
+    }
+    if (this.#isOver || tree.isMemtableEmpty) return false
+    return this.#flushMs <= now() || (await startTask(scheduler.optional.flushPays(scheduler.occasionBeside())))
+  }
+
+  /** The time from which the expired entries of the memtable pay for its flush; Infinity if never. */
+  async flushPaysFromMs(): Promise<number> {
+    const { engine, tree, scheduler } = this.#context
+    const { memtable } = tree
+    const { usedBytes: bytes } = native.memtableStats(memtable)
+    const freedMin = scheduler.optional.flushBytes / prices.idle
+    if (freedMin > bytes) return Number.POSITIVE_INFINITY
+    if (this.#expiries?.memtable !== memtable || bytes >= growthMin * this.#expiries.bytes)
+      this.#expiries = { memtable, bytes, partsMs: await outcome(native.sampleExpiries(engine, memtable)) }
+    return this.#expiries.partsMs[Math.round((expiryParts * freedMin) / bytes) - 1] ?? Number.POSITIVE_INFINITY
   }
 
   // On a full disk a flush frees log segments, and brings tombstones to the entries that they delete. If a frozen
   // memtable does not fit on the disk, it may fit together with later deletes, because the result is smaller.
-  #makeRoom(): void {
+  async #makeRoom(): Promise<void> {
     const { tree, health, rotate } = this.#context
-    if (health.refusal !== undefined && this.#quiet > 0 && tree.frozen.length < limits.frozenMax - 1) void rotate()
+    const isPausing = this.#quiet > 0 || this.#isFinishing
+    if (health.refusal !== undefined && isPausing && tree.frozen.length < limits.frozenMax - 1) await rotate()
   }
 
   // Compaction uses the time of the log, which does not advance without writes.
   #advanceTime(): boolean {
-    const { position, advanceTime, now, pinned } = this.#context
-    const { sequence, timeMs } = pinned()
+    const { position, advanceTime, now, pinned, scheduler } = this.#context
     const nowMs = now()
-    const untilMs = Math.min(nowMs, timeMs)
-    const { timeMs: logMs } = position()
-    if (untilMs <= logMs || this.#reclaimable(untilMs, sequence) === undefined) return false
-    // This garbage could be removed without advancing the time. It is still there because there is no space for the
-    // compaction.
-    if (this.#reclaimable(Math.min(logMs, timeMs), sequence) !== undefined) return false
+    const untilMs = Math.min(nowMs, pinned().timeMs)
+    if (untilMs <= position().timeMs || !scheduler.optional.gainsFromTime(untilMs, scheduler.occasionBeside()))
+      return false
     this.#waitsForTime = nowMs < this.#timePassedMs + advanceMsMin
     if (this.#waitsForTime || !advanceTime(nowMs)) return false
     this.#timePassedMs = nowMs
-    this.counts.emptyRecords++
+    this.#emptyRecords++
     return true
-  }
-
-  // Overwritten entries lie on different levels, and no table knows how many of its entries are overwritten. So their
-  // share of the bytes is estimated by sampling.
-  async #mergeDown(): Promise<boolean> {
-    const { engine, tree, position, now, pinned } = this.#context
-    const memtable = native.memtableStats(tree.memtable)
-    const inMemory = memtable.entries + memtable.rangeTombstones > 0
-    const passed = new Set<number>()
-    const deepen = (): Compaction | undefined => this.#deepen(passed)
-    const bytes = fileBytesOf(tree.version.levels)
-    if (bytes < this.#worthBytes || this.#isEstimated(bytes, memtable) || (!inMemory && deepen() === undefined))
-      return false
-    if (pinned().sequence < position().sequence) {
-      this.#waitsForPins = true
-      return false
-    }
-    const estimated = { version: tree.version, sequence: position().sequence, ranges: memtable.rangeTombstones }
-    this.counts.estimates++
-    // A merge does not free the garbage that value files are known to hold.
-    const known = valueSizesOf(tree.version).garbageBytes / bytes
-    if ((await outcome(native.sampleGarbage(engine, Math.floor(now())))) - known >= worthMerging) {
-      if (inMemory) return await this.#flush()
-      if (await this.#compact(deepen, passed)) return true
-    }
-    this.#estimated = estimated
-    return false
-  }
-
-  #isEstimated(fileBytes: number, { rangeTombstones }: native.MemtableStats): boolean {
-    const { tree, position } = this.#context
-    const last = this.#estimated
-    if (last?.version !== tree.version || last.ranges !== rangeTombstones) return false
-    // A write hides an average entry. When the writes have ended, the worst case counts: a value that fills its file.
-    const entryBytesOf = (file: TableFile): number => file.fileBytes / (this.#isStill ? 1 : Math.max(1, file.entries))
-    const hiddenBytes = filesOf(tree.version.levels).reduce((most, file) => Math.max(most, entryBytesOf(file)), 0)
-    return (position().sequence - last.sequence) * hiddenBytes < fileBytes * worthEstimating
   }
 
   /** The database is closing: does at once what is worth doing, as long as `mayGoOn` passes. */
   async finish(mayGoOn: () => boolean): Promise<void> {
     this.#mayGoOn = mayGoOn
-    this.#gains.refusalsLeft = closingRefusalsMax
+    this.#isFinishing = true
     this.#alarm.end()
     await this.#running
     this.#written = this.#context.written()

@@ -22,10 +22,10 @@ import {
   valueLevel,
   weightOf
 } from '../tree/version.ts'
-import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn } from './file-sizes.ts'
-import { fromLevel, heldBy, inputBytesOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
-import { type Compaction, type OutputLimits, outputBytesOf, type Picker, type PickerOptions } from './picker.ts'
-import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
+import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn, tableBytesMaxOn } from './file-sizes.ts'
+import { heldBy, inputBytesOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
+import { firstPartOf, fits, isWithin } from './parts.ts'
+import type { Compaction, OutputLimits, Picker, PickerOptions, Room, Tiering } from './picker.ts'
 import { pickSmallFiles } from './small-files.ts'
 import {
   aligned,
@@ -51,24 +51,17 @@ const overLimitFactor = 2
 const furtherFactor = 2
 /** A merge into the last level gains about this much when the levels have their usual sizes. */
 const throughGainMin = 2 / limits.levelFactor
-/** A table is compacted even while the database is busy if at least half of its entries have expired. */
-const alwaysWorth: Garbage = { oneIn: 2, withTombstones: false, withUnknown: false }
-/** So is one whose merge drops two thirds as deleted. Tombstones are small, so they hardly fill their level. */
-const mostlyDeleted: Garbage = { oneIn: 1.5, withTombstones: true, withUnknown: false }
-/** While the database is idle, an eighth of the entries is enough, and every kind of garbage counts. */
-const idlyWorth: Garbage = { oneIn: 8, withTombstones: true, withUnknown: true }
+const anyRoom: Room = { spaceBytes: Number.POSITIVE_INFINITY }
 
-export interface Targets {
+interface Targets {
   readonly base: number
   /** The size limit of each level in bytes; Infinity for the last level and those above the base level. */
   readonly bytes: readonly number[]
   /** Smaller tables are merged with their neighbours. */
   readonly smallBytes: number
-  /** A larger level 0 is merged in parts if the disk has no room for all of it. */
-  readonly level0Bytes: number
 }
 
-export function targetsOf(version: Version, options: PickerOptions): Targets {
+function targetsOf(version: Version, options: PickerOptions): Targets {
   const baseBytes = options.memtableBytes * limits.baseMemtables
   const bytes = new Array<number>(limits.levels).fill(Number.POSITIVE_INFINITY)
   let base = lastLevel
@@ -88,8 +81,7 @@ export function targetsOf(version: Version, options: PickerOptions): Targets {
   return {
     base: highest > 0 ? Math.min(base, highest) : base,
     bytes,
-    smallBytes: options.tableBytes * smallShare,
-    level0Bytes: baseBytes
+    smallBytes: options.tableBytes * smallShare
   }
 }
 
@@ -110,10 +102,10 @@ function withSmallNeighbours(
 function pickLevel0(
   version: Version,
   busy: ReadonlySet<number>,
-  { base, smallBytes }: Targets
+  { base, smallBytes }: Targets,
+  level0: readonly TableFile[]
 ): Compaction | undefined {
-  const level0 = version.levels[0] ?? []
-  if (level0.some((table) => busy.has(table.number))) return undefined
+  if (level0.length === 0 || level0.some((table) => busy.has(table.number))) return undefined
   const isSmall = bytesOf(level0) < smallBytes
   const joins = (table: TableFile): boolean => isSmall && table.fileBytes < smallBytes && !busy.has(table.number)
   const below = withSmallNeighbours(version.levels[base] ?? [], level0, joins)
@@ -139,7 +131,7 @@ function mergedFurther(picked: Compaction, version: Version, busy: ReadonlySet<n
   if (isMove || heldBy(tables) <= overLimitFactor * (targets.bytes[outputLevel] ?? Number.POSITIVE_INFINITY))
     return picked
   const below = overlapping(version.levels[outputLevel + 1] ?? [], tables)
-  const isSmall = bytesOf(below) <= furtherFactor * bytesOf(version.levels[0] ?? [])
+  const isSmall = bytesOf(below) <= furtherFactor * bytesOf(inputs[0]?.tables ?? [])
   if (below.length === 0 || !isSmall || below.some((table) => busy.has(table.number))) return picked
   const further = {
     ...picked,
@@ -149,68 +141,45 @@ function mergedFurther(picked: Compaction, version: Version, busy: ReadonlySet<n
   return mergedFurther(further, version, busy, targets)
 }
 
-/** The most outputs when level 0 is split. */
-const splitOutputsMax = 64
-
-// If there is no room to merge level 0 into the base level, it goes to the level above, in tables that each overlap
-// little of the base level. They are then merged down one at a time.
-export function pickLevel0Split(version: Version, busy: ReadonlySet<number>, base: number): Compaction | undefined {
-  const level0 = version.levels[0] ?? []
-  if (base < 2 || level0.some((table) => busy.has(table.number))) return undefined
-  const outputs = Math.min(splitOutputsMax, Math.max(1, version.levels[base]?.length ?? 0))
-  return {
-    reason: 'level0',
-    inputs: [{ level: 0, tables: level0 }],
-    outputLevel: base - 1,
-    isMove: false,
-    outputBytesMax: Math.ceil(level0.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0) / outputs)
-  }
-}
-
-const fits = (picked: Compaction | undefined, spaceBytes: number): boolean =>
-  picked !== undefined && outputBytesOf(picked) <= spaceBytes
-
-/** Of the ways to compact level 0, returns the one that writes least in the end and fits into the space. If none fits, its older tables go first. */
+/** Of the ways to compact level 0, returns the one that writes least in the end. If none fits, its older tables go first. */
 function pickLevel0Within(
   version: Version,
   busy: ReadonlySet<number>,
   targets: Targets,
-  spaceBytes: number
+  room: Room,
+  level0 = version.levels[0] ?? []
 ): Compaction | undefined {
-  const picked = pickLevel0(version, busy, targets)
+  const picked = pickLevel0(version, busy, targets, level0)
   if (picked === undefined) return undefined
-  const ways = [mergedFurther(picked, version, busy, targets), picked, pickLevel0Split(version, busy, targets.base)]
-  const fitting = ways.find((way) => fits(way, spaceBytes))
-  const level0 = version.levels[0] ?? []
-  if (level0.length < 2 || bytesOf(level0) <= targets.level0Bytes) return fitting
-  // The estimate of the output may be far too low, so it is the last resort.
-  if (fitting !== undefined && (fitting.isMove || inputBytesOf(fitting.inputs) <= spaceBytes)) return fitting
-  const older = fromLevel(version, 0, level0.slice(level0.length >> 1))
-  return pickLevel0Within(older, busy, targets, spaceBytes) ?? fitting
+  const further = mergedFurther(picked, version, busy, targets)
+  const first = isWithin(further, room) ? further : firstPartOf(picked, room)
+  if (first !== undefined || level0.length < 2) return first
+  return pickLevel0Within(version, busy, targets, room, level0.slice(level0.length >> 1))
 }
 
 /** Of a level with more tables, an evenly spaced sample is compared. */
 const candidatesMax = 256
 
-/** Picks the table that overlaps the least of the next level, in proportion to its size. */
-function pickTable(version: Version, busy: ReadonlySet<number>, level: number): Compaction | undefined {
+/** Of the tables whose merge or its first part fits, picks the one that overlaps the least of the next level for its size. */
+function pickTable(
+  version: Version,
+  busy: ReadonlySet<number>,
+  room: Room,
+  level: number,
+  tables: readonly TableFile[] = version.levels[level] ?? []
+): Compaction | undefined {
   const next = version.levels[level + 1] ?? []
-  let best: { table: TableFile; below: readonly TableFile[]; ratio: number } | undefined
-  for (const table of sampleOf(version.levels[level] ?? [], candidatesMax)) {
-    if (busy.has(table.number)) continue
-    const below = next.slice(...overlapOf(next, table.keyFirst, table.keyLast))
-    if (below.some((one) => busy.has(one.number))) continue
-    const ratio = bytesOf(below) / Math.max(1, weightOf([table]))
-    if (best === undefined || ratio < best.ratio) best = { table, below, ratio }
+  const choices = sampleOf(tables, candidatesMax).map((table) => {
+    const below = next.slice(...overlapOf(next, table.keyFirst, table.keyLast, table.boundIsRangeEnd))
+    return { table, below, ratio: bytesOf(below) / Math.max(1, weightOf([table])) }
+  })
+  for (const { table, below } of choices.sort((a, b) => a.ratio - b.ratio)) {
+    if (busy.has(table.number) || below.some((one) => busy.has(one.number))) continue
+    const inputs = [{ level, tables: [table] }, ...(below.length > 0 ? [{ level: level + 1, tables: below }] : [])]
+    const first = firstPartOf({ reason: 'size', inputs, outputLevel: level + 1, isMove: below.length === 0 }, room)
+    if (first !== undefined) return first
   }
-  if (best === undefined) return undefined
-  const { table, below } = best
-  return {
-    reason: 'size',
-    inputs: [{ level, tables: [table] }, ...(below.length > 0 ? [{ level: level + 1, tables: below }] : [])],
-    outputLevel: level + 1,
-    isMove: below.length === 0
-  }
+  return undefined
 }
 
 /**
@@ -220,12 +189,14 @@ function pickTable(version: Version, busy: ReadonlySet<number>, level: number): 
 function pickThrough(
   version: Version,
   busy: ReadonlySet<number>,
+  room: Room,
   level: number,
   options: PickerOptions,
-  spaceBytes: number
+  among?: readonly TableFile[]
 ): Compaction | undefined {
-  const picked = pickTable(version, busy, level)
-  if (picked === undefined || picked.isMove || picked.outputLevel === lastLevel || options.mergesSingly) return picked
+  const picked = pickTable(version, busy, room, level, among)
+  if (picked === undefined || picked.isMove || picked.cutsAlways || options.mergesSingly) return picked
+  if (picked.outputLevel === lastLevel) return picked
   const all = withTablesBelow(version, level, picked.inputs[0]?.tables ?? [], lastLevel)
   const outputLevel = targetsOf(version, options).bytes.findIndex((bytes, at) => at > level && bytes > 0)
   const merge =
@@ -233,7 +204,8 @@ function pickThrough(
       ? intoLastLevel(version, all)
       : { ...picked, inputs: all.filter((input) => input.level <= outputLevel), outputLevel }
   const tables = tablesOf(merge.inputs)
-  const isShort = bytesOf(tables) <= Math.min(spaceBytes, mergedBytesMaxOf(version, options))
+  const { spaceBytes, partBytes = spaceBytes } = room
+  const isShort = bytesOf(tables) <= Math.min(spaceBytes, partBytes, mergedBytesMaxOf(version, options))
   return isShort && !tables.some(({ number }) => busy.has(number)) ? merge : picked
 }
 
@@ -243,11 +215,11 @@ interface Due {
   readonly pick: () => Compaction | undefined
 }
 
-function dueByLevels(version: Version, busy: ReadonlySet<number>, options: PickerOptions, spaceBytes: number): Due[] {
+function dueByLevels(version: Version, busy: ReadonlySet<number>, options: PickerOptions, room: Room): Due[] {
   const targets = targetsOf(version, options)
   const due: Due[] = []
   const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
-  if (level0 >= 1) due.push({ score: level0, pick: () => pickLevel0Within(version, busy, targets, spaceBytes) })
+  if (level0 >= 1) due.push({ score: level0, pick: () => pickLevel0Within(version, busy, targets, room) })
   for (let level = 1; level < lastLevel; level++) {
     const held = heldBy(version.levels[level])
     const limit = targets.bytes[level] ?? Number.POSITIVE_INFINITY
@@ -255,34 +227,38 @@ function dueByLevels(version: Version, busy: ReadonlySet<number>, options: Picke
     // The levels that should be empty go first, from the top.
     const score = limit === 0 ? Number.MAX_SAFE_INTEGER - level : held / limit
     const pick = () =>
-      score > overLimitFactor ? pickThrough(version, busy, level, options, spaceBytes) : pickTable(version, busy, level)
+      score > overLimitFactor ? pickThrough(version, busy, room, level, options) : pickTable(version, busy, room, level)
     due.push({ score, pick })
   }
   return due
 }
 
-function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number, limitBytes: number): Due[] {
-  const [level0 = [], level1 = []] = version.levels
+/** Makes a run of level 0. */
+function pickRun(version: Version, options: PickerOptions, spaceBytes: number): Compaction | undefined {
+  const [level0 = []] = version.levels
   const targets = { ...targetsOf(version, options), base: 1, bytes: [] }
-  const { smallBytes } = targets
-  const runTables = runTablesOf(version)
+  const all = withTablesBelow(version, 0, level0, lastLevel)
+  const picked = pickLevel0Within(version, new Set(), targets, { spaceBytes })
+  if (picked === undefined || picked.isMove) return picked
+  const isSmall = bytesOf(level0) < targets.smallBytes
+  const cheapBytes = isSmall ? 0 : Math.min(spaceBytes, (1 + furtherFactor) * bytesOf(level0))
+  const cheap = all.filter((_, at) => inputBytesOf(all.slice(0, at + 1)) <= cheapBytes)
+  if (cheap.length === all.length) return { ...picked, inputs: all, outputLevel: lastLevel }
+  const outputLevel = wideLevelOf(version, cheap)
+  if (outputLevel === undefined) return aligned(picked, version, options)
+  const inputs = cheap.filter(({ level }) => level <= outputLevel)
+  return aligned({ ...picked, inputs, outputLevel }, version, options)
+}
+
+function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number, tiering: Tiering): Due[] {
+  const [level0 = [], level1 = []] = version.levels
+  const { smallBytes } = targetsOf(version, options)
+  const { limitBytes, runTables = runTablesOf(version) } = tiering
   const runBytes = runTables * options.memtableBytes
   const due: Due[] = [{ score: Number.MAX_SAFE_INTEGER, pick: () => pickMove(version, smallBytes) }]
-  const pickRun = (): Compaction | undefined => {
-    const all = withTablesBelow(version, 0, level0, lastLevel)
-    const picked = pickLevel0Within(version, new Set(), targets, spaceBytes)
-    if (picked === undefined || picked.isMove) return picked
-    const cheapBytes = bytesOf(level0) < smallBytes ? 0 : Math.min(spaceBytes, (1 + furtherFactor) * bytesOf(level0))
-    const cheap = all.filter((_, at) => inputBytesOf(all.slice(0, at + 1)) <= cheapBytes)
-    if (cheap.length === all.length) return { ...picked, inputs: all, outputLevel: lastLevel }
-    const outputLevel = wideLevelOf(version, cheap)
-    if (outputLevel === undefined) return aligned(picked, version, options)
-    const inputs = cheap.filter(({ level }) => level <= outputLevel)
-    return aligned({ ...picked, inputs, outputLevel }, version, options)
-  }
   // A new run first waits until level 1 is free. It goes ahead of a range before writers are slowed.
   const lateness = (level0.length - runTables) / (limits.level0Slow - runTables)
-  if (lateness >= 0) due.push({ score: 1 + 1.5 * lateness, pick: pickRun })
+  if (lateness >= 0) due.push({ score: 1 + 1.5 * lateness, pick: () => pickRun(version, options, spaceBytes) })
   const excess = tieredBytesOf(version) - limitBytes
   // The limit can drop at once when the disk fills, and that must not stop the writers of a large database.
   const excessStep = Math.max(runBytes, totalsOf(version.levels[lastLevel]).bytes / limits.levelFactor)
@@ -300,33 +276,21 @@ export class LeveledPicker implements Picker {
     this.#options = options
   }
 
-  pick(
-    version: Version,
-    busy: ReadonlySet<number>,
-    timeMs: number,
-    oldestSnapshot: number,
-    spaceBytes = Number.POSITIVE_INFINITY,
-    tieredBytes = 0
-  ): Compaction | undefined {
+  pick(version: Version, busy: ReadonlySet<number>, room = anyRoom, tiering?: Tiering): Compaction | undefined {
     const due =
-      tieredBytes > 0 && busy.size === 0
-        ? dueByTiers(version, this.#options, spaceBytes, tieredBytes)
-        : dueByLevels(version, busy, this.#options, spaceBytes)
+      tiering !== undefined && busy.size === 0
+        ? dueByTiers(version, this.#options, room.spaceBytes, tiering)
+        : dueByLevels(version, busy, this.#options, room)
     // Merges come first, because they reveal garbage, unless the garbage already slows the writers down.
     due.push({
       score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow,
-      pick: () => this.#pickValueGc(version, busy, garbageMax.busy, spaceBytes)
+      pick: () => this.collect(version, busy, garbageMax.busy, room.spaceBytes)
     })
     for (const { pick } of due.sort((a, b) => b.score - a.score)) {
       const picked = pick()
-      if (fits(picked, spaceBytes)) return picked
+      if (picked !== undefined && fits(picked, room)) return picked
     }
-    const expired = pickGarbage(version, busy, timeMs, oldestSnapshot, alwaysWorth)
-    if (fits(expired, spaceBytes)) return expired
-    const deleted = pickGarbage(version, busy, timeMs, oldestSnapshot, mostlyDeleted)
-    // The tombstones may delete nothing, so there must be room for all inputs. A full disk is left to `reclaim`.
-    const inputs = tablesOf(deleted?.inputs ?? [])
-    return deleted !== undefined && bytesOf(inputs) <= spaceBytes ? inShortSteps(deleted) : undefined
+    return undefined
   }
 
   tieredLimit(version: Version, spaceBytes: number): number {
@@ -338,12 +302,22 @@ export class LeveledPicker implements Picker {
     return bytes.some((limit, level) => heldBy(version.levels[level]) > overLimitFactor * limit)
   }
 
-  #pickValueGc(
+  mergeLevel0(version: Version, busy: ReadonlySet<number>, room: Room, isTiered = false): Compaction | undefined {
+    if (isTiered && busy.size === 0) return pickRun(version, this.#options, room.spaceBytes)
+    return pickLevel0Within(version, busy, targetsOf(version, this.#options), room)
+  }
+
+  mergeDown(
     version: Version,
     busy: ReadonlySet<number>,
-    garbage: number,
-    spaceBytes: number
+    room: Room,
+    level: number,
+    tables?: readonly TableFile[]
   ): Compaction | undefined {
+    return pickThrough(version, busy, room, level, this.#options, tables)
+  }
+
+  collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined {
     const outputBytes = leastBytesOn(valueLevel, this.#options)
     const grownBytes = fileBytesOn(valueLevel, version, this.#options, spaceBytes)
     return pickValueGc(version, busy, { garbage, outputBytes, grownBytes, spaceBytes })
@@ -364,51 +338,7 @@ export class LeveledPicker implements Picker {
     const grown = fileBytesOn(cutBytesMin === undefined ? outputLevel : lastLevel, version, this.#options, spaceBytes)
     const tables = filesOf(inputs.map((input) => input.tables))
     const most = tables.reduce((bytes, table) => Math.min(bytes, bytesMaxForKeysOf(table)), grown)
-    return { bytes: Math.max(this.#options.tableBytes, most), entries }
-  }
-
-  reclaim(
-    version: Version,
-    busy: ReadonlySet<number>,
-    timeMs: number,
-    oldestSnapshot: number,
-    spaceBytes = Number.POSITIVE_INFINITY,
-    isDiskFull = false
-  ): Compaction | undefined {
-    // Tables come first, because their compaction reveals more garbage in the value files.
-    const picked = this.#reclaimTables(version, busy, timeMs, oldestSnapshot)
-    if (fits(picked, spaceBytes)) return picked
-    return this.#pickValueGc(version, busy, isDiskFull ? garbageMax.diskFull : garbageMax.idle, spaceBytes) ?? picked
-  }
-
-  #reclaimTables(
-    version: Version,
-    busy: ReadonlySet<number>,
-    timeMs: number,
-    oldestSnapshot: number
-  ): Compaction | undefined {
-    const picked = pickGarbage(version, busy, timeMs, oldestSnapshot, idlyWorth)
-    if (picked !== undefined || !isLevel0Worth(version, timeMs, oldestSnapshot, idlyWorth)) return picked
-    const level0 = pickLevel0(version, busy, targetsOf(version, this.#options))
-    return level0 === undefined ? undefined : { ...level0, reason: 'garbage' }
-  }
-
-  nextReclaimMs(version: Version, timeMs: number): number {
-    return nextExpiryMs(version, timeMs, idlyWorth)
-  }
-
-  deepen(version: Version, busy: ReadonlySet<number>, spaceBytes: number): Compaction | undefined {
-    const targets = targetsOf(version, this.#options)
-    const highest = keyLevelsOf(version).findIndex((tables) => tables.length > 0)
-    if (highest < 0 || highest === lastLevel) return undefined
-    const choices =
-      highest > 0
-        ? [pickThrough(version, busy, highest, this.#options, spaceBytes)]
-        : bytesOf(version.levels[0] ?? []) > targets.level0Bytes
-          ? [pickLevel0Within(version, busy, targets, spaceBytes)]
-          : [pickLevel0(version, busy, targets), pickLevel0Split(version, busy, targets.base)]
-    const picked = choices.find((choice) => fits(choice, spaceBytes))
-    return picked === undefined ? undefined : { ...picked, reason: 'garbage' }
+    return { bytes: Math.min(Math.max(this.#options.tableBytes, most), tableBytesMaxOn(version, spaceBytes)), entries }
   }
 }
 

@@ -1,15 +1,16 @@
 // The compaction that a user requests: it merges the tables of a key range, and then rewrites its value files.
 
+import { VarveError } from '../../base/errors.ts'
 import { startTask } from '../../disk/tasks.ts'
 import type { FileGc } from '../tree/file-gc.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
+import { hasExpired } from './expiry.ts'
 import { leastBytesOn } from './file-sizes.ts'
-import { LeveledPicker, pickLevel0Split, pickManual, targetsOf } from './leveled.ts'
-import { fromLevel, inputBytesOf, tablesOf } from './merges.ts'
+import { LeveledPicker, pickManual } from './leveled.ts'
+import { inputBytesOf, tablesOf } from './merges.ts'
 import type { Compaction, PickerOptions } from './picker.ts'
-import { hasExpired } from './reclaim.ts'
 import type { Scheduler } from './scheduler.ts'
 import { pickWanted } from './value-gc.ts'
 
@@ -71,18 +72,50 @@ function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, {
         if (table.tombstones + table.rangeTombstones + (table.referredBytes ?? 0) > 0) numbers.add(table.number)
       hasArrived = true
       const table = wanted.find(({ number }) => numbers.has(number))
+      if (table !== undefined && table.fileBytes > health.spaceBytes) return 'unfit'
       return table && { reason: 'manual', inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false }
     }
-    const deepen = (from: Version): Compaction | undefined => picker.deepen(from, busy, health.spaceBytes)
+    const room = { spaceBytes: health.spaceBytes }
+    // Level 0 can be cut only while level 1 is empty.
     const picked =
-      level > 0 ? deepen(fromLevel(version, level, wanted)) : (deepen(version) ?? deepen(fromLevel(version, 1)))
+      level > 0
+        ? picker.mergeDown(version, busy, room, level, wanted)
+        : (picker.mergeLevel0(version, busy, room) ?? picker.mergeDown(version, busy, room, 1))
     if (picked === undefined) return 'unfit'
-    // The picker takes a merge with a range tombstone to write nothing.
-    const isDoubtful =
-      picked.inputs[0]?.level === 0 && picked.inputs.length === 2 && inputBytesOf(picked.inputs) > health.spaceBytes
-    const split = isDoubtful ? pickLevel0Split(version, busy, targetsOf(version, settings).base) : undefined
-    if (split !== undefined && inputBytesOf(split.inputs) <= health.spaceBytes) return { ...split, reason: 'manual' }
-    return { ...picked, reason: 'manual', isMove: picked.isMove && picked.outputLevel < levels.length - 1 }
+    // A table has to be rewritten on the last level, and that is done there.
+    if (picked.isMove) for (const { number } of tablesOf(picked.inputs)) numbers.add(number)
+    return { ...picked, reason: 'manual' }
+  }
+}
+
+const noRoomError = (missingBytes: number): VarveError =>
+  new VarveError(
+    'VARVE_DISK_FULL',
+    `The disk has no room for the next part of the compaction. Free ${missingBytes} bytes, and call compact() again.`
+  )
+
+async function compactInParts(context: ManualContext, { first, last }: Span, nextPart: NextPart): Promise<void> {
+  const { tree, scheduler, health } = context
+  for (let hasFreedSpace = false; ; ) {
+    await startTask(health.measureAfterRemovals())
+    const before = tree.version
+    let part: ReturnType<NextPart>
+    await scheduler.runExclusive(() => {
+      part = nextPart()
+      if (part !== 'unfit') return part
+      // A damaged table prevents its parts too. The whole merge reports it.
+      return tree.aside.size > 0 ? pickManual(tree.version, first, last) : undefined
+    })
+    if (part !== 'unfit') {
+      // Without a change, the database is closing.
+      if (part === undefined || tree.version === before) return
+      hasFreedSpace = false
+    } else if (tree.aside.size > 0) return
+    else if (hasFreedSpace) throw noRoomError(health.missingForMergesBytes)
+    else {
+      await scheduler.freeSpace()
+      hasFreedSpace = true
+    }
   }
 }
 
@@ -97,21 +130,7 @@ async function compactInSteps(context: ManualContext, span: Span, scope: 'all' |
     nextPart = partsOf(whole, context, span)
     return undefined
   })
-  while (nextPart !== undefined) {
-    // The inputs of the last part have to be gone before the room for the next one is measured.
-    await fileGc.collect()
-    await startTask(health.measure())
-    const before = tree.version
-    await scheduler.runExclusive(() => {
-      const part = nextPart?.()
-      if (part !== undefined && part !== 'unfit') return part
-      nextPart = undefined
-      // Without room for any part, the whole merge is tried, and reports the cause if it fails.
-      return part && pickManual(tree.version, first, last)
-    })
-    // The database is closing.
-    if (tree.version === before) break
-  }
+  if (nextPart !== undefined) await compactInParts(context, span, nextPart)
   // Files without garbage are rewritten for the present compression, unless they have keys outside of the span.
   const isWanted = (file: TableFile): boolean =>
     file.garbageBytes === undefined

@@ -4,7 +4,7 @@
 // tables that it overlaps there.
 
 import { totalsOf } from '../tree/totals.ts'
-import { bytesOf, overlapOf, spanOf, type TableFile, type Version } from '../tree/version.ts'
+import { bytesOf, keyLevelsOf, overlapOf, spanOf, type TableFile, type Version } from '../tree/version.ts'
 import type { Compaction } from './picker.ts'
 
 export type Inputs = Compaction['inputs']
@@ -56,11 +56,14 @@ export function withTablesAbove({ levels }: Version, inputs: Inputs, outputLevel
   return all
 }
 
-/** The version without the levels above `level`, and with only these tables on it. `Picker.deepen` then begins there. */
-export const fromLevel = (version: Version, level: number, tables = version.levels[level] ?? []): Version => ({
-  ...version,
-  levels: version.levels.map((all, at) => (at < level ? [] : at === level ? tables : all))
-})
+/** The sorted runs below these tables of a level that overlap their span. Each older table of level 0 is one. */
+export function runsBelow(version: Version, level: number, tables: readonly TableFile[]): (readonly TableFile[])[] {
+  const [level0 = [], ...deeper] = keyLevelsOf(version)
+  const older = level > 0 ? [] : level0.slice(level0.findLastIndex((table) => tables.includes(table)) + 1)
+  return [...older.map((table) => [table]), ...deeper.slice(level)]
+    .map((run) => overlapping(run, tables))
+    .filter((run) => run.length > 0)
+}
 
 /** At most so many evenly spaced tables of a level. Its size differs at each pick, so each table gets its turn. */
 export function sampleOf(tables: readonly TableFile[], countMax: number): readonly TableFile[] {

@@ -20,12 +20,22 @@ export interface Compaction {
   readonly outputLevel: number
   /** The tables only move to another level. This needs an edit, but no merge. */
   readonly isMove: boolean
+  /** The tables are only removed, because range tombstones hide all their entries. */
+  readonly isDrop?: true
+  /** The merge also drops what other tables show to be garbage (native/core/compaction/jobs.h). */
+  readonly seesSurroundings?: true
   /** Size at which the next output table is started, if it differs from the usual one. */
   readonly outputBytesMax?: number
   /** The keys after which outputs should end. Default: the last keys of the tables on the next level. */
   readonly cutAfter?: Buffer[]
   /** The size from which an output ends at such a key. Default: half of its full size. */
   readonly cutBytesMin?: number
+  /** Each of those keys ends an output, however small it is. */
+  readonly cutsAlways?: true
+  /** No level demands it, so it yields to reads from the disk. */
+  readonly isOptional?: true
+  /** It pays only by what it saves reads, so `close` does not wait for it. */
+  readonly isForReads?: boolean
   /** Writers will soon wait for it, so it is not slowed down for them. */
   readonly isUrgent?: boolean
 }
@@ -45,53 +55,49 @@ export interface OutputLimits {
   readonly entries: number
 }
 
+/** How large a merge may be. */
+export interface Room {
+  /** The free disk space, into which its output has to fit. */
+  readonly spaceBytes: number
+  /** A merge that reads more is divided if that is possible (parts.ts). */
+  readonly partBytes?: number | undefined
+}
+
+export interface Tiering {
+  /** The result of `Picker.tieredLimit`. */
+  readonly limitBytes: number
+  /** The number of tables with which level 0 becomes a run. Default: the one that suits steady writes. */
+  readonly runTables?: number
+}
+
+/** The functions that take a `room` return the first part of a larger merge, or undefined if no part fits. */
 export interface Picker {
-  /**
-   * Returns the most urgent compaction; undefined if none is due. `oldestSnapshot`: entries that are visible only to
-   * snapshots before this sequence are garbage. `spaceBytes`: the expected output must fit into this space.
-   * `tieredBytes`: the result of `tieredLimit` if the levels are to be tiered. That needs `busy` to be empty.
-   */
-  pick(
-    version: Version,
-    busy: ReadonlySet<number>,
-    timeMs: number,
-    oldestSnapshot: number,
-    spaceBytes?: number,
-    tieredBytes?: number
-  ): Compaction | undefined
+  /** Returns the most urgent compaction; undefined if none is due. `tiering` applies only if `busy` is empty. */
+  pick(version: Version, busy: ReadonlySet<number>, room?: Room, tiering?: Tiering): Compaction | undefined
   /** What the levels above the last one may hold under steady writes; 0 if they should not be tiered. */
   tieredLimit(version: Version, spaceBytes: number): number
   /** Whether the levels hold far more than they would without tiering. */
   isTiered(version: Version): boolean
-  /** Returns a compaction that removes garbage and is only worthwhile while the database is idle. */
-  reclaim(
+  /** Returns the compaction of level 0, even if it is not due. Under tiering it makes a run. */
+  mergeLevel0(version: Version, busy: ReadonlySet<number>, room: Room, isTiered?: boolean): Compaction | undefined
+  /** Returns a compaction that takes one of the tables towards the last level. Default: any table of that level. */
+  mergeDown(
     version: Version,
     busy: ReadonlySet<number>,
-    timeMs: number,
-    oldestSnapshot: number,
-    spaceBytes?: number,
-    isDiskFull?: boolean
+    room: Room,
+    level: number,
+    tables?: readonly TableFile[]
   ): Compaction | undefined
-  /** When `reclaim` may find more garbage after `timeMs` because entries expire; Infinity if never. */
-  nextReclaimMs(version: Version, timeMs: number): number
-  /**
-   * Returns a compaction that moves tables towards the last level. Returns undefined if all tables are on the last
-   * level, or if there is not enough disk space.
-   */
-  deepen(version: Version, busy: ReadonlySet<number>, spaceBytes: number): Compaction | undefined
+  /** Returns a value GC if the value files hold more than `garbage`, as a share of the rest of the database. */
+  collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined
   /** Returns a compaction that joins small files of a large database, and reads at most `bytesMax`. */
   join(version: Version, busy: ReadonlySet<number>, spaceBytes: number, bytesMax: number): Compaction | undefined
   outputLimitsOf(compaction: Compaction, version: Version, spaceBytes: number): OutputLimits
 }
 
-/**
- * Estimates the size of the output. Each tombstone is assumed to remove one entry, and a range tombstone everything.
- */
-export function outputBytesOf({ inputs, isMove, outputLevel }: Compaction): number {
+/** The size of the output if a merge drops nothing. */
+export function neededBytesOf({ inputs, isMove, isDrop, outputLevel }: Compaction): number {
   const tables = inputs.flatMap((input) => input.tables)
   if (outputLevel === valueLevel) return tables.reduce((sum, file) => sum + liveBytesOf(file), 0)
-  if (isMove || tables.some(({ rangeTombstones }) => rangeTombstones > 0)) return 0
-  const entries = tables.reduce((sum, table) => sum + table.entries, 0)
-  const tombstones = tables.reduce((sum, table) => sum + table.tombstones, 0)
-  return bytesOf(tables) * Math.max(0, 1 - (2 * tombstones) / Math.max(1, entries))
+  return isMove || isDrop ? 0 : bytesOf(tables)
 }

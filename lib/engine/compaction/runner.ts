@@ -1,5 +1,5 @@
 // CompactionRunner: carries out a chosen compaction and installs its result: a native merge or value GC, or only an
-// edit if tables move to another level. A table that cannot be read is set aside (tree/damage.ts).
+// edit if tables move to another level or are dropped. A table that cannot be read is set aside (tree/damage.ts).
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
@@ -13,8 +13,9 @@ import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new
 import type { Pacing } from '../tree/pacing.ts'
 import { totalsOf } from '../tree/totals.ts'
 import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
+import type { Progress } from './forecast.ts'
 import type { Layout } from './layout.ts'
-import { inputBytesOf, overlapping, tablesOf } from './merges.ts'
+import { inputBytesOf, overlapping, runsBelow, tablesOf } from './merges.ts'
 import type { Compaction, OutputLimits } from './picker.ts'
 import { searchedBy } from './value-gc.ts'
 
@@ -36,6 +37,8 @@ export class CompactionRunner {
   readonly #context: CompactionRunnerContext
   readonly #pacing: Pacing
   #isClosed = false
+  /** The running job, the number of entries that it has to read, and the size of its outputs once they are complete. */
+  #running: { readonly job: number; readonly entries: number; outputBytes?: number } | undefined
   readonly counts = { compactions: 0, collections: 0, moves: 0, compactionBytesRead: 0, compactionBytesWritten: 0 }
 
   constructor(context: CompactionRunnerContext, pacing: Pacing) {
@@ -43,25 +46,31 @@ export class CompactionRunner {
     this.#pacing = pacing
   }
 
-  *run(compaction: Compaction, limits: OutputLimits): Task<void> {
+  /** Returns the new tables. */
+  *run(compaction: Compaction, limits: OutputLimits): Task<TableFile[]> {
     const { tree, installer } = this.#context
     const inputs = tablesOf(compaction.inputs)
     for (const table of inputs) tree.busy.add(table.number)
     try {
-      if (compaction.isMove) {
+      if (compaction.isDrop) {
+        yield installer.install({ add: [], remove: removals(compaction) }, [], [])
+        this.#report(compaction, 0, 0)
+      } else if (compaction.isMove) {
         yield installer.install(moveEdit(compaction), [], [])
         this.counts.moves += inputs.length
-      } else yield* this.#merge(compaction, limits)
+      } else return yield* this.#merge(compaction, limits)
+      return []
     } catch (error) {
       this.#context.damage.setAside(error)
       throw error
     } finally {
+      this.#running = undefined
       this.#pacing.end()
       for (const { number } of inputs) if (!tree.aside.has(number)) tree.busy.delete(number)
     }
   }
 
-  *#merge(compaction: Compaction, limits: OutputLimits): Task<void> {
+  *#merge(compaction: Compaction, limits: OutputLimits): Task<TableFile[]> {
     const options = this.#context.layout.lastingOptions()
     if (options.compression !== undefined) yield* this.#context.installer.requireFormat2()
     if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
@@ -70,29 +79,50 @@ export class CompactionRunner {
       ? startValueGc(compaction, options, this.#context)
       : startMerge(compaction, options, limits, this.#context)
     const done = outcome(job)
-    this.#pacing.begin(job, compaction.isUrgent)
+    this.#running = { job, entries: totalsOf(tablesOf(compaction.inputs)).entries }
+    this.#pacing.begin(job, compaction)
     const result = yield* resultOf(done)
     const { garbage, bytesIn } = result
     const tables = writtenTables(files, result).map((file) =>
       keepsValues(compaction) ? joined(file, compaction) : file
     )
+    this.#running.outputBytes = bytesOf(tables)
     const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
     const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
     const bytesRead = isValueGc ? bytesIn : inputBytesOf(compaction.inputs)
-    const bytesWritten = bytesOf(tables)
     yield this.#context.installer.install(edit, tables, [])
+    this.#report(compaction, bytesRead, bytesOf(tables))
+    return tables
+  }
+
+  #report({ reason, outputLevel: level }: Compaction, bytesRead: number, bytesWritten: number): void {
     this.counts.compactions++
-    if (isValueGc) this.counts.collections++
+    if (level === valueLevel) this.counts.collections++
     this.counts.compactionBytesRead += bytesRead
     this.counts.compactionBytesWritten += bytesWritten
-    const { reason, outputLevel: level } = compaction
     this.#context.emit('compaction', { reason, level, bytesRead, bytesWritten })
+  }
+
+  /** How far the running job has come; undefined if there is none. */
+  get progress(): Progress | undefined {
+    const entriesRead = this.#running && native.progress(this.#running.job)?.[2]
+    return entriesRead === undefined ? undefined : this.#running && { ...this.#running, entriesRead }
+  }
+
+  get writtenBytes(): number {
+    return this.#running === undefined ? 0 : (this.#running.outputBytes ?? native.progress(this.#running.job)?.[1] ?? 0)
+  }
+
+  /** Lets `run` fail with VARVE_ABORTED, unless its job has ended already. */
+  cancel(): void {
+    if (this.#running !== undefined) native.cancel(this.#running.job)
   }
 
   /** Cancels the running job, and starts no other. */
   close(): void {
     this.#isClosed = true
     this.#pacing.close()
+    this.cancel()
   }
 
   /** The error of a table that the compaction has to read and that was set aside; undefined if there is none. */
@@ -147,10 +177,9 @@ function spansOf(tables: readonly TableFile[]): [first: Buffer, last: Buffer][] 
 function factsOf({ inputs, outputLevel }: Compaction, context: CompactionRunnerContext): native.MergeFacts {
   const merged = tablesOf(inputs)
   const numbers = new Set(merged.map(({ number }) => number))
-  const [own = [], ...below] = keyLevelsOf(context.tree.version)
-    .slice(outputLevel)
-    .map((tables) => overlapping(tables, merged))
-  const deeper = [own.filter(({ number }) => !numbers.has(number)), ...below]
+  const { version } = context.tree
+  const own = outputLevel === 0 ? [] : overlapping(version.levels[outputLevel], merged)
+  const deeper = [own.filter(({ number }) => !numbers.has(number)), ...runsBelow(version, outputLevel, merged)]
     .filter((tables) => tables.length > 0)
     .map((tables) => spansOf(tables).flat())
   return { snapshots: context.snapshots(), expiredMs: context.expiredMs(), bottommost: deeper.length === 0, deeper }
@@ -172,7 +201,8 @@ function startMerge(
   const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
   const cutBytesMin = Math.min(compaction.cutBytesMin ?? Number.POSITIVE_INFINITY, limits.bytes / 2)
   const most = outputsNeeded(inputs, 2 * cutBytesMin, inlinesValues ? referredBytesOf(inputs) : 0, limits.entries)
-  const files = Array.from({ length: most }, () => newFile(context))
+  const pieces = compaction.cutsAlways ? (compaction.cutAfter?.length ?? 0) : 0
+  const files = Array.from({ length: most + pieces }, () => newFile(context))
   const below = overlapping(keyLevelsOf(tree.version)[compaction.outputLevel + 1], inputs)
   const job = native.compactJob(engine, {
     runs: runsOf(compaction.inputs, tree),
@@ -183,7 +213,10 @@ function startMerge(
     cutBytesMin: Math.floor(cutBytesMin),
     table,
     facts: factsOf(compaction, context),
-    inlinesValues
+    inlinesValues,
+    cutsAlways: compaction.cutsAlways === true,
+    seesSurroundings: compaction.seesSurroundings === true,
+    damaged: [...tree.aside.keys()]
   })
   return { job, files }
 }

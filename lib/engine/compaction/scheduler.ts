@@ -1,7 +1,10 @@
 // Scheduler: decides when flushes and compactions run in the background. At most one of each runs at a time.
 //
-// A frozen memtable starts a flush. Each installed flush or compaction asks the picker for the next compaction. Failed
-// work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
+// A frozen memtable starts a flush. Each installed flush or compaction asks for the next compaction: an optional one
+// (optional-merges.ts), or the one that is due. The estimates for optional merges take the place of a compaction, so no
+// table is replaced while they run.
+//
+// Failed work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
 // full disk, without descriptors, or once the failures have lasted, they are refused instead.
 //
 // Flushes and compactions are tasks (disk/tasks.ts), so a synchronous write can run their steps itself.
@@ -17,20 +20,29 @@ import { settleJobs } from '../../disk/jobs.ts'
 import { afterwards, finish, startTask, type Task, withShortcut } from '../../disk/tasks.ts'
 import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
+import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing, type Waiting } from '../tree/pacing.ts'
-import { bytesOf } from '../tree/version.ts'
+import type { ReadReport } from '../tree/read-work.ts'
+import { bytesOf, type TableFile, valueLevel } from '../tree/version.ts'
 import { Workload } from '../tree/workload.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
-import { inputBytesOf } from './merges.ts'
-import { OutputEstimates } from './output-estimates.ts'
-import type { Compaction, Picker } from './picker.ts'
+import { Forecast } from './forecast.ts'
+import {
+  type Activity,
+  type Occasion,
+  OptionalMerges,
+  type OptionalMergesContext,
+  type Step
+} from './optional-merges.ts'
+import { type Compaction, neededBytesOf, type Room, type Tiering } from './picker.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
 import { joinCreditAfter } from './small-files.ts'
 import { runTablesOf } from './tiers.ts'
 
-export interface SchedulerContext extends CompactionRunnerContext, FlusherContext {
-  readonly picker: Picker
+export interface SchedulerContext extends CompactionRunnerContext, FlusherContext, OptionalMergesContext {
+  readonly health: Health
+  readonly activity: () => Activity
   /** Refuses all further writes. Returns the error to report to callers. */
   readonly poison: (error: Error) => Error
 }
@@ -68,6 +80,12 @@ const refusingTries = 12
 /** A merge of level 0 may be followed by that of another level, and by a value GC. */
 const followingMax = 3
 const firstWakeMs = 50
+/** A run of a program that has lasted longer is not expected to end soon. */
+export const shortRunMsMax = 60_000
+/** A merge that may be cancelled is divided if it reads more than so many tables of the usual size. */
+const partTables = 1.5
+
+const isAborted = (error: unknown): boolean => error instanceof VarveError && error.code === 'VARVE_ABORTED'
 
 const hasLasted = ({ tries, error }: Failing): boolean => tries >= refusingTries && !isShortage(error)
 
@@ -76,14 +94,26 @@ export class Scheduler {
   readonly #context: SchedulerContext
   readonly #flusher: Flusher
   readonly #compactions: CompactionRunner
+  readonly optional: OptionalMerges
   readonly #workload: Workload
   readonly #pacing: Pacing
   readonly #gate: WriterGate
   readonly #wakeSignal = new WakeSignal()
   readonly #pauses = new RetryPauses()
   readonly #firstWake = new Alarm(() => this.wake())
+  readonly #openedMs = timers.monotonicMs()
   #flushing: Promise<void> | undefined
   #compacting: Promise<void> | undefined
+  /** What `#compacting` does, unless a call has requested it. */
+  #step: (Step & { readonly isOptional: boolean; isCancelled?: true }) | undefined
+  #wasOptionalLast = false
+  #isTiered: boolean
+  /** Whether a due merge was too slow for the deadline of `close`. */
+  #hasMissedDeadline = false
+  /** Number of calls that wait for room. */
+  #roomCalls = 0
+  /** Optional merges that have run while the database was idle. */
+  idleMerges = 0
   #closing = false
   #ending = false
   #mayCompact = true
@@ -98,7 +128,6 @@ export class Scheduler {
   #isShort = false
   /** The kinds of work whose last attempt has failed. */
   readonly #failing = new Map<Work, Failing>()
-  readonly #estimates = new OutputEstimates(() => this.#context.snapshots()[0])
   /** Number of failed attempts of all flushes and compactions. */
   #failures = 0
   /** What joins of small files may still read, and the bytes of the flushes that this includes. */
@@ -111,14 +140,15 @@ export class Scheduler {
     this.#context = context
     const { engine, tree, picker } = context
     // A restart under steady writes must not undo the tiering.
-    this.#workload = new Workload(engine, tree, picker.isTiered(tree.version))
+    this.#isTiered = picker.isTiered(tree.version)
+    this.#workload = new Workload(engine, tree, this.#isTiered)
+    this.optional = new OptionalMerges(context, () => this.#wakeCompaction())
     this.#pacing = new Pacing({
       tree,
       workload: this.#workload,
       isNeededSoon: () => this.#paused > 0 || this.#callers > 0 || this.#isDiskTight,
       hasCache: () => this.spaceLimits.size > 0,
       isFlushAwaited: () => this.#flushWaiters.length > 0 || this.#isDiskTight,
-      hasPostponedMerges: () => !this.#workload.hasSteadyWrites && picker.isTiered(tree.version),
       diskReads: () => native.engineStats(engine).wouldBlock
     })
     this.#gate = new WriterGate(context.tree)
@@ -130,6 +160,11 @@ export class Scheduler {
     const { flushes, flushBytes } = this.#flusher.counts
     const { compactions, collections, moves, compactionBytesRead, compactionBytesWritten } = this.#compactions.counts
     return { flushes, compactions, collections, moves, flushBytes, compactionBytesRead, compactionBytesWritten }
+  }
+
+  /** What the running compaction has written so far. */
+  get compactedBytes(): number {
+    return this.#compactions.writtenBytes
   }
 
   /** How often a compaction was slowed down for syncs. */
@@ -144,7 +179,7 @@ export class Scheduler {
 
   /** Whether a flush or a compaction is running or due. */
   get hasWork(): boolean {
-    return this.isWorking || this.#pick(this.#context.health.spaceBytes) !== undefined
+    return this.isWorking || this.#pick(this.#dueRoom) !== undefined
   }
 
   /** Whether puts may soon be refused unless a compaction frees space. */
@@ -175,13 +210,21 @@ export class Scheduler {
     this.#wakeCompaction()
   }
 
-  /** There have been hardly any writes for a while, so tiered levels are merged for the sake of reads. */
+  /** There have been hardly any writes for a while. */
   noteQuiet(): void {
     // Writers that have to wait are quiet too.
     if (this.#context.tree.pressure() > 0) return
     const hadSteadyWrites = this.#workload.hasSteadyWrites
     this.#workload.noteQuiet()
     if (hadSteadyWrites) this.wake()
+  }
+
+  /** Another process has read the database. */
+  noteReads(report: ReadReport): void {
+    this.#workload.noteReads(report)
+    if (report.work === undefined) return
+    this.optional.readWork.add(report.work)
+    this.#wakeCompaction()
   }
 
   /** `wake` after a moment. A process that ends before then would only pay for a compaction that it cancels. */
@@ -191,38 +234,76 @@ export class Scheduler {
 
   #wakeCompaction(): void {
     if (!this.#mayCompact || this.#paused > 0 || this.#compacting !== undefined || this.#failure !== undefined) return
-    const due = this.#pick(this.#context.health.spaceBytes, this.spaceLimits)
-    this.#isShort = false
-    if (due === undefined) this.#checkShortage()
-    const picked = due ?? this.#pickJoin()
-    if (picked === undefined) return
-    const compact = (): Promise<void> => startTask(this.#compactPicked(picked))
-    this.#compacting = afterwards(startTask(this.#retrying('compaction', compact)), () => {
-      this.#compacting = undefined
+    const step = this.#nextStep()
+    if (step === undefined) return
+    this.#step = step
+    this.#wasOptionalLast = step.isOptional
+    this.#compacting = afterwards(startTask(this.#retrying('compaction', () => startTask(this.#take(step)))), () => {
+      this.#compacting = this.#step = undefined
       this.#gate.update()
       this.wake()
     })
   }
 
-  get #mayTier(): boolean {
-    const { tree, health } = this.#context
-    if (this.spaceLimits.size > 0 || tree.busy.size > 0 || health.freeBytes === undefined) return false
-    // The return to few runs can take long, and writers must not wait for it.
-    const isBehind = (tree.version.levels[0]?.length ?? 0) >= limits.level0Tiered.most
-    return this.#workload.hasSteadyWrites || isBehind
+  #nextStep(): (Step & { readonly isOptional: boolean }) | undefined {
+    const due = this.#pick(this.#dueRoom, this.spaceLimits)
+    this.#isShort = false
+    const optional = due === undefined || this.#mayDefer(due) ? this.optional.next(this.occasionBeside(due)) : undefined
+    if (optional !== undefined) return { ...optional, isOptional: true }
+    if (due === undefined) this.#checkShortage()
+    const merge = due ?? this.#pickJoin()
+    return merge && { merge, isOptional: false }
   }
 
-  #pick(spaceBytes: number, spaceLimits: Iterable<SpaceLimit> = []): Compaction | undefined {
-    const { tree, picker, health, expiredMs, snapshots } = this.#context
+  /** Whether an optional merge may go first. Value GC does not wait, because such a merge would add to its backlog. */
+  #mayDefer({ isUrgent, outputLevel }: Compaction): boolean {
+    if (isUrgent === true || outputLevel === valueLevel) return false
+    return !this.#wasOptionalLast || (this.#context.tree.overdueTables <= 0 && !this.#failing.has('compaction'))
+  }
+
+  occasionBeside(due?: Compaction): Occasion {
+    const activity = this.#context.activity()
+    const room = this.#roomOf(activity === 'closing' || this.#hasInheritedWork)
+    const tiering = !this.#isTiered ? undefined : this.#workload.hasSteadyWrites ? 'steady' : 'left'
+    return { activity, room, due, tiering, needsRoom: this.#roomCalls > 0, isEnding: this.#ending }
+  }
+
+  /** What is due before the first flush was left by the last run, and this run may be as short. */
+  get #hasInheritedWork(): boolean {
+    return this.#flusher.counts.flushes === 0 && timers.monotonicMs() - this.#openedMs < shortRunMsMax
+  }
+
+  get #dueRoom(): Room {
+    return this.#roomOf(this.#hasMissedDeadline || this.#hasInheritedWork)
+  }
+
+  #roomOf(isInParts: boolean): Room {
+    const { health, tableBytes } = this.#context
+    return { spaceBytes: health.spaceBytes, partBytes: isInParts ? partTables * tableBytes : undefined }
+  }
+
+  /** Tiering begins with steady writes, and lasts until optional merges have brought the levels back to their sizes. */
+  #updateTiering(): Tiering | undefined {
+    const { tree, picker, health } = this.#context
+    const workload = this.#workload
+    const mayTier = this.spaceLimits.size === 0 && tree.busy.size === 0 && health.freeBytes !== undefined
+    // A merge of level 0 into the base level can take long, and writers must not wait for it.
+    const isBehind = (tree.version.levels[0]?.length ?? 0) >= limits.level0Tiered.most
+    const isWanted = workload.hasSteadyWrites || isBehind || (this.#isTiered && picker.isTiered(tree.version))
+    const limitBytes = mayTier && isWanted ? picker.tieredLimit(tree.version, health.spaceBytes) : 0
+    this.#isTiered = limitBytes > 0
+    const waitsForMore = this.#isTiered && (workload.hasSteadyFlushes || isBehind)
+    tree.level0Trigger = waitsForMore ? runTablesOf(tree.version) : limits.level0Trigger
+    return this.#isTiered ? { limitBytes, runTables: tree.level0Trigger } : undefined
+  }
+
+  #pick(room: Room, spaceLimits: Iterable<SpaceLimit> = []): Compaction | undefined {
+    const { tree, picker, expiredMs, snapshots } = this.#context
     const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
-    const tieredBytes = this.#mayTier ? picker.tieredLimit(tree.version, health.spaceBytes) : 0
-    tree.level0Trigger = tieredBytes > 0 ? runTablesOf(tree.version) : limits.level0Trigger
-    const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, spaceBytes))
+    const tiering = this.#updateTiering()
+    const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, room.spaceBytes))
     const wished = wishes.find((wish) => wish?.isUrgent) ?? wishes.find((wish) => wish !== undefined)
-    if (wished !== undefined && !this.#estimates.exceeds(wished, spaceBytes)) return wished
-    const pick = (busy: ReadonlySet<number>) =>
-      picker.pick(tree.version, busy, expiredMs(), oldest, spaceBytes, tieredBytes)
-    return this.#estimates.pickFitting(pick, tree.busy, spaceBytes)
+    return wished ?? picker.pick(tree.version, tree.busy, room, tiering)
   }
 
   /** A bulk load has added files without a flush. */
@@ -257,11 +338,11 @@ export class Scheduler {
   #checkShortage(): void {
     const { health, tree } = this.#context
     if (health.spaceBytes === Number.POSITIVE_INFINITY) return
-    const picked = this.#pick(Number.POSITIVE_INFINITY)
+    const picked = this.#pick({ spaceBytes: Number.POSITIVE_INFINITY })
     if (picked === undefined) return
     this.#isShort = true
     if (tree.pressure() === 0) return
-    const bytes = Math.ceil(this.#estimates.bytesOf(picked))
+    const bytes = Math.ceil(Math.min(neededBytesOf(picked), Math.max(health.mergePartBytes, health.spaceBytes + 1)))
     if (health.takeFromCopies(bytes - health.spaceBytes)) return
     const error = new VarveError('VARVE_DISK_FULL', `a compaction that is due needs ${bytes} bytes`)
     health.noteFullDisk(error, bytes)
@@ -270,34 +351,56 @@ export class Scheduler {
 
   /** The free space was measured. */
   noteSpace(): void {
-    if (this.#isShort) this.#wakeCompaction()
+    if (this.#isShort || this.#context.health.isTight) this.#wakeCompaction()
   }
 
-  // If the disk is too full for a compaction, puts are refused. Otherwise level 0 would grow until writers have to wait
-  // for ever.
-  *#compactPicked(compaction: Compaction): Task<void> {
+  *#take(step: Step & { readonly isOptional: boolean; isCancelled?: true }): Task<void> {
     try {
-      yield* this.#compact(compaction)
+      if ('estimate' in step) return yield* this.#estimate(step.estimate)
+      const isIdle = !['writing', 'pausing'].includes(this.#context.activity())
+      const outputs = yield* this.#compact(step.merge)
+      if (!step.isOptional) return
+      this.optional.noteMerged(step.merge, outputs)
+      if (isIdle) this.idleMerges++
     } catch (error) {
-      if (!this.#mayCompact) return
-      if (!isFull(error)) throw error
-      const { health } = this.#context
-      const hasGainedRoom = health.takeFromCopies(Number.POSITIVE_INFINITY)
-      yield* health.measure()
-      if (hasGainedRoom) return
-      this.#estimates.noteFullDisk(compaction, health.spaceBytes)
-      // Puts need not wait for the room of a compaction that the picker will leave out.
-      const isRepeated = this.#estimates.bytesOf(compaction) <= health.spaceBytes
-      health.noteFullDisk(error, isRepeated ? inputBytesOf(compaction.inputs) : 0)
+      if (!this.#mayCompact || (step.isCancelled && isAborted(error))) return
+      if (!isFull(error) || 'estimate' in step || !(yield* this.#noteNoRoom(step.merge, step.isOptional, error)))
+        throw error
+    }
+  }
+
+  *#estimate(task: Task<void>): Task<void> {
+    try {
+      yield* task
+    } catch (error) {
+      this.#context.damage.setAside(error)
       throw error
     }
   }
 
-  *#compact(compaction: Compaction): Task<void> {
+  // If the disk is too full for a due compaction, puts are refused. Otherwise level 0 would grow until writers have to wait
+  // for ever. Returns whether the next compaction may follow at once.
+  *#noteNoRoom(compaction: Compaction, isOptional: boolean, error: VarveError): Task<boolean> {
+    const { health } = this.#context
+    const hasGainedRoom = health.takeFromCopies(Number.POSITIVE_INFINITY)
+    yield* health.measure()
+    if (hasGainedRoom) return true
+    const bytes = neededBytesOf(compaction)
+    // Puts need not wait for the room of a compaction that will not be picked again.
+    health.noteFullDisk(error, !isOptional && bytes <= health.spaceBytes ? bytes : 0)
+    if (isOptional) this.optional.noteFullDisk(compaction, health.spaceBytes)
+    return false
+  }
+
+  *#compact(compaction: Compaction): Task<TableFile[]> {
     const { tree, picker, health } = this.#context
-    yield* this.#compactions.run(compaction, picker.outputLimitsOf(compaction, tree.version, health.spaceBytes))
+    const outputLimits = picker.outputLimitsOf(compaction, tree.version, health.spaceBytes)
+    const outputs = yield* this.#compactions.run(compaction, outputLimits)
     health.noteCompacted()
     this.#failing.delete('compaction')
+    // The last measurement may have counted both the inputs and the outputs.
+    if (health.isTight && !compaction.isMove) yield* health.measureAfterRemovals()
+    return outputs
   }
 
   /** The database is being written to, or a writer waits for a sync: slows down a compaction that is not urgent. */
@@ -358,6 +461,33 @@ export class Scheduler {
     await this.#awaited(this.drain(mayGoOn))
   }
 
+  /** `drainAwaited` that frees all garbage for which there is room, as on a full disk. */
+  async freeSpace(): Promise<void> {
+    this.#roomCalls++
+    try {
+      await this.drainAwaited()
+    } finally {
+      this.#roomCalls--
+    }
+  }
+
+  /** Runs `work`, and meanwhile cancels the merges that cannot end in the remaining time. */
+  async withDeadline(remainingMs: () => number, work: () => Promise<void>): Promise<void> {
+    const onTooSlow = (): void => {
+      // Optional merges are in parts already.
+      if (this.#hasMissedDeadline || this.#step?.isOptional !== false) this.endCompactions()
+      else this.#cancelStep()
+      this.#hasMissedDeadline = true
+    }
+    const forecast = new Forecast({ progress: () => this.#compactions.progress, remainingMs, onTooSlow })
+    await work().finally(() => forecast.end())
+  }
+
+  #cancelStep(): void {
+    if (this.#step !== undefined) this.#step.isCancelled = true
+    this.#compactions.cancel()
+  }
+
   /**
    * Returns a test that passes until compactions have read this many further bytes, or an attempt has failed. It also
    * fails during a requested compaction, which may be of any size.
@@ -411,8 +541,12 @@ export class Scheduler {
 
   /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
   async finishCompactions(): Promise<void> {
-    for (let count = 0; count < followingMax && !this.#gaveUp; count++)
+    for (let count = 0; count < followingMax && !this.#gaveUp; ) {
+      const isEstimate = this.#step !== undefined && 'estimate' in this.#step
+      const failures = this.#failures
       await (this.#compacting && this.#awaited(this.#compacting))
+      if (!isEstimate || this.#failures > failures) count++
+    }
   }
 
   /** Runs a requested compaction. `pick` chooses it when no other compaction is running. */
@@ -514,10 +648,11 @@ export class Scheduler {
 
   /**
    * The database begins to close. Failed flushes are not repeated, because the log has their entries, and no writer is
-   * delayed.
+   * delayed. A merge that only serves reads is cancelled.
    */
   end(): void {
     this.#ending = true
+    if (this.#step !== undefined && 'merge' in this.#step && this.#step.merge.isForReads === true) this.#cancelStep()
     this.#wakeSignal.wake()
     this.#gate.disable()
   }
@@ -528,6 +663,7 @@ export class Scheduler {
     this.#wakeSignal.wake()
     this.#gate.disable()
     this.#compactions.close()
+    this.optional.close()
   }
 
   /** Stops delaying writers, because nothing more will be written. */

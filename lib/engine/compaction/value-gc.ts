@@ -4,7 +4,7 @@
 // A value becomes garbage when a compaction drops its reference, and that compaction adds its size to `garbageBytes` of
 // the file. These sums only choose the files: the value GC itself looks for the reference of each value.
 
-import { garbageShareOf, shareOf, writtenPerFreedMax } from '../tree/garbage.ts'
+import { garbageShareOf, prices, shareOf } from '../tree/garbage.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { totalsOf } from '../tree/totals.ts'
 import {
@@ -28,7 +28,7 @@ const smallFiles = 8
 const filesMax = 64
 
 export interface ValueGcLimits {
-  /** One of `garbageMax`. */
+  /** The garbage that may stay, as a share of the rest of the database. */
   readonly garbage: number
   /** Neighbours are merged up to this size. */
   readonly outputBytes: number
@@ -91,7 +91,7 @@ export function pickValueGc(
   if (worst >= cheapShare || (worst > 0 && garbageShareOf(collectable) > limits.garbage)) {
     const joins = (file: TableFile): boolean => isSmall(file) || (isFree(file) && shareOf(file) >= 0.8 * worst)
     const grownBytes = Math.min(limits.grownBytes ?? 0, limits.spaceBytes)
-    const perFreedMax = Math.max(writtenPerFreedMax, 1 / limits.garbage)
+    const perFreedMax = Math.max(prices.idle, 1 / limits.garbage)
     return withNeighbours(files, worstAt, outputBytes, joins, { grownBytes, perFreedMax })
   }
   let inRow = 0

@@ -12,7 +12,7 @@ import native from '#native'
 import { noop } from '../../base/empty.ts'
 import { limits, type Settings } from '../../options/options.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
-import { fromLevel, overlapping } from '../compaction/merges.ts'
+import { overlapping } from '../compaction/merges.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
@@ -101,8 +101,7 @@ export async function installTables(
   await flush(context)
   await scheduler.runExclusive(() => {
     if (!meetsLevel0(tree.version, tables.files)) return undefined
-    const picked = new LeveledPicker(settings).deepen(tree.version, tree.busy, health.spaceBytes)
-    return picked && { ...picked, reason: 'level0' }
+    return new LeveledPicker(settings).mergeLevel0(tree.version, tree.busy, { spaceBytes: health.spaceBytes })
   })
   await freeUpperLevels(context, tables.files)
   await scheduler.exclusively(async () => {
@@ -125,7 +124,7 @@ async function freeUpperLevels(
     const inTheWay = (): readonly TableFile[] => overlapping(tree.version.levels[level], files)
     for (let left = inTheWay().length; left > 0 && inTheWay().length > 0; left--) {
       await scheduler.runExclusive(() => {
-        const picked = picker.deepen(fromLevel(tree.version, level, inTheWay()), tree.busy, health.spaceBytes)
+        const picked = picker.mergeDown(tree.version, tree.busy, { spaceBytes: health.spaceBytes }, level, inTheWay())
         return picked && { ...picked, reason: 'size' }
       })
     }

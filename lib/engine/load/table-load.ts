@@ -12,6 +12,8 @@ import { frameStartBytes } from '../../bytes/frame.ts'
 import { join, loadName, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { startTask } from '../../disk/tasks.ts'
+import { tableBytesMaxOn } from '../compaction/file-sizes.ts'
 import { flushFacts } from '../compaction/flusher.ts'
 import type { Layout } from '../compaction/layout.ts'
 import { formatOf } from '../tree/manifest.ts'
@@ -143,7 +145,11 @@ export class TableLoad {
     this.#unwatch()
     const closed: Promise<void> = this.#running.then(async () => {
       await this.#runs.close()
-      if (!this.isSmall) health.noteFreedSpace()
+      if (!this.isSmall) {
+        health.noteFreedSpace()
+        // If the temporary file has stopped the puts, the rest of the load must not be refused for it.
+        await startTask(health.measure()).catch(noop)
+      }
       copies.delete(closed)
     })
     copies.add(closed)
@@ -299,9 +305,10 @@ class LoadedTables implements InstallableTables {
 
   /** Merges the runs into tables, on two threads. `check` is called before each table, and cancels by throwing. */
   async write(check: () => void): Promise<void> {
-    const { engine, settings } = this.#context
+    const { engine, settings, tree, health } = this.#context
     await this.#runs.finish()
-    this.#partitions = await outcome(native.divideRuns(engine, this.#runs.sorter, settings.tableBytes))
+    const tableBytes = Math.min(settings.tableBytes, tableBytesMaxOn(tree.version, health.spaceBytes))
+    this.#partitions = await outcome(native.divideRuns(engine, this.#runs.sorter, tableBytes))
     const lanes = [true, false].map(async (usesFlushLane) => {
       try {
         while (this.#nextPartition < this.#partitions) {

@@ -1,17 +1,20 @@
-// How much garbage the value files hold, and how much they may hold.
+// What space is worth, how much garbage the value files hold, and how much they may hold.
 
 import { limits } from '../../options/options.ts'
 import { totalsOf } from './totals.ts'
 import { fileBytesOf, type TableFile, type Version, valueFilesOf } from './version.ts'
 
-/** Work that only reclaims space writes at most about so many bytes for each that it frees, unless the disk is full. */
-export const writtenPerFreedMax = 8
+/** The bytes that an optional merge may write for each byte that it frees. docs/internals/compaction.md says when each applies. */
+export const prices = { full: 100, idle: 8, tight: 4, busy: 1, littleGarbage: 1 / 8 } as const
+
+/** A table takes at most this share of the disk space that is free or used by the database. */
+export const tableDiskShare = 1 / 32
 
 /**
  * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
  * share means that more live values are copied. Values that newer ones in the upper levels hide are not counted yet.
  */
-export const garbageMax = { busy: 0.32, idle: 1 / writtenPerFreedMax, diskFull: 0.01 } as const
+export const garbageMax = { busy: 0.32, idle: 1 / prices.idle } as const
 
 /** In a small database, garbage beyond the limit slows writers down from the size of this many memtables on. */
 const slowFromMemtables = 12

@@ -16,7 +16,7 @@
 //   - the size of the unflushed memtables,
 //   - two log segments: the next one, and the data that may be written until the next check,
 //   - the size of level 0 after these memtables are flushed, so that level 0 can be merged; or the room to rewrite the
-//     largest files, if that is more.
+//     largest value file, or to merge the largest table, if that is more.
 //
 // Before puts are refused, backups and snapshots give up the replaced tables that they keep (version-pins.ts).
 //
@@ -31,6 +31,7 @@ import { type Disk, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { afterwards, finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
 import { limits } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
+import { tableDiskShare } from './garbage.ts'
 import type { LsmTree } from './lsm-tree.ts'
 import { totalsOf } from './totals.ts'
 import { fileBytesOf, keyLevelsOf, valueFilesOf } from './version.ts'
@@ -54,6 +55,8 @@ export interface HealthContext {
   readonly isOverBudget: () => boolean
   /** Makes the log and the manifest writable again after a full disk. Rejects if there is still no space. */
   readonly resumeAfterFullDisk: () => Promise<void>
+  /** What the running compaction has written so far. */
+  readonly compactedBytes: () => number
   /** Removes the files of unused tables. */
   readonly collectFiles: () => Promise<void>
   /** The directory was removed, or another process has taken it. */
@@ -73,7 +76,9 @@ export interface YieldingLog {
 }
 
 interface Stop {
-  readonly error: VarveError
+  error: VarveError
+  /** What has filled the disk; undefined if puts have only reached the reserve. */
+  readonly cause: VarveError | undefined
   /** The space that the failed write needs. */
   neededBytes: number
   /** The largest `spaceBytes` that was measured during the stop. */
@@ -84,8 +89,8 @@ const checkBackoff: Backoff = { firstMs: 50, mostMs: 5_000 }
 /** Share of the disk space that the database uses or that is free. */
 const reserveShare = 1 / 8
 const slackShare = 1 / 8
-/** The room for the largest tables is at most this share of the database, which is that of two grown ones. */
-const tablesShare = 1 / 128
+/** The disk is tight if puts can take less than this share of the database's size. */
+const tightShare = 1 / 4
 
 export class Health {
   readonly #context: HealthContext
@@ -157,11 +162,48 @@ export class Health {
     const { bytes, fileBytesMax } = totalsOf(tree.version.levels[0])
     const level0 =
       Math.min(bytes, Math.max(fileBytesMax, limits.baseMemtables * tree.memtableSize.bytes)) + tree.unflushedBytes()
-    // Likewise, a file has to be copied before its garbage is freed. The reserve suffices for tables that have not grown.
+    // Likewise, a file has to be copied before its garbage is freed. For a table, deletes leave half of the reserve.
     const valueFile = totalsOf(valueFilesOf(tree.version)).copiedBytesMax
-    const largest = totalsOf(keyLevelsOf(tree.version).at(-1)).fileBytesMax
-    const tables = Math.min(2 * largest, fileBytesOf(tree.version.levels) * tablesShare) - this.reserveBytes
+    const tables = this.#tableMergeBytes - this.reserveBytes / 2
     return this.reserveBytes * (1 + slack) + this.#upcomingBytes() + Math.max(level0, valueFile, tables)
+  }
+
+  /** The room for the smallest merge with the largest table below level 0: that table, and one above it. */
+  get #tableMergeBytes(): number {
+    const { version } = this.#context.tree
+    const largest = Math.max(
+      ...keyLevelsOf(version)
+        .slice(1)
+        .map((tables) => totalsOf(tables).fileBytesMax)
+    )
+    return largest + Math.min(largest, tableDiskShare * (fileBytesOf(version.levels) + (this.#freeBytes ?? 0)))
+  }
+
+  /** The room in which every merge can run, if it goes in parts. */
+  get mergePartBytes(): number {
+    return Math.max(this.#tableMergeBytes, totalsOf(this.#context.tree.version.levels[0]).fileBytesMax)
+  }
+
+  /** The bytes to free so that compactions have that room. */
+  get missingForMergesBytes(): number {
+    return Math.max(0, Math.ceil(this.mergePartBytes + this.#upcomingBytes() - (this.#freeBytes ?? 0)))
+  }
+
+  /** The bytes to free so that puts are accepted again. */
+  get #missingBytes(): number {
+    const needed = Math.max(this.#requiredBytes(slackShare), this.#stop?.neededBytes ?? 0)
+    return Math.max(0, Math.ceil(needed - (this.#freeBytes ?? needed)))
+  }
+
+  /** Whether puts may be refused after the next memtable. */
+  get isNearlyFull(): boolean {
+    return this.#freeBytes !== undefined && this.#freeBytes < this.comfortableBytes
+  }
+
+  /** Whether puts have little room beside the size of the database, so that garbage could fill it. */
+  get isTight(): boolean {
+    const ownBytes = fileBytesOf(this.#context.tree.version.levels)
+    return this.#freeBytes !== undefined && this.#freeBytes < this.comfortableBytes + tightShare * ownBytes
   }
 
   /** The free space with which puts are still accepted after the next memtable is written. */
@@ -204,6 +246,12 @@ export class Health {
     if (this.#measuring !== undefined) yield this.#measuring
     this.check()
     if (this.#measuring !== undefined) yield this.#measuring
+  }
+
+  /** `measure` for the room that the last compaction has left. */
+  *measureAfterRemovals(): Task<void> {
+    this.#releases.noted++
+    yield* this.measure()
   }
 
   /** `check` that blocks until it has the results. */
@@ -251,10 +299,10 @@ export class Health {
     if (this.#isClosed) return
     const free = this.#freeBytes
     this.#context.onMeasured()
+    const isShort = free !== undefined && free < this.#requiredBytes(0) && !this.#canAwaitCompaction(free)
+    this.#hasCompacted = false
     if (this.#stop === undefined) {
-      if (free !== undefined && free < this.#requiredBytes(0) && !this.#canAwaitCompaction(free))
-        this.#stopPuts(reserveError(free, this.reserveBytes), 0)
-      this.#hasCompacted = false
+      if (isShort) this.#stopPuts(undefined, 0)
       return
     }
     if (free !== undefined) this.#stop.spaceBytesMax = Math.max(this.#stop.spaceBytesMax, this.spaceBytes)
@@ -263,6 +311,7 @@ export class Health {
       yield this.#context.resumeAfterFullDisk()
       const needed = Math.max(this.#requiredBytes(slack), this.#stop.neededBytes)
       if (free === undefined || free >= needed) this.#resumePuts()
+      else this.#stop.error = this.#errorOf(this.#stop.cause)
     } catch {
       // There is still no space. Other errors are reported by the next use of the log or manifest.
     } finally {
@@ -272,13 +321,13 @@ export class Health {
   }
 
   // A running compaction occupies the room that is required for one, and returns it at its end. Neither puts nor copies
-  // have to stop for that, as long as the reserve is untouched and the copies could make up the rest at any time.
+  // have to stop for that, as long as the reserve is untouched and its outputs and the copies make up the rest.
   #canAwaitCompaction(free: number): boolean {
     const { busy, aside, pins } = this.#context.tree
+    const keptBytes = this.#hasCompacted ? 0 : pins.keptForCopiesBytes
     return (
-      !this.#hasCompacted &&
       free >= this.reserveBytes + this.#upcomingBytes() &&
-      free + pins.keptForCopiesBytes > this.#requiredBytes(0) &&
+      free + this.#context.compactedBytes() + keptBytes > this.#requiredBytes(0) &&
       [...busy].some((number) => !aside.has(number))
     )
   }
@@ -323,7 +372,7 @@ export class Health {
   /** The disk was full for a write of `neededBytes`. Puts are refused until there is enough space. */
   noteFullDisk(error: VarveError, neededBytes: number): void {
     if (this.#isClosed || this.#poison !== undefined) return
-    if (this.#stop === undefined) this.#stopPuts(fullError(error), neededBytes)
+    if (this.#stop === undefined) this.#stopPuts(error, neededBytes)
     else this.#stop.neededBytes = Math.max(this.#stop.neededBytes, neededBytes)
     this.takeFromCopies(Number.POSITIVE_INFINITY)
   }
@@ -358,8 +407,16 @@ export class Health {
     this.check()
   }
 
-  #stopPuts(error: VarveError, neededBytes: number): void {
-    this.#stop = { error, neededBytes, spaceBytesMax: this.#freeBytes === undefined ? 0 : this.spaceBytes }
+  #errorOf(cause: VarveError | undefined): VarveError {
+    const missingBytes = this.#missingBytes
+    return cause === undefined
+      ? reserveError(this.#freeBytes ?? 0, this.reserveBytes, missingBytes)
+      : fullError(cause, missingBytes)
+  }
+
+  #stopPuts(cause: VarveError | undefined, neededBytes: number): void {
+    const error = this.#errorOf(cause)
+    this.#stop = { error, cause, neededBytes, spaceBytesMax: this.#freeBytes === undefined ? 0 : this.spaceBytes }
     this.#checks = 0
     this.counts.stops++
     this.#alarm.set(checkBackoff.firstMs)
@@ -416,16 +473,18 @@ export class Health {
 
 const reasonOf = (refusal: Error): 'descriptors' | 'io' => (isOutOfDescriptors(refusal) ? 'descriptors' : 'io')
 
-function fullError(cause: VarveError): VarveError {
+const adviceOf = (missingBytes: number): string => (missingBytes > 0 ? `Free ${missingBytes} bytes` : 'Free some space')
+
+function fullError(cause: VarveError, missingBytes: number): VarveError {
   const { file, offset, message } = cause
-  const text = `The disk is full: ${message}. Free some space: writes then resume automatically, or at once with resume().`
+  const text = `The disk is full: ${message}. ${adviceOf(missingBytes)}: writes then resume automatically, or at once with resume().`
   return new VarveError('VARVE_DISK_FULL', text, { cause, file, offset })
 }
 
-function reserveError(free: number, reserve: number): VarveError {
+function reserveError(free: number, reserve: number, missingBytes: number): VarveError {
   return new VarveError(
     'VARVE_DISK_FULL',
     `The disk is nearly full: ${free} bytes are free, too few with a reserve of ${reserve} (limits.diskReserveBytes). ` +
-      'Free some space; deletes still work, and writes resume automatically.'
+      `${adviceOf(missingBytes)}; deletes still work, and writes resume automatically.`
   )
 }

@@ -23,6 +23,7 @@ export interface InstallerContext {
   readonly currentNumber: () => number
   /** Returns the index up to which the log is certainly on disk. */
   readonly provableIndex: () => number
+  readonly reserveBytes: () => number
   readonly onPoison: (error: Error) => void
   /** Files that were no longer needed have been removed. */
   readonly onFilesRemoved: () => void
@@ -39,6 +40,9 @@ export interface AroundInstall {
   readonly before?: () => void
   readonly after?: () => void
 }
+
+/** The edits of the manifest may take this share of the disk's reserve. */
+const editsShare = 1 / 4
 
 export class Installer {
   readonly #context: InstallerContext
@@ -144,7 +148,8 @@ export class Installer {
 
   *#renewManifest(format: Format | undefined): Task<void> {
     try {
-      yield this.#context.manifest.renew(this.#context.nextNumber, format)
+      const { manifest, nextNumber, reserveBytes } = this.#context
+      yield manifest.renew(nextNumber, format, reserveBytes() > 0 ? editsShare * reserveBytes() : undefined)
     } catch (error) {
       throw this.#mayRetry(error) ? error : this.#poison(error)
     }

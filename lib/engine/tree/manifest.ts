@@ -421,15 +421,15 @@ export class Manifest {
    * Continues in a new file if the present one can no longer be used: after a full disk, if the next open would not read
    * it, if it is too long, or if the next edit needs a higher `format` than it states. Rejects while there is no space,
    * without changing anything. Rejects with VARVE_LOCKED if CURRENT names an unknown manifest, which only another
-   * process can have written.
+   * process can have written. `roomBytes` lowers the limit of the edits on a small disk.
    */
-  renew(nextNumber: () => number, format: Format = 1): Promise<void> {
-    return this.#queue.add(this.#renew(nextNumber, format))
+  renew(nextNumber: () => number, format: Format = 1, roomBytes = Number.POSITIVE_INFINITY): Promise<void> {
+    return this.#queue.add(this.#renew(nextNumber, format, roomBytes))
   }
 
-  *#renew(nextNumber: () => number, format: Format): Task<void> {
+  *#renew(nextNumber: () => number, format: Format, roomBytes: number): Task<void> {
     const { bytes, share } = this.#editBytesMax
-    const isLong = this.#editBytes > Math.max(bytes, share * this.#firstBytes)
+    const isLong = this.#editBytes > Math.max(Math.min(bytes, roomBytes), share * this.#firstBytes)
     if (!isFull(this.#failure) && (yield* this.#isInForce()) && format <= this.#format && !isLong) return
     const stated = format > this.#format ? format : this.#format
     const number = nextNumber()

@@ -5,7 +5,7 @@
 // The host of a virtual machine, or the CPU quota of a container, would then suspend the whole process for the rest of
 // its period, which blocks the event loop for 10 to 20 ms.
 //
-// The merges that tiering has postponed run when the writes have ended. They yield to reads from the disk instead.
+// Optional merges often run when the writes have ended. They also yield to reads from the disk.
 
 import native from '#native'
 import { limits } from '../../options/options.ts'
@@ -35,7 +35,7 @@ const rates = { least: 24_000, unsteady: 64_000, synced: 100_000, needed: 200_00
 const perOverdueTable = 1.5
 const overdueMax = 4
 const fullSpeed = 0
-/** A postponed merge runs at the least rate after an interval in which so many reads have had to wait for the disk. */
+/** An optional merge runs at the least rate after an interval in which so many reads have had to wait for the disk. */
 const manyDiskReads = { count: 20, intervalMs: 100 } as const
 
 export interface PacingContext {
@@ -45,8 +45,6 @@ export interface PacingContext {
   /** The files of a cache have a bound, for which writers may have to wait. */
   readonly hasCache: () => boolean
   readonly isFlushAwaited: () => boolean
-  /** Whether the levels are still tiered although the steady writes have ended. */
-  readonly hasPostponedMerges: () => boolean
   /** The number of reads so far that have had to wait for the disk, without those of background work. */
   readonly diskReads: () => number
 }
@@ -61,6 +59,7 @@ export class Pacing {
   #job: number | undefined
   #flushJob: number | undefined
   #isUrgent = false
+  #isOptional = false
   /** The highest rank that has waited since the alarm was set, and the one that was last applied. 0: none. */
   #asked = 0
   #granted = 0
@@ -95,7 +94,7 @@ export class Pacing {
 
   #watchReads(diskReads?: number): void {
     if (this.#readsAlarm.isSet) return
-    if (this.#job !== undefined && this.#context.hasPostponedMerges()) {
+    if (this.#job !== undefined && this.#isOptional) {
       this.#diskReads = diskReads ?? this.#context.diskReads()
       this.#readsAlarm.set(manyDiskReads.intervalMs)
     } else this.#yieldsToReads = false
@@ -138,7 +137,8 @@ export class Pacing {
     const keepingUp = multiples.compaction * workload.bytesPerMs
     // Tiering may have left more tables on level 0 than usual, so `overdue` does not show that writers are ahead.
     const mayYield = tree.backlog < limits.level0Tiered.most && !isNeededSoon() && !hasCache()
-    if (this.#yieldsToReads && mayYield) return Math.max(Math.min(keepingUp, rates.synced), rates.least)
+    if (this.#yieldsToReads && this.#isOptional && mayYield)
+      return Math.max(Math.min(keepingUp, rates.synced), rates.least)
     if (this.#granted === 0 || overdue >= overdueMax) return fullSpeed
     const usual = workload.hasSteadyWrites ? rates.least : rates.unsteady
     const least = isNeededSoon() ? rates.needed : hasCache() ? rates.synced : usual
@@ -158,8 +158,12 @@ export class Pacing {
   }
 
   /** Controls this compaction until `end`. */
-  begin(job: number, isUrgent = false): void {
+  begin(
+    job: number,
+    { isUrgent = false, isOptional = false }: { isUrgent?: boolean; isOptional?: boolean } = {}
+  ): void {
     this.#isUrgent = isUrgent
+    this.#isOptional = isOptional
     this.#job = job
     this.#yieldsToSyncs = false
     this.update()
@@ -175,12 +179,11 @@ export class Pacing {
     this.update()
   }
 
-  /** Cancels the compaction. Flushes go on at full speed. */
+  /** Flushes go on at full speed. */
   close(): void {
     this.#alarm.end()
     this.#readsAlarm.end()
     this.#asked = ranks.commits
     this.hurry()
-    if (this.#job !== undefined) native.cancel(this.#job)
   }
 }

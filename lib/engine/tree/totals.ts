@@ -14,6 +14,7 @@ export interface Totals {
   /** The size without compression. */
   plainBytes: number
   referredBytes: number
+  entries: number
   garbageBytes: number
   /** The part of `bytes` that belongs to `garbageBytes`, with its share of the indexes. */
   garbageFileBytes: number
@@ -28,7 +29,7 @@ export interface Totals {
 
 const known = new WeakMap<readonly Counted[], Totals>()
 
-export const mayBeReclaimed = (table: Counted): boolean =>
+const mayBeReclaimed = (table: Counted): boolean =>
   table.tombstones + table.rangeTombstones + table.expiring + table.snapshotSequenceLast > 0
 
 const copiedBytesOf = ({ valueBytes, garbageBytes = 0, entries }: Counted): number =>
@@ -39,6 +40,7 @@ function count(totals: Totals, file: Counted, sign: 1 | -1): void {
   totals.bytes += sign * fileBytes
   totals.plainBytes += sign * (file.plainBytes ?? fileBytes)
   totals.referredBytes += sign * (file.referredBytes ?? 0)
+  totals.entries += sign * file.entries
   if (garbageBytes !== undefined) {
     totals.garbageBytes += sign * garbageBytes
     totals.garbageFileBytes += sign * Math.round(Math.min(1, garbageBytes / (file.valueBytes ?? 1)) * fileBytes)
@@ -61,6 +63,7 @@ export function totalsOf(files: readonly Counted[] = []): Readonly<Totals> {
     bytes: 0,
     plainBytes: 0,
     referredBytes: 0,
+    entries: 0,
     garbageBytes: 0,
     garbageFileBytes: 0,
     reclaimable: 0,

@@ -3,6 +3,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
+import type { ReadReport } from '../../engine/tree/read-work.ts'
 import type { ListedReads } from '../../engine/write/transactions/recent-reads.ts'
 import type { FieldDeclaration } from '../../indexes/model/declaration.ts'
 import type { IndexFields } from '../../indexes/model/types.ts'
@@ -83,6 +84,8 @@ export type NoticeToOwner =
   | { readonly notice: 'ping' | 'closing' }
   /** Asks for `resting`, and for one `moved` at the next change of POSITION. Up to 0.4.0, an owner takes it for a ping. */
   | { readonly notice: 'rest' }
+  /** Up to 0.7.0, an owner takes it for a ping. */
+  | ({ readonly notice: 'reads' } & ReadReport)
 
 /** `stats` answers a ping, and precedes events and the answers of tasks. varve 0.3.0 gets no `warning`. */
 export type News =

@@ -25,14 +25,17 @@ import type { LsmTree, OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { manifestNameIn } from '../../engine/tree/manifest.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
 import { openTableNow, withDescriptorNeed } from '../../engine/tree/open-tables.ts'
+import type { ReadReport } from '../../engine/tree/read-work.ts'
 import { emptyVersion, identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { PositionFile } from './position-file.ts'
+import { ReadReports } from './read-reports.ts'
 
 export interface MirrorContext {
   readonly directory: string
   readonly recovered: { readonly disk: Disk }
   readonly engine: native.Engine
   readonly tree: LsmTree
+  readonly settings: { readonly memtableBytes: number }
 }
 
 /** An open database that reads the mirror. */
@@ -41,6 +44,8 @@ export interface MirrorUser {
   readonly time: Time
   /** The mirror sets it when the names of spaces or the records of indexes may have changed. */
   hasNewSystem: boolean
+  /** Passes the reads of all users on to the owner. */
+  reportReads(report: ReadReport): void
 }
 
 // The bits of `native.applyTail`.
@@ -73,6 +78,7 @@ export class Mirror {
   #shownIndex = 0
   #steps: Pausing<void> | undefined
   #preparing: Promise<void> | undefined
+  #readReports: ReadReports | undefined
 
   constructor(context: MirrorContext) {
     this.#context = context
@@ -80,7 +86,11 @@ export class Mirror {
   }
 
   join(user: MirrorUser): void {
+    const { engine, tree, settings } = this.#context
     this.#users.add(user)
+    this.#readReports ??= new ReadReports({ engine, tree, memtableBytes: settings.memtableBytes }, (report) =>
+      [...this.#users].at(-1)?.reportReads(report)
+    )
     user.time.reach(Math.max(this.#context.tree.version.flushed.timeMs, this.#applied[1] as number))
   }
 
@@ -187,6 +197,7 @@ export class Mirror {
       if (!isOpen) yield
     }
     this.#install(version, tables)
+    this.#readReports?.noteVersion()
     for (const file of version.levels.flat()) this.#opened.delete(identityOf(file))
     this.#closeOpened()
   }
@@ -296,6 +307,7 @@ export class Mirror {
   }
 
   #close(): void {
+    this.#readReports?.end()
     this.#steps = undefined
     this.closePosition()
     this.#closeTail()

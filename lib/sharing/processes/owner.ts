@@ -219,7 +219,8 @@ export class Owner {
   }
 
   #note(peer: Peer, message: NoticeToOwner): void {
-    this.#sendStats(peer)
+    if (message.notice !== 'reads') this.#sendStats(peer)
+    else if (!this.components.isClosed) this.components.scheduler.noteReads(message)
     if (message.notice === 'closing') this.#release(peer)
     if (message.notice === 'rest' && !peer.isGone) {
       this.#resting.add(peer)

@@ -19,6 +19,7 @@ import { Disk, type Stat } from '../../disk/fs.ts'
 import { applyKey } from '../../disk/key-files.ts'
 import type { Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
+import type { ReadReport } from '../../engine/tree/read-work.ts'
 import { IndexedSpace, logWarning } from '../../indexes/local/indexed-space.ts'
 import { realEnvironment, type Settings } from '../../options/options.ts'
 import { Link } from '../rpc/link.ts'
@@ -202,6 +203,10 @@ class SharingProcess implements AccessRules, MirrorUser {
 
   announceFunctions(functions: SentIndex[], claims: IndexClaim[]): void {
     this.outbox.notify({ notice: 'functions', functions, claims })
+  }
+
+  reportReads(report: ReadReport): void {
+    this.outbox.notify({ notice: 'reads', ...report })
   }
 
   noteOwner(wire: Wire, isOwner: boolean): void {

@@ -43,7 +43,23 @@ bool JobOutputs::CutsBefore(Slice key, std::string* split) {
   return true;
 }
 
+Status JobOutputs::CutUpTo(const Slice* key) {
+  const std::vector<std::string>& cuts = *options_.cut_after;
+  const auto& fragments = options_.ranges->fragments();
+  for (; cut_at_ < cuts.size() && (key == nullptr || Slice(cuts[cut_at_]) < *key); ++cut_at_) {
+    std::string split = KeyAfter(cuts[cut_at_]);
+    if (split <= lower_) continue;
+    const bool has_range =
+        range_at_ < fragments.size() && fragments[range_at_].start < Slice(split);
+    if (!writer_ && has_range) VARVE_TRY(OpenTable());
+    if (writer_) VARVE_TRY(FinishTable(&split));
+    lower_ = std::move(split);
+  }
+  return Status::Ok();
+}
+
 Status JobOutputs::OpenTableFor(Slice key) {
+  if (options_.cuts_always) VARVE_TRY(CutUpTo(&key));
   std::string split;
   if (CutsBefore(key, &split)) {
     VARVE_TRY(FinishTable(&split));
@@ -117,9 +133,10 @@ Status JobOutputs::Verify(const OutputFile& file, const TableProperties& propert
 }
 
 Status JobOutputs::Finish() {
+  if (options_.cuts_always) VARVE_TRY(CutUpTo(nullptr));
   if (!writer_) {
-    // No entry was written, but there may be range tombstones.
-    if (options_.ranges->empty()) return Status::Ok();
+    // No entry is left, but there may be range tombstones.
+    if (range_at_ == options_.ranges->size()) return Status::Ok();
     VARVE_TRY(OpenTable());
   }
   return FinishTable(nullptr);

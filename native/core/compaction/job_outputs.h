@@ -20,6 +20,7 @@ struct JobOutputOptions {
   uint64_t entries_max = ~uint64_t{0};
   const std::vector<std::string>* cut_after = nullptr;  // may be nullptr
   uint64_t cut_bytes_min = ~uint64_t{0};
+  bool cuts_always = false;
   const RangeTombstones* ranges = nullptr;
   Sequence ranges_kept_for = 0;  // the newest snapshot because of which some of them are kept
 };
@@ -53,6 +54,8 @@ class JobOutputs {
   Status OpenTableFor(Slice key);
   // Whether `key` begins another table. *split is then the bound between the two.
   bool CutsBefore(Slice key, std::string* split);
+  // For `cuts_always`: ends a table at each cut before `key`, or at all cuts if it is nullptr.
+  Status CutUpTo(const Slice* key);
   Status OpenTable();
   Status FinishTable(const std::string* upper);
   Status Verify(const OutputFile& file, const TableProperties& properties);

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "core/compaction/surroundings.h"
 #include "core/memtable/memtable.h"
 #include "core/table/reader.h"
 #include "core/table/value_files.h"
@@ -34,6 +35,11 @@ struct OutputFile {
 //    replaced by one.
 // 4. A range tombstone that is older than every snapshot is dropped by the same rule, applied to
 //    its whole range.
+//
+// A compaction that sees its surroundings drops two more kinds of entries:
+//
+// 5. An entry that a table above hides, by an entry or range tombstone of the same stripe.
+// 6. A tombstone that is older than every snapshot, if no table below has its key.
 struct MergeFacts {
   std::vector<Sequence> snapshots;  // the live ones, in ascending order
   // An entry with expiresAt <= expired_ms has expired. 0: none has.
@@ -89,10 +95,16 @@ struct CompactionJob {
   // output_bytes_max ends at the next such key, so that later compactions overlap less.
   std::vector<std::string> cut_after;
   uint64_t cut_bytes_min = ~uint64_t{0};  // takes the place of that half, if it is less
+  bool cuts_always =
+      false;  // true: each of those keys ends an output, also within a range tombstone
   TableOptions table;
   MergeFacts facts;
   ValueFiles values;
   bool inlines_values = false;  // true: references are replaced by their values
+  // If it is set, the job sees its surroundings there. The outputs have to replace the oldest run of
+  // the inputs, and no other table of the view may be removed before they do.
+  std::shared_ptr<const View> surroundings;
+  TableNumbers damaged;  // the tables of that view that cannot be read
 };
 // Writes, syncs and verifies the outputs. All versions of a key go to the same output. After a
 // failure all outputs are removed. An input with a wrong checksum fails the job with its file and

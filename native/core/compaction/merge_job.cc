@@ -9,9 +9,10 @@ namespace {
 
 class Merge {
  public:
-  Merge(const MergeInput& input, MergeRules* rules, const JobOutputOptions& options,
-        JobProgress* progress, JobResult* result)
+  Merge(const MergeInput& input, const MergeFacts& facts, MergeRules* rules,
+        const JobOutputOptions& options, JobProgress* progress, JobResult* result)
       : input_(input),
+        facts_(facts),
         cursor_(input.cursor.get()),
         rules_(rules),
         result_(result),
@@ -64,7 +65,8 @@ class Merge {
       key_.assign(entry.key);
       key_kept_ = false;
     }
-    const auto verdict = rules_->Decide(entry.key, newest, cursor_->trailer(), entry.value);
+    auto verdict = rules_->Decide(entry.key, newest, cursor_->trailer(), entry.value);
+    if (input_.surroundings != nullptr && verdict.is_kept) VARVE_TRY(LookAround(entry, &verdict));
     const bool refers = IsReference(entry.kind) && input_.values != nullptr;
     if (refers && (!verdict.is_kept || verdict.becomes_tombstone || input_.inlines_values)) {
       VARVE_TRY(CountGarbage(entry));
@@ -85,6 +87,22 @@ class Merge {
     key_kept_ = true;
     return outputs_.Add(entry.key, starts_key, PackTrailer(entry.sequence, entry.kind), entry.value,
                         verdict.kept_for);
+  }
+
+  // Applies the rules 5 and 6.
+  Status LookAround(const Entry& entry, MergeRules::Verdict* verdict) {
+    const std::vector<Sequence>& snapshots = facts_.snapshots;
+    Surroundings::Hiding hiding;
+    VARVE_TRY(input_.surroundings->FindHiding(entry.key, entry.sequence,
+                                              StripeEnd(snapshots, entry.sequence), &hiding));
+    verdict->is_kept = hiding == Surroundings::Hiding::kNothing;
+    const bool is_deleted = IsTombstone(entry.kind) || verdict->becomes_tombstone;
+    const bool is_oldest = snapshots.empty() || entry.sequence <= snapshots[0];
+    if (!verdict->is_kept || !is_deleted || !is_oldest) return Status::Ok();
+    const TableReader* holder = nullptr;
+    VARVE_TRY(input_.surroundings->FindHolder(entry.key, &holder));
+    verdict->is_kept = holder != nullptr;
+    return Status::Ok();
   }
 
   bool IsLarge(const Entry& entry) const {
@@ -150,6 +168,7 @@ class Merge {
   }
 
   const MergeInput& input_;
+  const MergeFacts& facts_;
   Cursor* const cursor_;
   MergeRules* const rules_;
   JobResult* const result_;
@@ -172,7 +191,7 @@ Status RunMerge(MergeInput input, const MergeFacts& facts, JobOutputOptions opti
   MergeRules rules(facts, input.ranges);
   options.ranges = &rules.kept_ranges();
   options.ranges_kept_for = rules.ranges_kept_for();
-  Status status = Merge(input, &rules, options, progress, result).Run();
+  Status status = Merge(input, facts, &rules, options, progress, result).Run();
   if (!status.ok()) *result = JobResult();
   return status;
 }

@@ -16,6 +16,7 @@ struct MergeInput {
   ValueOutput separated;               // of a flush
   const ValueFiles* values = nullptr;  // of a compaction
   bool inlines_values = false;
+  Surroundings* surroundings = nullptr;  // may be nullptr
 };
 
 // RunMerge sets options.ranges. After a failure there are no output files and *result is empty.

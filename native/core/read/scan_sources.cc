@@ -37,6 +37,7 @@ void ScanSources::Open(const ScanOptions& options) {
   demand_.run_entries_max = 0;
   demand_.start = &options.start;
   demand_.end = &options.end;
+  last_seek_ = {};
   for (size_t level = 0; level < view_->levels().size(); ++level) {
     const View::Tables& tables = view_->levels()[level];
     if (level > 0) {
@@ -124,10 +125,15 @@ void ScanSources::AddTables(TableRun tables, size_t level, const ScanOptions& op
   cursor_options.fill_cache = options.fill_cache;
   cursor_options.readahead_bytes = kScanReadaheadBytes;
   cursor_options.demand = &demand_;
-  const TableProperties& nearest = (options.reverse ? tables.back() : tables.front())->properties();
+  const TableReader& first = *(options.reverse ? tables.back() : tables.front());
+  const TableProperties& nearest = first.properties();
+  const bool begins_inside =
+      options.reverse ? nearest.key_last >= options.end : nearest.key_first <= options.start;
+  if (last_seek_.table != nullptr) last_seek_.table->AddReadWork(last_seek_.work);
+  // Without a table that the scan begins before, it would open the next one of the run.
+  last_seek_ = {&first, TableReader::kBlockWork / (begins_inside ? 1 : tables.size())};
   cursor_options.run_entries = nearest.entries * (level == 0 ? 1 : view_->levels()[level].size());
-  if (cursor_options.run_entries > demand_.run_entries_max &&
-      (options.reverse ? nearest.key_last >= options.end : nearest.key_first <= options.start)) {
+  if (cursor_options.run_entries > demand_.run_entries_max && begins_inside) {
     demand_.run_entries_max = cursor_options.run_entries;
   }
   source.cursor = tables.size() == 1 ? tables.front()->NewCursor(cursor_options)

@@ -60,6 +60,11 @@ class ScanSources {
   ScanDemand demand_;
   Sequence sequence_last_ = 0;
   std::vector<Source> sources_;  // from new to old; only used by Open
+  // Where the scan begins in the oldest run so far. It costs read work if a further run follows.
+  struct {
+    const TableReader* table = nullptr;
+    uint64_t work = 0;
+  } last_seek_;
   // The range tombstones in the order of their sources, and the end of each run in lists_.
   std::vector<const RangeTombstones*> lists_;
   std::vector<size_t> run_ends_;

@@ -158,9 +158,11 @@ Status TableReader::LoadRanges(int number) {
       .At(path(), section.offset);
 }
 
-inline void TableReader::CountFilterCheck(bool may_contain) const {
+inline void TableReader::CountFilterCheck(bool may_contain, uint64_t work) const {
   Increment(&counters_->filter_checks);
-  if (!may_contain) Increment(&counters_->filter_negatives);
+  if (may_contain) return;
+  Increment(&counters_->filter_negatives);
+  AddReadWork(work);
 }
 
 PartReader::Match TableReader::MayHold(const LookupKey& key, LookupResult* result) const {
@@ -171,7 +173,7 @@ PartReader::Match TableReader::MayHold(const LookupKey& key, LookupResult* resul
   }
   if (!parts_.has_filter()) return is_loaded_.load(std::memory_order_acquire) ? kMaybe : kNotCached;
   const PartReader::Match match = parts_.MatchCached(key.hash);
-  if (match != kNotCached) CountFilterCheck(match == kMaybe);
+  if (match != kNotCached) CountFilterCheck(match == kMaybe, kFilterWork);
   return match;
 }
 
@@ -191,7 +193,7 @@ Status TableReader::GetWithoutCachedFilter(const LookupKey& key, ReadTier tier,
   bool may_contain = true;
   if (!skips_filter) {
     VARVE_TRY(parts_.LoadAndMatch(key.hash, tier, &may_contain));
-    CountFilterCheck(may_contain);
+    CountFilterCheck(may_contain, kBlockWork);
   }
   if (may_contain) VARVE_TRY(Search(key, !skips_filter, tier, result));
   // A step that another thread overwrites does no harm.
@@ -231,6 +233,16 @@ Status TableReader::GetFrom(IndexPins* pins, uint32_t block, BlockPin pin, const
   }
   if (is_matched) Increment(&counters_->filter_false_positives);
   return Status::Ok();
+}
+
+Status TableReader::MatchFilter(uint64_t hash, bool* may_contain) const {
+  *may_contain = true;
+  VARVE_TRY(Load(ReadTier::kMayBlock));
+  if (!parts_.has_filter()) return Status::Ok();
+  const PartReader::Match match = parts_.MatchCached(hash);
+  *may_contain = match != PartReader::Match::kNo;
+  if (match != PartReader::Match::kNotCached) return Status::Ok();
+  return parts_.LoadAndMatch(hash, ReadTier::kMayBlock, may_contain);
 }
 
 Status TableReader::MayReferTo(const LookupKey& key, bool* may_refer) const {

@@ -22,6 +22,7 @@
 #include "core/table/layout.h"
 #include "core/table/part_reader.h"
 #include "core/table/preloader.h"
+#include "core/table/read_alarm.h"
 #include "core/util/assertion.h"
 
 namespace varve {
@@ -32,6 +33,7 @@ struct ReadCounters {  // relaxed atomics; one set per database
   std::atomic<uint64_t> blocks_from_page_cache{0}, blocks_known_cached{0}, blocks_from_disk{0};
   std::atomic<uint64_t> would_block{0}, block_bytes_read{0};
   std::atomic<uint64_t> entries_scanned{0};
+  ReadAlarm alarm;
 };
 
 // No byte of a block is used before its checksum was verified. Errors name the file and the offset.
@@ -82,6 +84,21 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
     if (parts_.has_filter()) parts_.PrefetchLine(hash);
   }
 
+  // *Read work* is what the table has cost reads that also had to search older tables. Its unit is the
+  // bytes that a merge writes in the same time. Concurrent reads may lose a little of it.
+  static constexpr uint64_t kFilterWork = 64, kBlockWork = 4096;
+  void AddReadWork(uint64_t bytes) const {
+    constexpr uint64_t kAlarmStep = 16 << 10;
+    const uint64_t before = read_work_.load(std::memory_order_relaxed);
+    read_work_.store(before + bytes, std::memory_order_relaxed);
+    if (before % kAlarmStep + bytes >= kAlarmStep) counters_->alarm.Add(kAlarmStep);
+  }
+  // Returns the work since the last call.
+  uint64_t TakeReadWork() const { return read_work_.exchange(0, std::memory_order_relaxed); }
+
+  // Sets *may_contain to false if the filter excludes the key. It may wait for the disk, and does not
+  // count as a read.
+  Status MatchFilter(uint64_t hash, bool* may_contain) const;
   // Sets *may_refer to false if the table has no reference with this key and exactly this sequence.
   // It may wait for the disk.
   Status MayReferTo(const LookupKey& key, bool* may_refer) const;
@@ -134,7 +151,7 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   // Checks the range tombstones, and the filter if the key's part of it is cached. kNotCached is
   // also the answer of a table that is not loaded.
   PartReader::Match MayHold(const LookupKey& key, LookupResult* result) const;
-  void CountFilterCheck(bool may_contain) const;
+  void CountFilterCheck(bool may_contain, uint64_t work) const;
   // The rest of Get after Match::kNotCached.
   Status GetWithoutCachedFilter(const LookupKey& key, ReadTier tier, LookupResult* result) const;
   // The rest of Get after the filter. `is_matched`: a filter has said that the key may be there.
@@ -178,6 +195,7 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   std::atomic<bool> is_loaded_{false};
   // Rises while lookups whose filter part is not cached find their keys, and falls when they do not.
   mutable std::atomic<int> found_score_{0};
+  mutable std::atomic<uint64_t> read_work_{0};
 };
 
 }  // namespace varve

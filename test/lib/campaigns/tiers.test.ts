@@ -1,6 +1,6 @@
 // Steady writes to a database that is large enough for tiered levels, compared with a Map. Crashes, full disks and bad
 // sectors come between them.
-import { beforeAll, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { Database } from '../../../lib/database/database.ts'
 import { tableName } from '../../../lib/disk/files.ts'
@@ -8,7 +8,7 @@ import type { OpenOptions } from '../../../lib/index.ts'
 import { meetsRareEvents, report, seedCountOf, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { loggedBy } from '../support/loads.ts'
-import { directory, Machine, useMachineTime } from '../support/machine.ts'
+import { directory, Machine, machineTime, useMachineTime } from '../support/machine.ts'
 
 beforeAll(useMachineTime)
 
@@ -31,10 +31,15 @@ class World {
     this.below = drawsOf(randomOf(seed)).below
   }
 
-  static async loaded(seed: number, diskBytes = 2 ** 30): Promise<World> {
+  static async empty(seed: number, diskBytes = 2 ** 30): Promise<World> {
     const world = new World(seed)
     native.memoryCapacity(world.machine.fs, diskBytes)
     await world.open()
+    return world
+  }
+
+  static async loaded(seed: number, diskBytes?: number): Promise<World> {
+    const world = await World.empty(seed, diskBytes)
     for (let i = 0; i < keyCount; i += batchSize) await world.write((at) => i + at)
     return world
   }
@@ -61,18 +66,32 @@ class World {
 
   /** Overwrites this share of the data while compactions keep up. Returns what they write for each byte. */
   async overwrite(share: number, between?: () => unknown): Promise<number> {
-    const before = this.db.stats().background.compactionBytesWritten
+    const before = this.written
     for (let i = 0; i < share * keyCount; i += batchSize) {
       await this.write()
       await this.machine.run(this.db.drain())
       between?.()
     }
-    return (this.db.stats().background.compactionBytesWritten - before) / (share * dataBytes)
+    return (this.written - before) / (share * dataBytes)
   }
 
   async clear(first: number, count: number): Promise<void> {
     await this.machine.run(this.db.clear({ gte: keyOf(first), lt: keyOf(first + count) }))
     for (let i = first; i < first + count; i++) this.model.delete(keyOf(i))
+  }
+
+  /** Reads one entry from each of so many random places among the first keys. */
+  scan(count: number, keys = keyCount): void {
+    for (let i = 0; i < count; i++)
+      Array.from(this.db.keys({ gte: keyOf(this.below(keys)), lt: keyOf(keys), limit: 1 }))
+  }
+
+  get bytes(): number {
+    return this.db.stats().levels.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  get written(): number {
+    return this.db.stats().background.compactionBytesWritten
   }
 
   /** The levels below level 0 that have tables. */
@@ -105,20 +124,81 @@ test('steady writes cost fewer bytes where the disk has room, and still fit on a
   expect(factors[0]).toBeLessThan(0.6 * (factors[2] as number))
 })
 
-test('a restart keeps the runs, and reads or a pause of the writes merge them', async () => {
+test('a restart keeps the runs, and scans beside the writes merge them', async () => {
   await using world = await World.loaded(1)
   while (world.runs < 5) await world.overwrite(0.05)
   await world.machine.run(world.db.close())
   await world.open()
   await world.machine.run(world.db.drain())
   expect(world.runs).toBeGreaterThan(3)
-  await world.overwrite(0.05, () => {
-    for (let i = 0; i < 10 * batchSize; i++) world.db.getSync(keyOf(world.below(keyCount)))
+  await world.overwrite(0.1, () => world.scan(10 * batchSize))
+  expect(world.runs).toBeLessThanOrEqual(3)
+})
+
+test('in a pause of the writes, overwritten entries pay for the merges of their runs', async () => {
+  await using world = await World.loaded(1)
+  await world.overwrite(1)
+  const [size, written] = [world.bytes, world.written]
+  await world.machine.sleep(10_000)
+  expect(world.bytes).toBeLessThan(Math.min(size, 1.2 * dataBytes))
+  expect(world.written - written).toBeLessThan(8 * (size - world.bytes))
+})
+
+describe('after a load of new keys', () => {
+  async function loadedAtRandom(): Promise<World> {
+    const world = await World.empty(1)
+    for (let i = 0; i < keyCount || world.runs < 5; i += batchSize) {
+      await world.write((at) =>
+        i < keyCount ? 2 * (((i + at) * 7919) % keyCount) : 1 + 2 * (((i + at) * 7919) % keyCount)
+      )
+      await world.machine.run(world.db.drain())
+    }
+    return world
+  }
+
+  test('neither rest nor a few gets rewrite the runs, and no timer waits for reads', async () => {
+    await using world = await loadedAtRandom()
+    const { written, runs } = world
+    await world.machine.sleep(60_000)
+    for (let i = 0; i < 1000; i++) world.db.getSync(keyOf(world.below(2 * keyCount)))
+    await world.machine.sleep(60_000)
+    expect([world.written, world.runs, machineTime().timerCount]).toEqual([written, runs, 0])
   })
-  expect(world.runs).toBeLessThanOrEqual(3)
-  while (world.runs <= 3) await world.overwrite(0.05)
-  await world.machine.sleep(4_000)
-  expect(world.runs).toBeLessThanOrEqual(3)
+
+  test('scans pay once, and only for their key range', async () => {
+    await using world = await loadedAtRandom()
+    await world.machine.sleep(60_000)
+    const writtenFor = async (scans: number, keys: number): Promise<number> => {
+      const before = world.written
+      for (let left = scans; left > 0; left -= 50) {
+        world.scan(50, keys)
+        await world.machine.sleep(10)
+      }
+      return (world.written - before) / dataBytes
+    }
+    const forOneRange = await writtenFor(1000, keyCount / 20)
+    expect(forOneRange).toBeGreaterThan(0)
+    expect(forOneRange).toBeLessThan(0.4)
+    expect(await writtenFor(1000, keyCount / 20)).toBe(0)
+    expect(await writtenFor(10_000, 2 * keyCount)).toBeLessThan(2)
+    expect(world.runs).toBeLessThanOrEqual(3)
+  })
+
+  test('close neither starts nor awaits a merge for reads', async () => {
+    await using world = await loadedAtRandom()
+    await world.machine.run(world.db.close())
+    await world.open()
+    await world.write()
+    await world.machine.sleep(10_000)
+    const merges = { ...world.merges }
+    world.scan(5000)
+    // The alarm starts a merge in the next turn, but the machine does not run its job.
+    for (let turns = 0; turns < 3; turns++) await new Promise(setImmediate)
+    expect(Database.componentsOf(world.db).scheduler.isWorking).toBe(true)
+    await world.machine.run(world.db.close())
+    expect(world.merges).toEqual(merges)
+    await world.open()
+  })
 })
 
 test('compact() merges in parts if the disk has no room for a copy of the data', async () => {

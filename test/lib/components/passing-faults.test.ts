@@ -203,10 +203,9 @@ test('idle maintenance continues after an error', async () => {
   await machine.sleep(20_000)
   expect(scene.onError).toHaveBeenCalledWith(expect.objectContaining({ what: 'upkeep' }))
   scene.heal()
-  const { counts } = Database.componentsOf(db).idleMaintenance
-  const { reclaims } = counts
+  const { reclaims } = db.stats().upkeep
   await machine.sleep(60_000)
-  expect(counts.reclaims).toBeGreaterThan(reclaims)
+  expect(db.stats().upkeep.reclaims).toBeGreaterThan(reclaims)
 })
 
 test('a program cannot write past an index of a server that could not be read', async () => {

@@ -382,6 +382,7 @@ test('close cancels a requested compaction for which idle maintenance waits', as
     await writeOnce(db)
     run.mockImplementation(function* () {
       end = yield sleep(timers, 3_600_000, cancelled)
+      return []
     })
     db.compact().catch(() => undefined)
     await new Promise((resolve) => machineTime().after(20_000, () => resolve(undefined)))

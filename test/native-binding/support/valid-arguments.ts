@@ -20,9 +20,12 @@ export interface NativeObjects {
   /** Not a live handle on systems without a reactor. */
   readonly reactor: native.Reactor
   readonly port: native.Port
+  readonly alarm: native.ReadAlarm
   readonly position: native.PositionFile
   readonly tail: native.Tail
 }
+
+const garbageFacts: native.GarbageFacts = { snapshots: [1], expiredMs: 1, damaged: [2], withMemtables: true }
 
 export function createObjects(): NativeObjects {
   const executor = native.steppedExecutor(0)
@@ -50,6 +53,7 @@ export function createObjects(): NativeObjects {
     scan: native.openScan(engine, 0, 0, null, null, -1, 0),
     file: stepped(executor, native.openAppend(executor, fs, '/d/log', 1)),
     port: native.openPort(engine, 'shared', true, () => {}) as native.Port,
+    alarm: native.openReadAlarm(engine, () => {}),
     position: native.openPositionFile(fs, '/d/POSITION', true),
     tail: native.openTail(fs, '/d/1.wal', 1, 1) as native.Tail,
     reactor: isLinux ? native.openReactor(() => {}) : (0 as native.Reactor)
@@ -61,6 +65,7 @@ export function releaseObjects(objects: NativeObjects): void {
   for (const handle of [
     objects.sorter,
     objects.encrypted,
+    objects.alarm,
     position,
     tail,
     port,
@@ -231,9 +236,12 @@ export const validArguments: Record<FunctionName, Make> = {
   limitOpenFiles: ({ fs }) => [fs, 1000],
   tableUses: ({ table }) => [table],
   tableOffset: ({ table }) => [table, bytes(3)],
-  sampleMerge: ({ engine }) => [engine, { tables: [1], expiredMs: 1, keepsTombstones: false }],
+  findCoveredTables: ({ engine }) => [engine, { ...garbageFacts, seed: 1 }],
+  takeReadWork: ({ engine }) => [engine],
+  openReadAlarm: ({ engine }) => [engine, () => {}],
+  setReadAlarm: ({ alarm }) => [alarm, 1000],
   sampleExpiries: ({ engine, memtable }) => [engine, memtable],
-  sampleGarbage: ({ engine }) => [engine, 1],
+  sampleGarbage: ({ engine }) => [engine, { ...garbageFacts, tables: [1], blocks: 8 }],
   verifyTable: ({ table }) => [table],
   setView: ({ engine, memtable, table }) => [engine, memtable, [], [[table]]],
   openWal: ({ engine }) => [engine, emptyLog, noBytes],

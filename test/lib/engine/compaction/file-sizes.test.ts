@@ -1,10 +1,9 @@
 // Files grow with the database. Most tests run the picker on the metadata of a model.
 import { beforeAll, describe, expect, test, vi } from 'vitest'
-import { GiB, lastLevel, MiB, Model, noSnapshot, writeFactorsOf } from '../../../../bench/terabyte/model.mjs'
+import { GiB, lastLevel, MiB, Model, writeFactorsOf } from '../../../../bench/terabyte/model.mjs'
 import { fileBytesOn } from '../../../../lib/engine/compaction/file-sizes.ts'
 import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
 import type { Compaction } from '../../../../lib/engine/compaction/picker.ts'
-import { inShortSteps } from '../../../../lib/engine/compaction/reclaim.ts'
 import { joinCreditAfter } from '../../../../lib/engine/compaction/small-files.ts'
 import { Health, type HealthContext } from '../../../../lib/engine/tree/health.ts'
 import { bytesOf, filesOf, type TableFile, valueLevel } from '../../../../lib/engine/tree/version.ts'
@@ -70,14 +69,14 @@ test('random overwrites make the tables grow, and no compaction is long', () => 
   expect(model.readBytesMax).toBeLessThan(GiB)
 })
 
-test('a table of tombstones is split if the few tables below it are large', () => {
-  const model = modelOf(4 * GiB, 512 * MiB)
-  const inputs = [
-    { level: 5, tables: [model.table(0, model.keys, 32 * MiB)] },
-    { level: 6, tables: model.version.levels[6] ?? [] }
-  ]
-  const split = inShortSteps({ reason: 'tombstones', inputs, outputLevel: 6, isMove: false })
-  expect(split).toMatchObject({ outputLevel: 5, outputBytesMax: 8 * MiB })
+test.each([
+  [64 * GiB, 32 * MiB],
+  [64 * MiB, 5 * MiB]
+])('with %i bytes free beside 96 MiB of data, a table has %i bytes', (spaceBytes, bytes) => {
+  const { version } = modelOf(64 * MiB, 32 * MiB)
+  const inputs = [{ level: lastLevel, tables: version.levels[lastLevel] ?? [] }]
+  const merge: Compaction = { reason: 'manual', inputs, outputLevel: lastLevel, isMove: false }
+  expect(picker.outputLimitsOf(merge, version, spaceBytes).bytes / bytes).toBeCloseTo(1)
 })
 
 describe('joins of small files', () => {
@@ -167,7 +166,7 @@ test.each([
     pressure: () => 0
   }
   const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
-  const listeners = { onMeasured() {}, onStop() {}, emit() {} }
+  const listeners = { onMeasured() {}, onStop() {}, emit() {}, compactedBytes: () => 0 }
   const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, isOverBudget: () => false, ...listeners }
   const health = new Health(context as unknown as HealthContext)
   health.check()
@@ -188,7 +187,7 @@ test('a pick compares few of the tables of a large level', () => {
       }
     })
   const version = { ...model.version, levels: model.version.levels.map(counted) }
-  const pick = () => picker.pick(version, none, 0, noSnapshot)
+  const pick = () => picker.pick(version, none)
   // The first one sums up the levels.
   pick()
   reads = 0

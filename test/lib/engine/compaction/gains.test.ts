@@ -59,15 +59,21 @@ test.each([
 test('the close of a short run rewrites nothing for a few deletes, and frees many', async () => {
   const { machine, db: first } = await filled()
   await machine.run(first.close())
-  const compactionsOf = async (end: number): Promise<number> => {
-    let count = 0
-    const db = await machine.run(machine.open({ ...options, events: { compaction: () => count++ } }))
+  const dataBytes = devices * readings * value.length
+  const mergesOf = async (end: number) => {
+    const shares = { written: 0, freed: 0 }
+    const compaction = ({ bytesRead, bytesWritten }: { bytesRead: number; bytesWritten: number }): void => {
+      shares.written += bytesWritten / dataBytes
+      shares.freed += (bytesRead - bytesWritten) / dataBytes
+    }
+    const db = await machine.run(machine.open({ ...options, events: { compaction } }))
     await machine.run(removals.ranges(db, end))
     await machine.run(db.flush())
     await machine.run(db.close())
-    return count
+    return shares
   }
-  expect([await compactionsOf(1), await compactionsOf(4)]).toEqual([0, 1])
+  expect(await mergesOf(1)).toEqual({ written: 0, freed: 0 })
+  expect(await mergesOf(4)).toEqual({ written: expect.closeTo(3 / 4, 1), freed: expect.closeTo(1 / 4, 1) })
 })
 
 test('expired entries on level 0 are freed without a rewrite of the level below', async () => {

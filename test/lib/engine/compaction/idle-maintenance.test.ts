@@ -2,7 +2,7 @@
 import { beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
-import { Gains } from '../../../../lib/engine/compaction/gains.ts'
+import { IdleMaintenance } from '../../../../lib/engine/compaction/idle-maintenance.ts'
 import { Scheduler } from '../../../../lib/engine/compaction/scheduler.ts'
 import { LsmTree } from '../../../../lib/engine/tree/lsm-tree.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
@@ -168,7 +168,7 @@ test('maintenance ends when writes resume, although each of its steps finds a me
   await writeAll(one, 1, 1e9)
   const { drainFlushes } = Scheduler.prototype
   const rotate = vi.spyOn(LsmTree.prototype, 'rotate')
-  const pays = vi.spyOn(Gains.prototype, 'flushPaysFromMs').mockResolvedValue(0)
+  const pays = vi.spyOn(IdleMaintenance.prototype, 'flushPaysFromMs').mockResolvedValue(0)
   let flushes = 0
   const spy = vi.spyOn(Scheduler.prototype, 'drainFlushes').mockImplementation(async function (this: Scheduler) {
     await drainFlushes.call(this)
@@ -204,7 +204,7 @@ test('a flush of expiring entries waits for a large batch on its thread without 
     return drain.call(this)
   })
   // A sample of the memtable would wait for a thread, and the flush would not meet the batch.
-  const pays = vi.spyOn(Gains.prototype, 'flushPaysFromMs').mockResolvedValue(0)
+  const pays = vi.spyOn(IdleMaintenance.prototype, 'flushPaysFromMs').mockResolvedValue(0)
   const written = db.batch(Array.from({ length: keys }, (_, i) => ({ type: 'del', key: `other${i}` }) as const))
   // The threads of the machine stand still meanwhile.
   const endMs = machineTime().nowMs + 10_000

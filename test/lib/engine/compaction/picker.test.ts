@@ -1,9 +1,10 @@
 // The rules for choosing compactions, checked on random versions.
 import { describe, expect, test } from 'vitest'
+import { expiredShareOf, nextExpiryMs } from '../../../../lib/engine/compaction/expiry.ts'
 import { LeveledPicker, pickManual } from '../../../../lib/engine/compaction/leveled.ts'
-import { type Compaction, outputBytesOf } from '../../../../lib/engine/compaction/picker.ts'
+import { type Compaction, neededBytesOf } from '../../../../lib/engine/compaction/picker.ts'
 import { pickValueGc, pickWanted } from '../../../../lib/engine/compaction/value-gc.ts'
-import { garbageBacklogOf, garbageMax } from '../../../../lib/engine/tree/garbage.ts'
+import { garbageBacklogOf, garbageMax, prices } from '../../../../lib/engine/tree/garbage.ts'
 import { emptyVersion, overlaps, type TableFile, type Version } from '../../../../lib/engine/tree/version.ts'
 import { limits as levelLimits } from '../../../../lib/options/options.ts'
 import { seedOf } from '../../../support/campaign.ts'
@@ -89,7 +90,6 @@ test('a manual compaction leaves out no table that shares keys with its inputs',
 
 const picker = new LeveledPicker({ memtableBytes: 16 << 20, tableBytes: 32 << 20 })
 const none: ReadonlySet<number> = new Set()
-const noSnapshot = Number.MAX_SAFE_INTEGER
 const at = (level: number, ...tables: TableFile[]): Version =>
   versionOf(Array.from({ length: 7 }, (_, i) => (i === level ? tables : [])))
 const summary = (picked: Compaction | undefined) =>
@@ -100,119 +100,57 @@ const summary = (picked: Compaction | undefined) =>
     isMove: picked.isMove
   }
 
-test('a table with versions for closed snapshots is rewritten on its level when all snapshots are newer', () => {
-  const kept = table(8, 0, 9, { entries: 100, sequenceLast: 80, snapshotSequenceLast: 40 })
-  const rewrite = { reason: 'kept', inputs: [[6, [8]]], outputLevel: 6, isMove: false }
-  expect(summary(picker.reclaim(at(6, kept), none, 0, noSnapshot))).toEqual(rewrite)
-  expect(summary(picker.reclaim(at(6, kept), none, 0, 80))).toEqual(rewrite)
-  // A snapshot between the old and the new version of a key may still need the old one.
-  expect(picker.reclaim(at(6, kept), none, 0, 79)).toBeUndefined()
-  expect(picker.reclaim(at(6, kept), none, 0, 40)).toBeUndefined()
-  expect(picker.reclaim(at(6, kept), new Set([8]), 0, noSnapshot)).toBeUndefined()
-  // While the database is busy, such a table is not compacted.
-  expect(picker.pick(at(6, kept), none, 0, noSnapshot)).toBeUndefined()
-  const above = versionOf([[], [], [], [], [], [kept], [table(1, 0, 99)]])
-  expect(summary(picker.reclaim(above, none, 0, noSnapshot))).toMatchObject({ inputs: [[5, [8]]], outputLevel: 5 })
-  expect(summary(picker.reclaim(at(0, kept), none, 0, noSnapshot))).toMatchObject({ reason: 'garbage', outputLevel: 6 })
-})
-
-test('tables with expired entries are compacted, and fewer expired entries suffice while the database is idle', () => {
+test('the manifest tells in eighths how much of a table has expired, and when that changes', () => {
   const expiryPartsMs = [1125, 1250, 1375, 1500, 1625, 1750, 1875, 2000]
   const facts = { entries: 100, expiring: 100, expiresFirstMs: 1000, expiresLastMs: 2000, expiryPartsMs }
-  const expiring = at(6, table(8, 0, 9, facts))
-  const due = (timeMs: number): (string | undefined)[] => [
-    picker.pick(expiring, none, timeMs, noSnapshot)?.reason,
-    picker.reclaim(expiring, none, timeMs, noSnapshot)?.reason
-  ]
-  expect(due(999)).toEqual([undefined, undefined])
-  expect(due(1100)).toEqual([undefined, undefined])
-  expect(due(1200)).toEqual([undefined, 'expired'])
-  expect(due(1600)).toEqual(['expired', 'expired'])
-  expect(due(9999)).toEqual(['expired', 'expired'])
-  expect(picker.pick(expiring, none, 9999, 7)).toBeUndefined()
-  expect(picker.nextReclaimMs(expiring, 0)).toBe(1125)
-  expect(picker.nextReclaimMs(expiring, 1125)).toBe(1250)
-  expect(picker.nextReclaimMs(expiring, 2000)).toBe(Number.POSITIVE_INFINITY)
-  const few = at(6, table(8, 0, 9, { ...facts, expiring: 10, expiryPartsMs: [] }))
-  expect(picker.reclaim(few, none, 9999, noSnapshot)).toBeUndefined()
-  expect(picker.nextReclaimMs(few, 0)).toBe(Number.POSITIVE_INFINITY)
+  const expiring = table(8, 0, 9, facts)
+  expect([999, 1100, 1200, 1600, 9999].map((ms) => expiredShareOf(expiring, ms))).toEqual([0, 0, 1 / 8, 4 / 8, 1])
+  expect([0, 1125, 2000].map((ms) => nextExpiryMs(at(6, expiring), ms))).toEqual([1125, 1250, Number.POSITIVE_INFINITY])
+  const few = table(8, 0, 9, { ...facts, expiring: 10, expiryPartsMs: [] })
+  expect([expiredShareOf(few, 9999), nextExpiryMs(at(6, few), 0)]).toEqual([0, Number.POSITIVE_INFINITY])
 })
 
-test('a table that does not know when its bytes expire is rewritten when its first entry has expired', () => {
+test('a table that does not know when its bytes expire counts from its first expiry on', () => {
   const facts = { entries: 100, expiring: 1, expiresFirstMs: 1000, expiresLastMs: 1e9 }
-  for (const level of [0, 6]) {
-    const old = at(level, table(8, 0, 9, facts))
-    expect(picker.nextReclaimMs(old, 0)).toBe(1000)
-    expect(picker.reclaim(old, none, 999, noSnapshot)).toBeUndefined()
-    expect(picker.reclaim(old, none, 1000, noSnapshot)?.outputLevel).toBe(6)
-    expect(picker.pick(old, none, 1000, noSnapshot)).toBeUndefined()
-  }
-  expect(picker.pick(at(6, table(8, 0, 9, { ...facts, expiring: 50 })), none, 1000, noSnapshot)?.reason).toBe('expired')
+  const old = table(8, 0, 9, facts)
+  expect([nextExpiryMs(at(6, old), 0), expiredShareOf(old, 999), expiredShareOf(old, 1000)]).toEqual([1000, 0, 1 / 8])
+  expect(expiredShareOf({ ...old, expiring: 50 }, 1000)).toBe(1 / 2)
 })
 
-test('expired entries above a much larger level are removed on their own level', () => {
-  const facts = { expiring: 1, expiresFirstMs: 1000, expiresLastMs: 1000, expiryPartsMs: new Array(8).fill(1000) }
-  const below = table(1, 0, 99, { entries: 100, fileBytes: 100_000 })
-  const version = versionOf([[], [], [], [], [], [table(8, 0, 9, facts)], [below]])
-  const picked = summary(picker.reclaim(version, none, 1000, noSnapshot))
-  expect(picked).toMatchObject({ reason: 'expired', inputs: [[5, [8]]], outputLevel: 5 })
-})
-
-test('tombstones are merged down to the entries that they delete, and dropped if there are none', () => {
-  const tombstones = { entries: 100, tombstones: 50 }
-  const below = [table(1, 0, 49, { entries: 300 }), table(2, 50, 99, { entries: 300 }), table(3, 200, 300)]
-  const above = (facts: Partial<TableFile>): Version =>
-    versionOf([[], [], [], [], [], [table(8, 20, 80, facts)], below])
-  expect(summary(picker.reclaim(above(tombstones), none, 0, noSnapshot))).toEqual({
-    reason: 'tombstones',
-    inputs: [
-      [5, [8]],
-      [6, [1, 2]]
-    ],
-    outputLevel: 6,
-    isMove: false
-  })
-  expect(picker.reclaim(above({ entries: 100, tombstones: 10 }), none, 0, noSnapshot)).toBeUndefined()
-  expect(picker.reclaim(above({ entries: 1, rangeTombstones: 1 }), none, 0, noSnapshot)?.outputLevel).toBe(6)
-  expect(picker.reclaim(above(tombstones), new Set([2]), 0, noSnapshot)).toBeUndefined()
-  expect(summary(picker.reclaim(at(5, table(8, 20, 80, tombstones)), none, 0, noSnapshot))).toMatchObject({
-    inputs: [[5, [8]]],
-    outputLevel: 5
-  })
-  expect(picker.reclaim(at(6, table(8, 20, 80, { entries: 100 })), none, 0, noSnapshot)).toBeUndefined()
-})
-
-test('while the database is busy, many tombstones are merged down, after a split if they cover many tables', () => {
-  const last = Array.from({ length: 64 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { entries: 100, fileBytes: 1e8 }))
-  const pick = (lastKey: number, tombstones: number, fileBytes = 1e6, spaceBytes?: number) => {
-    const upper = table(8, 0, lastKey, { entries: tombstones, tombstones, fileBytes })
-    return picker.pick(versionOf([[], [], [], [], [], [upper], last]), none, 0, noSnapshot, spaceBytes)
-  }
-  expect(pick(39, 199)).toBeUndefined()
-  expect(pick(39, 200)).toMatchObject({ reason: 'tombstones', outputLevel: 6 })
-  expect(pick(39, 400, 1e6, 1e8)).toBeUndefined()
-  expect(pick(639, 6400)).toMatchObject({ inputs: [{ level: 5 }], outputLevel: 5, outputBytesMax: 125_000 })
-  expect(pick(639, 6400, 10_000)).toMatchObject({ outputLevel: 6 })
-})
-
-test('if disk space is short, level 0 is split into small tables', () => {
+describe('a merge that is too large', () => {
   const level0 = [1, 2, 3, 4].map((number) => table(number, 0, 900, { fileBytes: 100 }))
   const last = Array.from({ length: 50 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { fileBytes: 1000 }))
-  const version = versionOf([level0, [], [], [], [], [], last])
-  const whole = picker.pick(version, none, 0, noSnapshot) as Compaction
-  expect(whole).toMatchObject({ outputLevel: 6 })
-  expect(outputBytesOf(whole)).toBe(50_400)
-  const split = picker.pick(version, none, 0, noSnapshot, 10_000)
-  expect(split).toMatchObject({ outputLevel: 5, outputBytesMax: 8, inputs: [{ level: 0, tables: level0 }] })
-  expect(picker.pick(version, none, 0, noSnapshot, 300)).toBeUndefined()
-  // From there the tables are merged down one at a time.
-  const cut = Array.from({ length: 50 }, (_, i) => table(100 + i, i * 10, i * 10 + 9, { fileBytes: 8 }))
-  const next = picker.pick(versionOf([[], [], [], [], [], cut, last]), none, 0, noSnapshot, 10_000) as Compaction
-  expect(next).toMatchObject({ outputLevel: 6, reason: 'size' })
-  expect(outputBytesOf(next)).toBe(1008)
-  // Tombstones reduce the expected size of the output.
-  const deleted = level0.map((one) => ({ ...one, entries: 100, tombstones: 100 }))
-  expect(outputBytesOf(picker.pick(versionOf([deleted]), none, 0, noSnapshot, 0) as Compaction)).toBe(0)
+  const endsOf = (picked: Compaction | undefined) => picked?.cutAfter?.map((key) => Number(key.subarray(1)))
+
+  test('cuts level 0 into pieces for the level above, whatever its tombstones may delete', () => {
+    const deleting = level0.map((one) => ({ ...one, entries: 100, tombstones: 100, rangeTombstones: 1 }))
+    const version = versionOf([deleting, [], [], [], [], [], last])
+    const whole = picker.pick(version, none) as Compaction
+    expect([whole.outputLevel, neededBytesOf(whole)]).toEqual([6, 50_400])
+    const cut = picker.pick(version, none, { spaceBytes: 13_000 })
+    expect(cut).toMatchObject({ outputLevel: 5, cutsAlways: true, inputs: [{ level: 0, tables: deleting }] })
+    expect(endsOf(cut)).toEqual([99, 199, 299, 399, 499])
+    expect(picker.pick(version, none, { spaceBytes: 99 })).toBeUndefined()
+  })
+
+  test('cuts a table on its level until a piece fits, and never without making it narrower', () => {
+    const pick = (upper: TableFile, spaceBytes: number) =>
+      picker.pick(versionOf([[], [], [], [], [], [upper], last]), none, { spaceBytes })
+    expect(pick(table(8, 0, 499), 13_000)).toMatchObject({ outputLevel: 5, cutsAlways: true })
+    expect(endsOf(pick(table(8, 5, 25), 2500))).toEqual([9, 19, 29])
+    expect(summary(pick(table(8, 5, 9), 2500))).toMatchObject({ outputLevel: 6, reason: 'size' })
+    expect(pick(table(8, 5, 9), 1999)).toBeUndefined()
+    const toNextKey = { keyLast: Buffer.concat([keyOf(9), Buffer.of(0)]), boundIsRangeEnd: true }
+    expect(pick(table(8, 5, 9, toNextKey), 1999)).toBeUndefined()
+  })
+
+  test('for a short run is cut only if its upper tables are a small part of it', () => {
+    const room = { spaceBytes: 1e9, partBytes: 1500 }
+    const levelOf = (fileBytes: number) =>
+      picker.pick(versionOf([level0.map((one) => ({ ...one, fileBytes })), [], [], [], [], [], last]), none, room)
+        ?.outputLevel
+    expect([levelOf(100), levelOf(10_000)]).toEqual([5, 6])
+  })
 })
 
 test.each([0, 1])(
@@ -222,7 +160,7 @@ test.each([0, 1])(
       table(100 - i, 0, 900, { fileBytes: 1e7, ...(i === 0 && { rangeTombstones }) })
     )
     const version = versionOf([level0, [], [], [], [], [], [table(1, 0, 900, { fileBytes: 2e8 })]])
-    expect(picker.pick(version, none, 0, noSnapshot, 2e8)?.inputs).toEqual([{ level: 0, tables: level0.slice(45) }])
+    expect(picker.pick(version, none, { spaceBytes: 2e8 })?.inputs).toEqual([{ level: 0, tables: level0.slice(45) }])
   }
 )
 
@@ -237,7 +175,7 @@ describe('a new run', () => {
   const last = Array.from({ length: 100 }, (_, i) => table(100 + i, 10 * i, 10 * i + 9, { fileBytes: 15e6 }))
   const pick = (count: number, fileBytes: number, level5: TableFile[] = [], limitBytes = 1e12) => {
     const level0 = Array.from({ length: count }, (_, i) => table(50 - i, 0, 999, { fileBytes }))
-    return picker.pick(versionOf([level0, [], [], [], [], level5, last]), none, 0, noSnapshot, 1e12, limitBytes)
+    return picker.pick(versionOf([level0, [], [], [], [], level5, last]), none, { spaceBytes: 1e12 }, { limitBytes })
   }
 
   test('waits for more tables if they are small beside the last level', () => {
@@ -259,7 +197,9 @@ describe('a new run', () => {
   test('that has just become due waits until level 1 is free', () => {
     const level0 = Array.from({ length: 12 }, (_, i) => table(50 - i, 0, 999, { fileBytes: 1e6 }))
     const runs = [1, 2, 3, 4, 5].map((number) => [table(number, 0, 29, { fileBytes: 16e6 })])
-    expect(picker.pick(versionOf([level0, ...runs, last]), none, 0, noSnapshot, 1e12, 1e12)?.reason).toBe('runs')
+    expect(
+      picker.pick(versionOf([level0, ...runs, last]), none, { spaceBytes: 1e12 }, { limitBytes: 1e12 })?.reason
+    ).toBe('runs')
   })
 
   test('is made before writers are slowed, and before they stop if the limit of the runs has dropped', () => {
@@ -285,7 +225,12 @@ test('merges of tiered levels leave out no table that shares keys with their inp
       return tables
     }
     const version = versionOf([[], ...Array.from({ length: 6 }, level)])
-    const picked = picker.pick(version, none, 0, noSnapshot, 1e12, oneOf([0, 1, 1e12])) as Compaction
+    const picked = picker.pick(
+      version,
+      none,
+      { spaceBytes: 1e12 },
+      oneOf([undefined, { limitBytes: 1 }, { limitBytes: 1e12 }])
+    ) as Compaction
     reasons.add(picked.reason)
     expect(leftBehind(version, picked)).toEqual([])
   }
@@ -301,11 +246,11 @@ describe('a level 0 that is too large for the base level', () => {
     const [level4, level6] = [table(10, 150, 300, { fileBytes: 30 * MB }), table(30, 0, 900, { fileBytes: 4000 * MB })]
     return versionOf([level0, [], [], [], [level4], level5.map((one) => ({ ...one, fileBytes: 90 * MB })), [level6]])
   }
-  const outputLevelOf = (version: Version, busy = none, spaceBytes?: number) =>
-    picker.pick(version, busy, 0, noSnapshot, spaceBytes)?.outputLevel
+  const outputLevelOf = (version: Version, busy = none, spaceBytes = Number.POSITIVE_INFINITY) =>
+    picker.pick(version, busy, { spaceBytes })?.outputLevel
 
   test('is merged with the next level too, and with all tables below those that move', () => {
-    expect(summary(picker.pick(burst(100 * MB), none, 0, noSnapshot))).toEqual({
+    expect(summary(picker.pick(burst(100 * MB), none))).toEqual({
       reason: 'level0',
       inputs: [
         [0, [0, 1, 2, 3, 4, 5, 6, 7]],
@@ -344,85 +289,13 @@ describe('a level 0 that is too large for the base level', () => {
         table(++number, first, first + below(200), { fileBytes: below(200) * MB })
       const level0 = Array.from({ length: 12 }, () => anywhere(300 + below(200)))
       const version = versionOf([level0, [], [], [], level(3 * MB), level(30 * MB), level(500 * MB)])
-      const picked = picker.pick(version, none, 0, noSnapshot) as Compaction
+      const picked = picker.pick(version, none) as Compaction
       if (picked.inputs.length > 2) severalLevels++
       expect(leftBehind(version, picked)).toEqual([])
     }
     expect(severalLevels).toBeGreaterThan(300)
   })
 })
-
-test('reclaiming garbage always ends: no table is compacted twice for the same garbage', () => {
-  const { below, oneOf } = drawsOf(randomOf(seedOf('reclaims')))
-  let picks = 0
-  for (let round = 0; round < 300; round++) {
-    let number = 0
-    const anyTable = (first: number, last: number): TableFile => {
-      const entries = 1 + below(100)
-      const expiring = oneOf([0, 0, below(entries + 1)])
-      const expiresFirstMs = expiring === 0 ? 0 : 1 + below(100)
-      return table(++number, first, last, {
-        entries,
-        tombstones: oneOf([0, below(entries - expiring + 1)]),
-        rangeTombstones: below(10) === 0 ? 1 : 0,
-        expiring,
-        expiresFirstMs,
-        expiresLastMs: expiring === 0 ? 0 : expiresFirstMs + below(100),
-        ...(expiring > 0 && below(2) === 0 && { expiryPartsMs: new Array(below(9)).fill(expiresFirstMs) }),
-        snapshotSequenceLast: below(5) === 0 ? 1 : 0
-      })
-    }
-    const level = (most: number): TableFile[] => {
-      const tables: TableFile[] = []
-      for (let key = below(100); key < 900; key += 1 + below(100)) {
-        const last = key + below(most)
-        tables.push(anyTable(key, last))
-        key = last
-      }
-      return tables
-    }
-    let version = versionOf([[], [], [], [], level(100), level(200), level(300)])
-    const timeMs = below(250)
-    for (let steps = 0; ; steps++) {
-      const picked = picker.reclaim(version, none, timeMs, noSnapshot)
-      if (picked === undefined) break
-      picks++
-      if (steps >= 200) expect.fail(`Round ${round} does not end.`)
-      const left = leftBehind(version, picked)
-      if (left.length > 0) expect(left).toEqual([])
-      version = afterMerge(version, picked, timeMs, () => ++number)
-    }
-  }
-  expect(picks).toBeGreaterThan(1000)
-})
-
-// Simulates a merge that drops as little as it may.
-function afterMerge(version: Version, picked: Compaction, timeMs: number, next: () => number): Version {
-  const { inputs, outputLevel, isMove } = picked
-  const taken = new Set(inputs.flatMap(({ tables }) => tables))
-  const levels = version.levels.map((tables) => tables.filter((one) => !taken.has(one)))
-  const isLast = levels
-    .slice(outputLevel)
-    .every((tables) => tables.every((other) => [...taken].every((one) => !overlaps(other, one.keyFirst, one.keyLast))))
-  for (const one of taken) {
-    const kept = isMove ? one : { ...one, number: next(), snapshotSequenceLast: 0, ...afterExpiry(one, timeMs) }
-    const without = { tombstones: 0, rangeTombstones: 0 }
-    const left = isMove || !isLast ? kept : { ...kept, ...without }
-    // Inputs of two levels may overlap, but outputs must not.
-    const clashes = levels[outputLevel]?.some((other) => overlaps(other, one.keyFirst, one.keyLast))
-    if (clashes !== true) levels[outputLevel]?.push(left)
-  }
-  levels[outputLevel]?.sort((a, b) => a.keyFirst.compare(b.keyFirst))
-  return { ...version, levels }
-}
-
-function afterExpiry(file: TableFile, timeMs: number): Partial<TableFile> {
-  const { expiresFirstMs, expiresLastMs, expiring } = file
-  const expiryPartsMs = (file.expiryPartsMs ?? []).filter((partMs) => partMs > timeMs)
-  if (expiring > 0 && timeMs < expiresLastMs)
-    return { expiresFirstMs: Math.max(expiresFirstMs, timeMs + 1), expiryPartsMs }
-  return { expiring: 0, expiresFirstMs: 0, expiresLastMs: 0, expiryPartsMs, tombstones: file.tombstones + expiring }
-}
 
 describe('a value GC', () => {
   const limits = { garbage: garbageMax.busy, outputBytes: 2000, spaceBytes: Number.POSITIVE_INFINITY }
@@ -483,19 +356,10 @@ describe('a value GC', () => {
 
   test('is due for less garbage in an idle database, and for still less on a full disk', () => {
     const reasons = (version: Version): unknown[] => [
-      leveled.pick(version, new Set(), 0, 999)?.reason,
-      ...[false, true].map((isFull) => leveled.reclaim(version, new Set(), 0, 999, 1000, isFull)?.reason)
+      leveled.pick(version, none)?.reason,
+      ...[prices.idle, prices.full].map((price) => leveled.collect(version, none, 1 / price, 1000)?.reason)
     ]
     expect(reasons(withGarbage([200]))).toEqual([undefined, 'values', 'values'])
     expect(reasons(withGarbage([50]))).toEqual([undefined, undefined, 'values'])
-  })
-
-  test('is prepared by a merge of few tombstones if they delete large values', () => {
-    const tombstones = table(2, 0, 999, { entries: 10, tombstones: 10 })
-    const reason = (referredBytes: number) => {
-      const below = table(1, 0, 999, { entries: 1000, fileBytes: 30_000, referredBytes })
-      return leveled.reclaim(versionOf([[], [], [], [], [], [tombstones], [below]]), new Set(), 0, 999)?.reason
-    }
-    expect([reason(0), reason(16e6)]).toEqual([undefined, 'tombstones'])
   })
 })

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import native from '#native'
-import { GiB, MiB, Model, noSnapshot } from '../../../../bench/terabyte/model.mjs'
+import { GiB, MiB, Model } from '../../../../bench/terabyte/model.mjs'
 import { treeOf } from '../../../../bench/terabyte/tree.mjs'
 import { decodeCatalogue, encodeCatalogue } from '../../../../lib/backup/copies/catalogue.ts'
 import { atOnce, type Pausing } from '../../../../lib/base/source.ts'
@@ -36,7 +36,7 @@ function modelOf(tables: number): Model {
 /** Flushes that also find garbage, and the compactions that follow them. */
 function editsOf(model: Model, count: number): VersionEdit[] {
   return Array.from({ length: count }, (_, at) => {
-    const picked = picker.pick(model.version, new Set(), 0, noSnapshot)
+    const picked = picker.pick(model.version, new Set())
     const { number } = valueFilesOf(model.version)[(at * 7) % 5] as TableFile
     const edit = picked ? model.compact(picked) : { ...model.flush(64 * MiB), garbage: { [number]: 3 * MiB } }
     model.apply(edit)

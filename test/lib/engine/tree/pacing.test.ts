@@ -77,13 +77,11 @@ test.each([
 
 test.each([
   { rate: 24_000, when: 'only reads wait' },
-  { rate: 24_000, when: 'the steady writes end while it runs', beginsEarly: true },
   { rate: 0, when: 'a call waits for it', isNeededSoon: true },
   { rate: 0, when: 'level 0 fills up', backlog: 12 },
-  { rate: 0, when: 'tiering has not postponed it', isPostponed: false }
+  { rate: 0, when: 'it is due', isOptional: false }
 ])('beside reads from the disk, a merge has the rate $rate if $when', (row) => {
-  const { rate, isNeededSoon = false, backlog = 9, isPostponed = true, beginsEarly = false } = row
-  let hasSteadyWrites = beginsEarly
+  const { rate, isNeededSoon = false, backlog = 9, isOptional = true } = row
   const alarms: (() => void)[] = []
   onTestFinished(() => void vi.restoreAllMocks())
   vi.spyOn(timers, 'after').mockImplementation((_, ring) => {
@@ -96,7 +94,6 @@ test.each([
     workload: { hasSteadyWrites: false, bytesPerMs: 0 },
     isNeededSoon: () => isNeededSoon,
     hasCache: () => false,
-    hasPostponedMerges: () => isPostponed && !hasSteadyWrites,
     diskReads: () => diskReads
   } as unknown as PacingContext)
   const rateAfter = (reads: number) => {
@@ -105,9 +102,7 @@ test.each([
     return pacing.compactionRate
   }
   // The addon ignores the rate of a job that does not exist.
-  pacing.begin(0)
-  hasSteadyWrites = false
-  if (beginsEarly) pacing.update()
+  pacing.begin(0, { isOptional })
   expect([3, 300, 300, 3, 300].map(rateAfter)).toEqual([0, rate, rate, 0, rate])
   pacing.end()
   rateAfter(300)

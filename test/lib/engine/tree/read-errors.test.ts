@@ -18,8 +18,8 @@ async function start(options: OpenOptions) {
   onTestFinished(() => machine.run(db.close()))
   const events: string[] = []
   db.on('damage', ({ error }) => events.push(error?.code ?? 'ended'))
-  const addTable = async (): Promise<void> => {
-    for (let i = 0; i < 30; i++) void db.put(`key ${i}`, noise(`${i}`, 1000))
+  const addTable = async (suffix = ''): Promise<void> => {
+    for (let i = 0; i < 30; i++) void db.put(`key ${i}${suffix}`, noise(`${i}`, 1000))
     await machine.run(db.flush())
   }
   await addTable()
@@ -63,7 +63,7 @@ describe.each([
   test('compactions catch up by themselves when a table can be read again', async () => {
     const { machine, addTable, fail, badSector, tables } = await start(options)
     fail(badSector)
-    for (let i = 0; i < 40; i++) await addTable()
+    for (let i = 0; i < 40; i++) await addTable(` ${i}`)
     await machine.sleep(60_000)
     expect(tables()).toBe(41)
     fail(null)
@@ -138,28 +138,28 @@ test('a compaction that cannot write is repeated ever more rarely, and drain() r
   expect(tables()).toBe(1)
 })
 
-test.each([false, true])(
-  'puts go on after a merge has not fitted on the disk (range tombstone: %s)',
-  async (deletes) => {
-    const { machine, db } = await start({ memtableBytes: 1 << 20, limits: { diskReserveBytes: 16 << 10 } })
-    for (let i = 0; i < 3000; i++) void db.put(`m${1e4 + i}`, noise(`${i}`, 1000))
-    await machine.run(db.compact())
-    let failed: unknown
-    db.on('background-error', ({ error }) => {
-      failed = error
-    })
-    // Another program takes space between a measurement and the compaction.
-    db.on('flush', () => native.memoryCapacity(machine.fs, 2 ** 30 - native.memoryFreeBytes(machine.fs) + 2e6))
-    for (let i = 0; i < 20 && failed === undefined; i++) {
-      native.memoryCapacity(machine.fs, 2 ** 30)
-      Database.componentsOf(db).health.checkNow()
-      if (deletes) void db.deleteRange({ gte: 'm10001', lt: 'm10002' })
-      for (let n = 0; n < 30; n++) void db.put(`m${1e4 + n * 100}.${i}`, noise(`${n}`, 1000))
-      await machine.run(db.flush())
-      await machine.sleep(1)
-    }
-    expect(failed).toMatchObject({ code: 'VARVE_DISK_FULL' })
-    await machine.sleep(1000)
-    expect(db.health).toBe('ok')
+test('puts go on after a merge has not fitted on the disk', async () => {
+  const { machine, db } = await start({
+    memtableBytes: 1 << 20,
+    tableBytes: 128 << 10,
+    limits: { diskReserveBytes: 16 << 10 }
+  })
+  for (let i = 0; i < 3000; i++) void db.put(`m${1e4 + i}`, noise(`${i}`, 1000))
+  await machine.run(db.compact())
+  let failed: unknown
+  db.on('background-error', ({ error }) => {
+    failed = error
+  })
+  // Another program takes space between a measurement and the compaction.
+  db.on('flush', () => native.memoryCapacity(machine.fs, 2 ** 30 - native.memoryFreeBytes(machine.fs) + 2e6))
+  for (let i = 0; i < 20 && failed === undefined; i++) {
+    native.memoryCapacity(machine.fs, 2 ** 30)
+    Database.componentsOf(db).health.checkNow()
+    for (let n = 0; n < 30; n++) void db.put(`m${1e4 + n * 100}.${i}`, noise(`${n}`, 1000))
+    await machine.run(db.flush())
+    await machine.sleep(1)
   }
-)
+  expect(failed).toMatchObject({ code: 'VARVE_DISK_FULL' })
+  await machine.sleep(1000)
+  expect(db.health).toBe('ok')
+})

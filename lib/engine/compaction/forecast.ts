@@ -1,0 +1,51 @@
+// Forecast: tells from the rate of the running merge that it cannot end before a deadline.
+
+import { timers } from '../../base/timers.ts'
+import { Alarm } from '../tree/alarm.ts'
+
+export interface Progress {
+  readonly job: number
+  readonly entries: number
+  readonly entriesRead: number
+}
+
+export interface ForecastContext {
+  readonly progress: () => Progress | undefined
+  readonly remainingMs: () => number
+  readonly onTooSlow: () => void
+}
+
+const tickMs = 100
+/** A rate is measured for at least this long. */
+const measuredMsMin = 400
+/** A job reports its progress after at most so many entries, so it may be that much further. */
+const unreportedEntries = 1024
+
+export class Forecast {
+  readonly #context: ForecastContext
+  readonly #alarm = new Alarm(() => this.#check())
+  #first: (Progress & { readonly ms: number }) | undefined
+
+  constructor(context: ForecastContext) {
+    this.#context = context
+    this.#check()
+  }
+
+  #check(): void {
+    const { progress, remainingMs, onTooSlow } = this.#context
+    const now = progress()
+    const ms = timers.monotonicMs()
+    this.#alarm.set(tickMs)
+    if (now?.job !== this.#first?.job) this.#first = now && { ...now, ms }
+    if (now === undefined || this.#first === undefined || ms - this.#first.ms < measuredMsMin) return
+    const entriesRead = Math.min(now.entries, now.entriesRead + unreportedEntries)
+    const msPerEntry = (ms - this.#first.ms) / (entriesRead - this.#first.entriesRead)
+    if (!((now.entries - entriesRead) * msPerEntry > remainingMs())) return
+    this.#first = undefined
+    onTooSlow()
+  }
+
+  end(): void {
+    this.#alarm.end()
+  }
+}

@@ -1,0 +1,418 @@
+// OptionalMerges: chooses the merges that no level demands. One rule decides about all of them:
+//
+//   price × freed bytes + saved read work ≥ written bytes
+//
+// docs/internals/compaction.md explains the terms. Each call of `next` returns one step: a merge, or a task that improves
+// the estimates. Every step removes garbage or replaces a guess by a sample, so the steps end.
+
+import native from '#native'
+import type { Task } from '../../disk/tasks.ts'
+import { limits } from '../../options/options.ts'
+import { garbageMax, prices } from '../tree/garbage.ts'
+import type { Health } from '../tree/health.ts'
+import { ReadAlarm, ReadWork } from '../tree/read-work.ts'
+import { bytesOf, fileBytesOf, keyLevelsOf, type TableFile } from '../tree/version.ts'
+import {
+  type Choosing,
+  dropOf,
+  isLevel0Candidate,
+  largestTableOf,
+  mayBeRewritten,
+  mergesInto,
+  mergesOfRuns,
+  type PlacedTable,
+  rewriteOf
+} from './candidates.ts'
+import { hasExpired } from './expiry.ts'
+import { tableBytesMaxOn } from './file-sizes.ts'
+import {
+  type EstimatesContext,
+  type Garbage,
+  GarbageEstimates,
+  type Horizon,
+  noGarbage,
+  type Surveying,
+  sumOf
+} from './garbage-estimates.ts'
+import { inputBytesOf, runsBelow, tablesOf } from './merges.ts'
+import { type Compaction, neededBytesOf, type Picker, type Room } from './picker.ts'
+import { mergedBytesMaxOf } from './tiers.ts'
+
+/**
+ * What the program does. `pausing`: it has hardly written for a second. `idle`: for several. `still`: not at all.
+ * `closing`: a short run ends.
+ */
+export type Activity = 'writing' | 'pausing' | 'idle' | 'still' | 'closing'
+
+export interface OptionalMergesContext extends EstimatesContext {
+  readonly picker: Picker
+  readonly tableBytes: number
+  readonly health: Pick<Health, 'refusal' | 'isNearlyFull' | 'isTight'>
+}
+
+/** The state of the scheduler. */
+export interface Occasion {
+  readonly activity: Activity
+  readonly room: Room
+  /** The compaction that runs otherwise. Only garbage can then pay, and not that of its inputs. */
+  readonly due?: Compaction | undefined
+  /** Whether the levels are tiered, and if so, whether the writes still outweigh the reads. */
+  readonly tiering?: 'steady' | 'left' | undefined
+  /** A call waits for room, so any garbage is worth freeing. */
+  readonly needsRoom?: boolean
+  /** The database is closing, so no read would gain from a merge. */
+  readonly isEnding?: boolean
+}
+
+export type Step = { readonly merge: Compaction } | { readonly estimate: Task<void> }
+
+/** The terms on which merges for garbage are judged. */
+interface Terms extends Horizon {
+  readonly price: number
+  /** Whether dense deletes and read work count. */
+  readonly servesReads: boolean
+}
+
+/** A table whose rewrite pays if its suspected garbage is there. */
+interface Suspect extends PlacedTable {
+  readonly known: Garbage
+  /** The likely gain, less the cost. It is negative if only the hints of the manifest speak for the table. */
+  readonly surplus: number
+}
+
+/** A dense deleted entry counts as so many freed bytes, because each scan has to pass it. */
+const denseEntryBytes = 128
+/** The due merge that brings the newer versions down frees overwritten entries anyway, so a rewrite gains less. */
+const overwrittenWeight = 5 / 8
+/** From this share of garbage in all files on, a busy database pays more for space. */
+const muchGarbage = 1 / 8
+/** The room for an output is its estimate times this. */
+const outputMargin = 9 / 8
+/** After so many samples in a row that have refuted their hints, the other hints are dropped. */
+const refutedMax = 8
+/** Each short run would take the same samples again. */
+const closingRefutedMax = 32
+
+const freedOf = (garbage: Garbage, { servesReads }: Terms): number =>
+  garbage.tableBytes + garbage.valueBytes + (servesReads ? denseEntryBytes * garbage.denseEntries : 0)
+
+const writtenOf = (inputBytes: number, { tableBytes }: Garbage): number => Math.max(0, inputBytes - tableBytes)
+
+/** The rule. A merge pays if this is not negative. */
+function surplusOf(inputBytes: number, garbage: Garbage, terms: Terms, readWork = 0): number {
+  const gain = terms.price * freedOf(garbage, terms) + readWork
+  return gain > 0 ? gain - writtenOf(inputBytes, garbage) : -inputBytes
+}
+
+const rewriteSurplusOf = ({ fileBytes }: TableFile, garbage: Garbage, terms: Terms): number =>
+  surplusOf(fileBytes, garbage, terms) - terms.price * (1 - overwrittenWeight) * garbage.overwrittenBytes
+
+function reasonOf(table: TableFile, garbage: Garbage, { expiredMs }: Terms): Compaction['reason'] {
+  if (table.snapshotSequenceLast > 0) return 'kept'
+  if (hasExpired(table, expiredMs)) return 'expired'
+  return 2 * garbage.overwrittenBytes > garbage.tableBytes ? 'garbage' : 'tombstones'
+}
+
+export class OptionalMerges {
+  readonly readWork: ReadWork
+  readonly #context: OptionalMergesContext
+  readonly #estimates: GarbageEstimates
+  readonly #afterFlush: GarbageEstimates
+  readonly #readAlarm: ReadAlarm
+  /** For each input of a merge that has filled the disk, the space with which it is tried again. */
+  readonly #retryBytes = new WeakMap<TableFile, number>()
+  /** Tables that were written to be small. Those that are not have an entry that is too large. */
+  readonly #cutTables = new WeakSet<TableFile>()
+  /** The sample of the merge that was considered last, by the numbers of its inputs. */
+  #mergeSample: { readonly inputs: string; readonly garbage: Garbage } | undefined
+  readonly #refuted = { inRow: 0, whileClosing: 0 }
+
+  /** `onReads` is called when further reads may have paid for a merge. */
+  constructor(context: OptionalMergesContext, onReads: () => void) {
+    this.#context = context
+    this.#estimates = new GarbageEstimates(context)
+    this.#afterFlush = new GarbageEstimates(context, true)
+    this.readWork = new ReadWork(context)
+    this.#readAlarm = new ReadAlarm(context, onReads)
+  }
+
+  get surveys(): number {
+    return this.#estimates.surveys + this.#afterFlush.surveys
+  }
+
+  /** Returns undefined if no merge can pay. */
+  next(occasion: Occasion): Step | undefined {
+    const { tree, picker } = this.#context
+    // A table that could not be opened is in no view, so a merge would not see it among its surroundings.
+    if ([...tree.aside.keys()].some((number) => !tree.isOpen(number))) return undefined
+    const choosing = { picker, version: tree.version, busy: tree.busy, room: occasion.room }
+    const terms = this.#termsOf(occasion)
+    const forRoom = occasion.due === undefined ? this.#forRoom(choosing, terms) : undefined
+    const forGarbage = this.#forGarbage(choosing, occasion, terms, forRoom)
+    if (forGarbage !== undefined || occasion.due !== undefined) return forGarbage
+    const merge = forRoom ?? this.#valueGc(choosing, terms) ?? this.#forReads(choosing, occasion, terms)
+    return merge && { merge }
+  }
+
+  #termsOf({ activity, needsRoom, due, isEnding }: Occasion, expiredMs = this.#context.expiredMs()): Terms {
+    const { health, snapshots } = this.#context
+    const isIdle = due === undefined && activity !== 'writing' && activity !== 'pausing'
+    const state =
+      health.refusal !== undefined || needsRoom === true
+        ? 'full'
+        : isIdle || health.isNearlyFull
+          ? 'idle'
+          : health.isTight
+            ? 'tight'
+            : 'busy'
+    const oldestSnapshot = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
+    return { price: prices[state], servesReads: isEnding !== true, expiredMs, oldestSnapshot }
+  }
+
+  #surveyingOf({ activity }: Occasion, { price }: Terms): Surveying {
+    if (price === prices.idle) return activity === 'still' ? 'still' : 'idle'
+    return price === prices.full ? 'full' : price === prices.tight ? 'tight' : 'busy'
+  }
+
+  /** `planned`: a merge that runs unless there is a step here. It frees the garbage of its inputs itself. */
+  #forGarbage(choosing: Choosing, occasion: Occasion, usual: Terms, planned = occasion.due): Step | undefined {
+    const estimates = this.#estimates
+    const tables = this.#tablesWithGarbage(estimates, usual.expiredMs)
+    const covered = tables.filter(({ table }) => estimates.isCovered(table) && table.referredBytes === undefined)
+    const drop = dropOf(covered)
+    if (drop !== undefined) return { merge: drop }
+    const terms = this.#loweredIfLittle(tables, usual)
+    const taken = new Set(tablesOf(planned?.inputs ?? []))
+    // While writes go on, level 0 is soon merged anyway.
+    const mayGo = ({ level, table }: PlacedTable): boolean =>
+      estimates.isCovered(table) || (!taken.has(table) && (level > 0 || usual.price >= prices.idle))
+    const suspects = this.#suspectsAmong(tables.filter(mayGo), estimates, terms)
+    const stepOf = (suspect: Suspect): Step | undefined => this.#stepFor(suspect, choosing, occasion, terms)
+    // Tombstones come after the entries that they hide, so that their table is rewritten only once.
+    const renewal = (): Step | undefined => {
+      const estimate = estimates.renewal(this.#surveyingOf(occasion, usual))
+      return estimate && { estimate }
+    }
+    const likely = suspects.filter(({ surplus }) => surplus >= 0)
+    return firstOf(likely, stepOf) ?? renewal() ?? firstOf(suspects.slice(likely.length), stepOf)
+  }
+
+  #tablesWithGarbage(estimates: GarbageEstimates, expiredMs: number): PlacedTable[] {
+    const { version, busy } = this.#context.tree
+    const found: PlacedTable[] = []
+    for (const [level, tables] of keyLevelsOf(version).entries())
+      for (const table of tables)
+        if (estimates.mayHaveGarbage(table, expiredMs) && !busy.has(table.number)) found.push({ level, table })
+    return found
+  }
+
+  #loweredIfLittle(tables: readonly PlacedTable[], terms: Terms): Terms {
+    if (terms.price !== prices.busy) return terms
+    const { tableBytes, valueBytes } = tables.reduce(
+      (sum, placed) => sumOf(sum, this.#estimates.likelyOf(placed, terms)),
+      noGarbage
+    )
+    const bytes = Math.max(tableBytes + valueBytes, this.#estimates.surveyedBytes)
+    const isMuch = bytes >= muchGarbage * fileBytesOf(this.#context.tree.version.levels)
+    return isMuch ? terms : { ...terms, price: prices.littleGarbage }
+  }
+
+  /** The most promising come first. */
+  #suspectsAmong(tables: readonly PlacedTable[], estimates: GarbageEstimates, terms: Terms): Suspect[] {
+    const { version } = this.#context.tree
+    const suspects: Suspect[] = []
+    for (const placed of tables) {
+      const { table } = placed
+      const likely = estimates.likelyOf(placed, terms)
+      if (rewriteSurplusOf(table, estimates.suspectedOf(table, likely, terms), terms) < 0) continue
+      if (!mayBeRewritten(version, placed)) continue
+      const known = estimates.knownOf(placed, terms)
+      suspects.push({ ...placed, known, surplus: rewriteSurplusOf(table, likely, terms) })
+    }
+    return suspects.sort((a, b) => b.surplus / b.table.fileBytes - a.surplus / a.table.fileBytes)
+  }
+
+  #stepFor(suspect: Suspect, choosing: Choosing, { activity }: Occasion, terms: Terms): Step | undefined {
+    const { table, known } = suspect
+    if (rewriteSurplusOf(table, known, terms) < 0) {
+      const maySample = this.#refuted.whileClosing < closingRefutedMax
+      return maySample ? { estimate: this.#sample(this.#estimates, suspect, terms, activity) } : undefined
+    }
+    const judged = (merge: Compaction, garbage: Garbage): Step | undefined => {
+      if (!this.#hasRoomFor(merge, garbage, choosing.room)) return undefined
+      const isForReads = surplusOf(inputBytesOf(merge.inputs), garbage, { ...terms, servesReads: false }) < 0
+      return { merge: { ...merge, reason: reasonOf(table, known, terms), isOptional: true, isForReads } }
+    }
+    // The rewrite costs less and frees its space sooner, so only a database with time and room takes the merge.
+    const merge =
+      terms.price === prices.idle && activity !== 'writing' ? this.#shortMergeInto(suspect, choosing) : undefined
+    if (merge !== undefined && writtenOf(table.fileBytes, known) > 0) {
+      const inputs = tablesOf(merge.inputs)
+        .map(({ number }) => number)
+        .join()
+      if (this.#mergeSample?.inputs !== inputs) return { estimate: this.#sampleMerge(merge, inputs) }
+      const { garbage } = this.#mergeSample
+      const step = surplusOf(inputBytesOf(merge.inputs), garbage, terms) >= 0 ? judged(merge, garbage) : undefined
+      if (step !== undefined) return step
+    }
+    return judged(rewriteOf(suspect, 'garbage'), known)
+  }
+
+  #shortMergeInto(placed: PlacedTable, choosing: Choosing): Compaction | undefined {
+    const { spaceBytes, partBytes = spaceBytes } = choosing.room
+    const bytesMax = Math.min(spaceBytes, partBytes, mergedBytesMaxOf(choosing.version, this.#context))
+    for (const merge of mergesInto(choosing, placed))
+      if (this.#hasRoomFor(merge, undefined, { spaceBytes: bytesMax })) return merge
+    return undefined
+  }
+
+  /** Without `garbage`, all inputs have to fit. */
+  #hasRoomFor(merge: Compaction, garbage: Garbage | undefined, { spaceBytes }: Room): boolean {
+    const most = neededBytesOf(merge)
+    const expected = garbage === undefined ? most : Math.min(most, outputMargin * writtenOf(most, garbage))
+    return tablesOf(merge.inputs).every((table) => Math.max(expected, this.#retryBytes.get(table) ?? 0) <= spaceBytes)
+  }
+
+  *#sample(estimates: GarbageEstimates, placed: Suspect, terms: Terms, activity: Activity): Task<void> {
+    const refuted = this.#refuted
+    yield* estimates.sample(placed.table, terms)
+    const pays = rewriteSurplusOf(placed.table, estimates.knownOf(placed, terms), terms) >= 0
+    if (!pays && activity === 'closing') refuted.whileClosing++
+    // A table of tombstones is sampled for the hints that it gives, so it refutes none.
+    if (pays) refuted.inRow = 0
+    else if (placed.surplus >= 0 && ++refuted.inRow >= refutedMax) {
+      estimates.forgetHints()
+      refuted.inRow = 0
+    }
+  }
+
+  *#sampleMerge(merge: Compaction, inputs: string): Task<void> {
+    this.#mergeSample = { inputs, garbage: yield* this.#estimates.sampleMerge(merge) }
+  }
+
+  /** Puts have to leave room for a copy of level 0 and of the largest table. These merges free that room. */
+  #forRoom({ picker, version, busy, room }: Choosing, terms: Terms): Compaction | undefined {
+    const { health } = this.#context
+    if (!health.isNearlyFull) return undefined
+    const bytesMax = tableBytesMaxOn(version, room.spaceBytes)
+    const mayBeCut = (table: TableFile): boolean =>
+      table.fileBytes <= room.spaceBytes && !busy.has(table.number) && !this.#cutTables.has(table)
+    const largest = largestTableOf(version, 2 * bytesMax, mayBeCut)
+    if (largest !== undefined) {
+      const cut = { ...rewriteOf(largest, 'size'), outputBytesMax: bytesMax }
+      if (this.#hasRoomFor(cut, undefined, room)) return cut
+    }
+    const whole = picker.mergeLevel0(version, busy, { spaceBytes: Number.POSITIVE_INFINITY })
+    const freed = { ...noGarbage, valueBytes: bytesOf(version.levels[0] ?? []) }
+    const pays = whole !== undefined && surplusOf(neededBytesOf(whole), freed, terms) >= 0
+    return pays ? picker.mergeLevel0(version, busy, room) : undefined
+  }
+
+  // The garbage of value files is known exactly, so value-gc.ts applies the price to it.
+  #valueGc({ picker, version, busy, room }: Choosing, { price }: Terms): Compaction | undefined {
+    return 1 / price < garbageMax.busy ? picker.collect(version, busy, 1 / price, room.spaceBytes) : undefined
+  }
+
+  #forReads(usual: Choosing, { activity, tiering }: Occasion, terms: Terms): Compaction | undefined {
+    const { picker, version, busy } = usual
+    const isTiered = tiering !== undefined
+    const hasLevel0 = isLevel0Candidate(version, isTiered, activity === 'writing')
+    if (!terms.servesReads || tiering === 'steady' || terms.price === prices.full || !(hasLevel0 || isTiered))
+      return undefined
+    // `close` cancels such a merge at once, so it need not be short.
+    const choosing = { ...usual, room: { spaceBytes: usual.room.spaceBytes } }
+    this.readWork.update()
+    const ofLevel0 = hasLevel0 ? picker.mergeLevel0(version, busy, choosing.room, isTiered) : undefined
+    const ofRuns = isTiered ? mergesOfRuns(choosing, (table) => this.readWork.bytesOf(table)) : []
+    let missingBytes: number | undefined
+    for (const merge of [...(ofLevel0 === undefined ? [] : [ofLevel0]), ...ofRuns]) {
+      const work = this.#savedWorkOf(merge)
+      const surplus = surplusOf(neededBytesOf(merge), noGarbage, terms, work)
+      if (work > 0 && surplus >= 0 && this.#hasRoomFor(merge, undefined, choosing.room))
+        return { ...merge, isOptional: true, isForReads: true }
+      if (work > 0) missingBytes = Math.min(missingBytes ?? -surplus, -surplus)
+    }
+    // The next reads may concern another key range, whose merge is cheaper.
+    this.#readAlarm.set(Math.min(missingBytes ?? 0, limits.baseMemtables * this.#context.memtableBytes))
+    return undefined
+  }
+
+  #savedWorkOf({ inputs, outputLevel }: Compaction): number {
+    const workOf = (tables: readonly TableFile[]): number =>
+      tables.reduce((sum, table) => sum + this.readWork.bytesOf(table), 0)
+    const runs = inputs.flatMap(({ level, tables }) => (level === 0 ? tables.map((table) => [table]) : [tables]))
+    const works = runs.map(workOf)
+    const isLast = runsBelow(this.#context.tree.version, outputLevel, tablesOf(inputs)).length === 0
+    return works.reduce((sum, work) => sum + work, 0) - (isLast ? 0 : Math.max(...works))
+  }
+
+  /** Whether a merge may pay once the entries up to `timeMs` count as expired, although none does yet. */
+  gainsFromTime(timeMs: number, occasion: Occasion): boolean {
+    const tables = this.#tablesWithGarbage(this.#estimates, timeMs).filter(({ table }) => hasExpired(table, timeMs))
+    const countAt = (terms: Terms): number => this.#suspectsAmong(tables, this.#estimates, terms).length
+    return tables.length > 0 && countAt(this.#termsOf(occasion, timeMs)) > countAt(this.#termsOf(occasion))
+  }
+
+  /** The bytes that a flush of the memtable causes. They include the new table's share of the next merge of level 0. */
+  get flushBytes(): number {
+    const { tree, memtableBytes } = this.#context
+    const baseBytes = Math.min(fileBytesOf(keyLevelsOf(tree.version)), limits.baseMemtables * memtableBytes)
+    return native.memtableStats(tree.memtable).usedBytes + baseBytes / limits.level0Trigger
+  }
+
+  /** Whether the memtable hides so much, or has so many tombstones, that the merges after a flush would pay for that too. */
+  *flushPays(occasion: Occasion): Task<boolean> {
+    const { tree, memtableBytes } = this.#context
+    const terms = this.#termsOf(occasion)
+    const { tombstones, usedBytes } = native.memtableStats(tree.memtable)
+    const dense = terms.price * freedOf({ ...noGarbage, denseEntries: tombstones }, terms)
+    if (dense >= this.flushBytes && usedBytes >= memtableBytes / 64) return true
+    const estimates = this.#afterFlush
+    const surveying = this.#surveyingOf(occasion, terms)
+    try {
+      // The second renewal is the survey, if the first one has looked at ranges. Writes must not cause further ones.
+      for (let count = 0; count < 2; count++) yield* estimates.renewal(surveying) ?? []
+      for (;;) {
+        const suspects = this.#suspectsAmong(this.#tablesWithGarbage(estimates, terms.expiredMs), estimates, terms)
+        const [best] = suspects
+        if (best === undefined || suspects.reduce((sum, { surplus }) => sum + surplus, 0) < this.flushBytes)
+          return false
+        if (rewriteSurplusOf(best.table, best.known, terms) >= 0) return true
+        yield* this.#sample(estimates, best, terms, occasion.activity)
+      }
+    } finally {
+      estimates.forget()
+    }
+  }
+
+  /** A merge from `next` has ended, and has written these tables. */
+  noteMerged(merge: Compaction, outputs: readonly TableFile[]): void {
+    this.#mergeSample = undefined
+    if (merge.reason === 'size' && merge.seesSurroundings) for (const table of outputs) this.#cutTables.add(table)
+    else if (merge.isDrop || merge.seesSurroundings) this.#estimates.noteFreed(merge)
+  }
+
+  /** A merge from `next` has not fitted into `spaceBytes`. It is tried again with twice as much. */
+  noteFullDisk(merge: Compaction, spaceBytes: number): void {
+    const bytes = Math.max(spaceBytes + 1, Math.min(2 * spaceBytes, neededBytesOf(merge)))
+    for (const table of tablesOf(merge.inputs)) this.#retryBytes.set(table, bytes)
+  }
+
+  /** Cancels the running estimate. */
+  close(): void {
+    this.#readAlarm.end()
+    this.#estimates.cancel()
+    this.#afterFlush.cancel()
+  }
+}
+
+function firstOf<Item, Result>(
+  items: readonly Item[],
+  resultOf: (item: Item) => Result | undefined
+): Result | undefined {
+  for (const item of items) {
+    const result = resultOf(item)
+    if (result !== undefined) return result
+  }
+  return undefined
+}
