@@ -7,7 +7,7 @@ import { noBytes } from '../base/empty.ts'
 import { spaceEnd, storedKey } from '../bytes/codec.ts'
 import { allSubEntries } from '../collections/structures/sub-entries.ts'
 import { rewriteOf } from '../engine/compaction/candidates.ts'
-import { expiredShareOf } from '../engine/compaction/expiry.ts'
+import { expiredShareOf, listsGarbage } from '../engine/compaction/expiry.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
 import type { Compaction, Room } from '../engine/compaction/picker.ts'
 import type { SpaceLimit } from '../engine/compaction/scheduler.ts'
@@ -148,8 +148,8 @@ export class FileBound implements SpaceLimit {
   /** Picks a rewrite of garbage that the last level or the value files are known to hold. */
   #reclaim(timeMs: number, oldestSnapshot: number, spaceBytes: number): Compaction | undefined {
     const { version, busy } = this.#context.tree
-    const hasGarbage = (table: TableFile): boolean =>
-      table.tombstones + table.rangeTombstones + table.snapshotSequenceLast > 0 || expiredShareOf(table, timeMs) > 0
+    // A rewrite for the first expired entry would be repeated for each further one.
+    const hasGarbage = (table: TableFile): boolean => listsGarbage(table, 0) || expiredShareOf(table, timeMs) > 0
     const isFree = (table: TableFile): boolean =>
       table.sequenceLast <= oldestSnapshot && table.fileBytes <= spaceBytes && !busy.has(table.number)
     const table = version.levels[lastLevel]?.find((one) => hasGarbage(one) && isFree(one))

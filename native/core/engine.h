@@ -67,7 +67,7 @@ class Engine {
   const std::shared_ptr<Executor>& executor() const { return executor_; }
   const std::shared_ptr<BlockCache>& cache() const { return cache_; }
   const std::shared_ptr<ReadCounters>& counters() const { return counters_; }
-  // Lets the reads count for another engine. REQUIRES: there has been none.
+  // Lets the reads count for another engine. REQUIRES: this one has not read yet.
   void set_counters(std::shared_ptr<ReadCounters> counters) { counters_ = std::move(counters); }
   const std::shared_ptr<Preloader>& preloader() const { return preloader_; }
   std::atomic<uint64_t>& scans() { return scans_; }  // the number of open scans; any thread

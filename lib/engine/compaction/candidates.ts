@@ -39,7 +39,7 @@ export function dropOf(covered: readonly PlacedTable[]): Compaction | undefined 
 
 /**
  * Level 0 is sorted by the last sequences of its tables, and a rewrite may lower that of its table. It keeps the order
- * unless sequences overlap, as they can after a repair.
+ * unless sequences overlap, or lie ahead of the flushed log and so of later flushes. Both can happen after a repair.
  */
 export function mayBeRewritten({ levels, flushed }: Version, { level, table }: PlacedTable): boolean {
   const isApart = (other: TableFile): boolean =>
@@ -48,9 +48,7 @@ export function mayBeRewritten({ levels, flushed }: Version, { level, table }: P
 }
 
 export function rewriteOf({ level, table }: PlacedTable, reason: Compaction['reason']): Compaction {
-  const rewrite = { reason, inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false }
-  // Level 0 must not get more tables.
-  return { ...rewrite, seesSurroundings: true, ...(level === 0 && { outputBytesMax: Number.MAX_SAFE_INTEGER }) }
+  return { reason, inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false, seesSurroundings: true }
 }
 
 /** The merges that bring the tables above a table of the last level down to it, beginning with that of most levels. */

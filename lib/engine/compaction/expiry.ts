@@ -1,10 +1,14 @@
-// What the manifest tells about the expired entries of tables. All functions are pure.
+// What the manifest tells about the expired and deleted entries of tables. All functions are pure.
 
 import { totalsOf } from '../tree/totals.ts'
 import { expiryParts, keyLevelsOf, type TableFile, type Version } from '../tree/version.ts'
 
 export const hasExpired = ({ expiring, expiresFirstMs }: TableFile, timeMs: number): boolean =>
   expiring > 0 && timeMs >= expiresFirstMs
+
+/** Whether the table has tombstones, expired entries, or old versions that were kept for snapshots. */
+export const listsGarbage = (table: TableFile, timeMs: number): boolean =>
+  table.tombstones + table.rangeTombstones + table.snapshotSequenceLast > 0 || hasExpired(table, timeMs)
 
 /**
  * The share of the table and its large values that has expired, rounded down to whole parts. A table without

@@ -21,7 +21,7 @@ import {
   valueSizesOf
 } from '../tree/version.ts'
 import type { PlacedTable } from './candidates.ts'
-import { expiredShareOf, hasExpired, hasManyExpired } from './expiry.ts'
+import { expiredShareOf, hasManyExpired, listsGarbage } from './expiry.ts'
 import { runsBelow, tablesOf } from './merges.ts'
 import type { Compaction } from './picker.ts'
 
@@ -138,8 +138,7 @@ export class GarbageEstimates {
 
   /** A quick test that most tables fail. The others have no suspected garbage. */
   mayHaveGarbage(table: TableFile, expiredMs: number): boolean {
-    const isListed =
-      table.tombstones + table.rangeTombstones + table.snapshotSequenceLast > 0 || hasExpired(table, expiredMs)
+    const isListed = listsGarbage(table, expiredMs)
     return (isListed && !this.#withMemtables) || this.#hints.has(table) || this.#samples.has(table)
   }
 

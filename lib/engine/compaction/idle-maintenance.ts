@@ -108,8 +108,8 @@ export class IdleMaintenance {
   }
 
   get counts(): IdleMaintenanceCounts {
-    const { idleMerges, optional } = this.#context.scheduler
-    return { reclaims: idleMerges, estimates: optional.surveys, emptyRecords: this.#emptyRecords }
+    const { reclaims, optional } = this.#context.scheduler
+    return { reclaims, estimates: optional.surveys, emptyRecords: this.#emptyRecords }
   }
 
   get activity(): Activity {

@@ -277,10 +277,17 @@ export class LeveledPicker implements Picker {
   }
 
   pick(version: Version, busy: ReadonlySet<number>, room = anyRoom, tiering?: Tiering): Compaction | undefined {
-    const due =
-      tiering !== undefined && busy.size === 0
-        ? dueByTiers(version, this.#options, room.spaceBytes, tiering)
-        : dueByLevels(version, busy, this.#options, room)
+    const isTiered = tiering !== undefined && busy.size === 0
+    const byTiers = isTiered
+      ? this.#firstOf(dueByTiers(version, this.#options, room.spaceBytes, tiering), version, busy, room)
+      : undefined
+    // The merges of tiered runs cannot be divided, so one that is too long gives way to those of single levels.
+    const isLong = byTiers !== undefined && byTiers.outputLevel !== valueLevel && !isWithin(byTiers, room)
+    if (isTiered && !isLong) return byTiers
+    return this.#firstOf(dueByLevels(version, busy, this.#options, room), version, busy, room) ?? byTiers
+  }
+
+  #firstOf(due: Due[], version: Version, busy: ReadonlySet<number>, room: Room): Compaction | undefined {
     // Merges come first, because they reveal garbage, unless the garbage already slows the writers down.
     due.push({
       score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow,
@@ -333,6 +340,8 @@ export class LeveledPicker implements Picker {
     spaceBytes: number
   ): OutputLimits {
     const entries = version.options?.tableBytes === undefined ? entriesMaxOf(this.#options) : Number.MAX_SAFE_INTEGER
+    // Level 0 must not get more tables.
+    if (outputLevel === 0) return { bytes: Number.MAX_SAFE_INTEGER, entries: Number.MAX_SAFE_INTEGER }
     if (outputBytesMax !== undefined) return { bytes: outputBytesMax, entries }
     // A tiered run has at most one table over each table of the last level.
     const grown = fileBytesOn(cutBytesMin === undefined ? outputLevel : lastLevel, version, this.#options, spaceBytes)

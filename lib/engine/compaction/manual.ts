@@ -6,7 +6,7 @@ import type { FileGc } from '../tree/file-gc.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { keyLevelsOf, overlaps, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
-import { hasExpired } from './expiry.ts'
+import { listsGarbage } from './expiry.ts'
 import { leastBytesOn } from './file-sizes.ts'
 import { LeveledPicker, pickManual } from './leveled.ts'
 import { inputBytesOf, tablesOf } from './merges.ts'
@@ -36,9 +36,7 @@ export interface Span {
 function mayHaveGarbage(version: Version, { first, last }: Span, timeMs: number): boolean {
   const levels = keyLevelsOf(version).map((tables) => tables.filter((table) => overlaps(table, first, last, true)))
   const runs = (levels[0] ?? []).length + levels.slice(1).filter((tables) => tables.length > 0).length
-  const hasGarbage = (table: TableFile): boolean =>
-    table.tombstones + table.rangeTombstones + table.snapshotSequenceLast > 0 || hasExpired(table, timeMs)
-  return runs > 1 || levels.flat().some(hasGarbage)
+  return runs > 1 || levels.flat().some((table) => listsGarbage(table, timeMs))
 }
 
 /** `scope`: 'garbage' leaves a span or a value file as it is if it has no garbage. */
@@ -47,20 +45,20 @@ export function compactSpan(context: ManualContext, span: Span, scope: 'all' | '
   return context.scheduler.withoutJoins(() => compactInSteps(context, span, scope))
 }
 
-type NextPart = () => Compaction | 'unfit' | undefined
+type NextPart = (spaceBytes: number) => Compaction | 'unfit' | undefined
 
 /**
  * Returns a function that picks the next part of a merge for which the disk has no room. The present entries move down
  * table by table, and the tables of the last level that this has not rewritten follow.
  */
-function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, { first, last }: Span): NextPart {
+function partsOf(whole: Compaction, { tree, settings }: ManualContext, { first, last }: Span): NextPart {
   const picker = new LeveledPicker(settings)
   const tables = tablesOf(whole.inputs)
   const numbers = new Set(tables.map(({ number }) => number))
   const sequence = tables.reduce((most, { sequenceLast }) => Math.max(most, sequenceLast), 0)
   const isWanted = (table: TableFile): boolean => table.sequenceFirst <= sequence && overlaps(table, first, last, true)
   let hasArrived = false
-  return () => {
+  return (spaceBytes) => {
     const { version, busy } = tree
     const levels = keyLevelsOf(version)
     const level = levels.findIndex((all) => all.some(isWanted))
@@ -72,27 +70,28 @@ function partsOf(whole: Compaction, { tree, health, settings }: ManualContext, {
         if (table.tombstones + table.rangeTombstones + (table.referredBytes ?? 0) > 0) numbers.add(table.number)
       hasArrived = true
       const table = wanted.find(({ number }) => numbers.has(number))
-      if (table !== undefined && table.fileBytes > health.spaceBytes) return 'unfit'
+      if (table !== undefined && table.fileBytes > spaceBytes) return 'unfit'
       return table && { reason: 'manual', inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false }
     }
-    const room = { spaceBytes: health.spaceBytes }
+    const room = { spaceBytes }
     // Level 0 can be cut only while level 1 is empty.
     const picked =
       level > 0
         ? picker.mergeDown(version, busy, room, level, wanted)
         : (picker.mergeLevel0(version, busy, room) ?? picker.mergeDown(version, busy, room, 1))
     if (picked === undefined) return 'unfit'
-    // A table has to be rewritten on the last level, and that is done there.
+    // A move drops no garbage, so the table is rewritten when it has reached the last level.
     if (picked.isMove) for (const { number } of tablesOf(picked.inputs)) numbers.add(number)
     return { ...picked, reason: 'manual' }
   }
 }
 
-const noRoomError = (missingBytes: number): VarveError =>
-  new VarveError(
-    'VARVE_DISK_FULL',
-    `The disk has no room for the next part of the compaction. Free ${missingBytes} bytes, and call compact() again.`
-  )
+function noRoomError(nextPart: NextPart, spaceBytes: number): VarveError {
+  let bytes = Math.max(spaceBytes, 1 << 16)
+  while (nextPart(bytes) === 'unfit' && bytes < Number.MAX_SAFE_INTEGER) bytes *= 1.25
+  const advice = `Free ${Math.ceil(bytes - spaceBytes)} bytes, and call compact() again`
+  return new VarveError('VARVE_DISK_FULL', `The disk has no room for the next part of the compaction. ${advice}.`)
+}
 
 async function compactInParts(context: ManualContext, { first, last }: Span, nextPart: NextPart): Promise<void> {
   const { tree, scheduler, health } = context
@@ -101,7 +100,7 @@ async function compactInParts(context: ManualContext, { first, last }: Span, nex
     const before = tree.version
     let part: ReturnType<NextPart>
     await scheduler.runExclusive(() => {
-      part = nextPart()
+      part = nextPart(health.spaceBytes)
       if (part !== 'unfit') return part
       // A damaged table prevents its parts too. The whole merge reports it.
       return tree.aside.size > 0 ? pickManual(tree.version, first, last) : undefined
@@ -111,7 +110,7 @@ async function compactInParts(context: ManualContext, { first, last }: Span, nex
       if (part === undefined || tree.version === before) return
       hasFreedSpace = false
     } else if (tree.aside.size > 0) return
-    else if (hasFreedSpace) throw noRoomError(health.missingForMergesBytes)
+    else if (hasFreedSpace) throw noRoomError(nextPart, health.spaceBytes)
     else {
       await scheduler.freeSpace()
       hasFreedSpace = true

@@ -11,7 +11,7 @@ import { limits } from '../../options/options.ts'
 import { garbageMax, prices } from '../tree/garbage.ts'
 import type { Health } from '../tree/health.ts'
 import { ReadAlarm, ReadWork } from '../tree/read-work.ts'
-import { bytesOf, fileBytesOf, keyLevelsOf, type TableFile } from '../tree/version.ts'
+import { bytesOf, fileBytesOf, keyLevelsOf, type TableFile, valueFilesOf } from '../tree/version.ts'
 import {
   type Choosing,
   dropOf,
@@ -37,6 +37,7 @@ import {
 import { inputBytesOf, runsBelow, tablesOf } from './merges.ts'
 import { type Compaction, neededBytesOf, type Picker, type Room } from './picker.ts'
 import { mergedBytesMaxOf } from './tiers.ts'
+import { mayReferTo } from './value-gc.ts'
 
 /**
  * What the program does. `pausing`: it has hardly written for a second. `idle`: for several. `still`: not at all.
@@ -125,6 +126,8 @@ export class OptionalMerges {
   readonly #cutTables = new WeakSet<TableFile>()
   /** The sample of the merge that was considered last, by the numbers of its inputs. */
   #mergeSample: { readonly inputs: string; readonly garbage: Garbage } | undefined
+  /** `close` has no time for a larger merge. */
+  #quickBytes = Number.POSITIVE_INFINITY
   readonly #refuted = { inRow: 0, whileClosing: 0 }
 
   /** `onReads` is called when further reads may have paid for a merge. */
@@ -198,11 +201,15 @@ export class OptionalMerges {
   }
 
   #tablesWithGarbage(estimates: GarbageEstimates, expiredMs: number): PlacedTable[] {
-    const { version, busy } = this.#context.tree
+    const { version, busy, aside } = this.#context.tree
+    // A merge reads the index of a value file to count its garbage.
+    const damaged = aside.size === 0 ? [] : valueFilesOf(version).filter(({ number }) => aside.has(number))
+    const isFree = (table: TableFile): boolean =>
+      !busy.has(table.number) && !damaged.some((file) => mayReferTo(table, file))
     const found: PlacedTable[] = []
     for (const [level, tables] of keyLevelsOf(version).entries())
       for (const table of tables)
-        if (estimates.mayHaveGarbage(table, expiredMs) && !busy.has(table.number)) found.push({ level, table })
+        if (estimates.mayHaveGarbage(table, expiredMs) && isFree(table)) found.push({ level, table })
     return found
   }
 
@@ -243,6 +250,8 @@ export class OptionalMerges {
       const isForReads = surplusOf(inputBytesOf(merge.inputs), garbage, { ...terms, servesReads: false }) < 0
       return { merge: { ...merge, reason: reasonOf(table, known, terms), isOptional: true, isForReads } }
     }
+    const rewrite = judged(rewriteOf(suspect, 'garbage'), known)
+    if (rewrite === undefined) return undefined
     // The rewrite costs less and frees its space sooner, so only a database with time and room takes the merge.
     const merge =
       terms.price === prices.idle && activity !== 'writing' ? this.#shortMergeInto(suspect, choosing) : undefined
@@ -255,7 +264,7 @@ export class OptionalMerges {
       const step = surplusOf(inputBytesOf(merge.inputs), garbage, terms) >= 0 ? judged(merge, garbage) : undefined
       if (step !== undefined) return step
     }
-    return judged(rewriteOf(suspect, 'garbage'), known)
+    return rewrite
   }
 
   #shortMergeInto(placed: PlacedTable, choosing: Choosing): Compaction | undefined {
@@ -269,6 +278,7 @@ export class OptionalMerges {
   /** Without `garbage`, all inputs have to fit. */
   #hasRoomFor(merge: Compaction, garbage: Garbage | undefined, { spaceBytes }: Room): boolean {
     const most = neededBytesOf(merge)
+    if (most > this.#quickBytes) return false
     const expected = garbage === undefined ? most : Math.min(most, outputMargin * writtenOf(most, garbage))
     return tablesOf(merge.inputs).every((table) => Math.max(expected, this.#retryBytes.get(table) ?? 0) <= spaceBytes)
   }
@@ -396,6 +406,11 @@ export class OptionalMerges {
   noteFullDisk(merge: Compaction, spaceBytes: number): void {
     const bytes = Math.max(spaceBytes + 1, Math.min(2 * spaceBytes, neededBytesOf(merge)))
     for (const table of tablesOf(merge.inputs)) this.#retryBytes.set(table, bytes)
+  }
+
+  /** A merge could not end before the deadline of `close`. */
+  noteTooSlow(merge: Compaction): void {
+    this.#quickBytes = neededBytesOf(merge) / 2
   }
 
   /** Cancels the running estimate. */

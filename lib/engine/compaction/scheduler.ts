@@ -1,8 +1,8 @@
 // Scheduler: decides when flushes and compactions run in the background. At most one of each runs at a time.
 //
 // A frozen memtable starts a flush. Each installed flush or compaction asks for the next compaction: an optional one
-// (optional-merges.ts), or the one that is due. The estimates for optional merges take the place of a compaction, so no
-// table is replaced while they run.
+// (optional-merges.ts), or the one that is due. An estimate that an optional merge needs takes the place of a
+// compaction, so no table is replaced while it runs.
 //
 // Failed work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
 // full disk, without descriptors, or once the failures have lasted, they are refused instead.
@@ -85,6 +85,8 @@ export const shortRunMsMax = 60_000
 /** A merge that may be cancelled is divided if it reads more than so many tables of the usual size. */
 const partTables = 1.5
 
+const reclaiming = new Set<Compaction['reason']>(['kept', 'expired', 'tombstones', 'garbage', 'values'])
+
 const isAborted = (error: unknown): boolean => error instanceof VarveError && error.code === 'VARVE_ABORTED'
 
 const hasLasted = ({ tries, error }: Failing): boolean => tries >= refusingTries && !isShortage(error)
@@ -112,8 +114,8 @@ export class Scheduler {
   #hasMissedDeadline = false
   /** Number of calls that wait for room. */
   #roomCalls = 0
-  /** Optional merges that have run while the database was idle. */
-  idleMerges = 0
+  /** The optional merges that have freed garbage while the database was idle, or its disk full. */
+  reclaims = 0
   #closing = false
   #ending = false
   #mayCompact = true
@@ -262,7 +264,9 @@ export class Scheduler {
   }
 
   occasionBeside(due?: Compaction): Occasion {
-    const activity = this.#context.activity()
+    const found = this.#context.activity()
+    // A program that waits for compactions looks idle, but should not wait for those of an idle database.
+    const activity = this.#callers > 0 && (found === 'idle' || found === 'still') ? 'pausing' : found
     const room = this.#roomOf(activity === 'closing' || this.#hasInheritedWork)
     const tiering = !this.#isTiered ? undefined : this.#workload.hasSteadyWrites ? 'steady' : 'left'
     return { activity, room, due, tiering, needsRoom: this.#roomCalls > 0, isEnding: this.#ending }
@@ -357,11 +361,12 @@ export class Scheduler {
   *#take(step: Step & { readonly isOptional: boolean; isCancelled?: true }): Task<void> {
     try {
       if ('estimate' in step) return yield* this.#estimate(step.estimate)
-      const isIdle = !['writing', 'pausing'].includes(this.#context.activity())
+      const { activity, health } = this.#context
+      const isUpkeep = health.refusal !== undefined || !['writing', 'pausing'].includes(activity())
       const outputs = yield* this.#compact(step.merge)
       if (!step.isOptional) return
       this.optional.noteMerged(step.merge, outputs)
-      if (isIdle) this.idleMerges++
+      if (isUpkeep && reclaiming.has(step.merge.reason)) this.reclaims++
     } catch (error) {
       if (!this.#mayCompact || (step.isCancelled && isAborted(error))) return
       if (!isFull(error) || 'estimate' in step || !(yield* this.#noteNoRoom(step.merge, step.isOptional, error)))
@@ -445,7 +450,7 @@ export class Scheduler {
     try {
       await this.#pauses.awaited(work)
     } finally {
-      this.#callers--
+      if (--this.#callers === 0) this.#wakeCompaction()
     }
   }
 
@@ -474,8 +479,9 @@ export class Scheduler {
   /** Runs `work`, and meanwhile cancels the merges that cannot end in the remaining time. */
   async withDeadline(remainingMs: () => number, work: () => Promise<void>): Promise<void> {
     const onTooSlow = (): void => {
-      // Optional merges are in parts already.
-      if (this.#hasMissedDeadline || this.#step?.isOptional !== false) this.endCompactions()
+      const step = this.#step
+      if (step?.isOptional === true && 'merge' in step) this.optional.noteTooSlow(step.merge)
+      if (this.#hasMissedDeadline || step === undefined) this.endCompactions()
       else this.#cancelStep()
       this.#hasMissedDeadline = true
     }
@@ -519,7 +525,12 @@ export class Scheduler {
     const { tree } = this.#context
     this.finishFlushes(1)
     settleJobs()
-    while ((!this.#pacing.isMerging || tree.backlog >= limits.level0Slow) && this.#finishCompaction());
+    const isQuick = (): boolean => !this.#pacing.isMerging && !this.#isEstimating
+    while ((isQuick() || tree.backlog >= limits.level0Slow) && this.#finishCompaction());
+  }
+
+  get #isEstimating(): boolean {
+    return this.#step !== undefined && 'estimate' in this.#step
   }
 
   /** Blocks until at most so many memtables are frozen, unless a flush fails. */
@@ -542,7 +553,7 @@ export class Scheduler {
   /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
   async finishCompactions(): Promise<void> {
     for (let count = 0; count < followingMax && !this.#gaveUp; ) {
-      const isEstimate = this.#step !== undefined && 'estimate' in this.#step
+      const isEstimate = this.#isEstimating
       const failures = this.#failures
       await (this.#compacting && this.#awaited(this.#compacting))
       if (!isEstimate || this.#failures > failures) count++

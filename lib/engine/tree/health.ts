@@ -184,11 +184,6 @@ export class Health {
     return Math.max(this.#tableMergeBytes, totalsOf(this.#context.tree.version.levels[0]).fileBytesMax)
   }
 
-  /** The bytes to free so that compactions have that room. */
-  get missingForMergesBytes(): number {
-    return Math.max(0, Math.ceil(this.mergePartBytes + this.#upcomingBytes() - (this.#freeBytes ?? 0)))
-  }
-
   /** The bytes to free so that puts are accepted again. */
   get #missingBytes(): number {
     const needed = Math.max(this.#requiredBytes(slackShare), this.#stop?.neededBytes ?? 0)
@@ -430,6 +425,8 @@ export class Health {
     this.#stop = undefined
     this.#alarm.clear()
     this.#context.emit('recovered', { reason: 'disk', freeBytes: this.#freeBytes })
+    // Without a reserve, the figure would not be renewed.
+    if (this.#reserveBytes === 0) this.#freeBytes = undefined
     this.reportChange()
     this.#context.onStop(false)
   }

@@ -102,7 +102,7 @@ struct CompactionJob {
   ValueFiles values;
   bool inlines_values = false;  // true: references are replaced by their values
   // If it is set, the job sees its surroundings there. The outputs have to replace the oldest run of
-  // the inputs, and no other table of the view may be removed before they do.
+  // the inputs, and no other table of the view may be removed until they are installed.
   std::shared_ptr<const View> surroundings;
   TableNumbers damaged;  // the tables of that view that cannot be read
 };

@@ -68,11 +68,11 @@ Status Surroundings::FindHiding(Slice key, Sequence sequence, Sequence stripe_en
   for (Search& search : above_) {
     const TableReader* const table = search.MoveTo(key);
     if (table == nullptr || table->properties().sequence_first > stripe_end) continue;
-    if (!unread_->empty() && unread_->contains(table->number())) continue;
     if (table->range_tombstones().Covering(key, stripe_end) > sequence) {
       *hiding = Hiding::kRangeTombstone;
       break;
     }
+    if (!unread_->empty() && unread_->contains(table->number())) continue;
     const Cursor* newer = nullptr;
     VARVE_TRY(search.Seek(key, SeekTrailer(stripe_end), &newer));
     if (newer != nullptr && newer->sequence() > sequence) {

@@ -28,8 +28,9 @@ class Surroundings {
   // What hides an entry from all readers that could see it.
   enum class Hiding : uint8_t { kNothing, kPut, kTombstone, kRangeTombstone };
 
-  // The runs before `own` are above, and those after it below. The `unread` tables hide nothing, and
-  // may have any key within their bounds. The tables and the set must outlive this object.
+  // The runs before `own` are above, and those after it below. Of the `unread` tables only the range
+  // tombstones count, and they may have any key within their bounds. The tables and the set must
+  // outlive this object.
   Surroundings(const std::vector<TableRun>& runs, size_t own, const TableNumbers* unread);
 
   // Looks above for an entry or range tombstone with a sequence after `sequence`, up to `stripe_end`.

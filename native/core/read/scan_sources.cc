@@ -130,7 +130,8 @@ void ScanSources::AddTables(TableRun tables, size_t level, const ScanOptions& op
   const bool begins_inside =
       options.reverse ? nearest.key_last >= options.end : nearest.key_first <= options.start;
   if (last_seek_.table != nullptr) last_seek_.table->AddReadWork(last_seek_.work);
-  // Without a table that the scan begins before, it would open the next one of the run.
+  // If the scan begins before the table, a merge of that table only makes it open the next one. The
+  // seek is saved when all of the run is merged, so one table gets its share of the work.
   last_seek_ = {&first, TableReader::kBlockWork / (begins_inside ? 1 : tables.size())};
   cursor_options.run_entries = nearest.entries * (level == 0 ? 1 : view_->levels()[level].size());
   if (cursor_options.run_entries > demand_.run_entries_max && begins_inside) {

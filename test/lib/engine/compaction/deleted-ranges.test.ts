@@ -1,6 +1,7 @@
 // The tables under a range tombstone go while the writes continue, unless a reader or a crash could still need them.
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
+import { VarveError } from '../../../../lib/base/errors.ts'
 import { Database } from '../../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { filesOf, useMachineTime } from '../../support/machine.ts'
@@ -114,5 +115,39 @@ test('a log that deletes a little at a time waits until a table is nearly all ga
   }
   expect(await settle()).toBeLessThan(0.85)
   expect(sum('bytesWritten')).toBeLessThan(dataBytes)
+  await machine.run(db.close())
+})
+
+test('a damaged value file keeps only the tables that refer to it', async () => {
+  const { machine, db, settle } = await filled({ largeValueBytes: 2000 })
+  const large = Array.from({ length: 400 }, (_, i) => db.put(`a${'x'.repeat(200)}${i}`, value.repeat(3)))
+  await machine.run(Promise.all(large).then(() => db.compact()))
+  const { version, aside, busy } = Database.componentsOf(db).tree
+  const before = await settle()
+  for (const { number } of version.levels.at(-1) ?? []) {
+    aside.set(number, new VarveError('VARVE_CORRUPTION', 'The file is damaged.'))
+    busy.add(number)
+  }
+  const referring = version.levels.flat().filter(({ referredBytes }) => referredBytes !== undefined)
+  await machine.run(db.deleteRange({ lt: keyOf(count / 2) }))
+  expect(await settle()).toBeLessThan(before - 0.4)
+  expect(Database.componentsOf(db).tree.version.levels.flat()).toEqual(expect.arrayContaining(referring))
+  await machine.run(db.close())
+})
+
+test('a program that waits in drain() does not count as idle', async () => {
+  const { machine, db, sum } = await filled()
+  await machine.run(Promise.all(Array.from({ length: count / 4 }, (_, i) => db.del(keyOf(4 * i)))))
+  await machine.run(db.flush())
+  const { scheduler } = Database.componentsOf(db)
+  let writtenAtEnd: number | undefined
+  let endSlowMerge = (): void => {}
+  void scheduler.exclusively(() => new Promise((resolve) => (endSlowMerge = resolve)))
+  const drained = db.drain().then(() => (writtenAtEnd = sum('bytesWritten')))
+  await machine.sleep(10_000)
+  endSlowMerge()
+  await machine.run(drained)
+  await machine.sleep(10_000)
+  expect([writtenAtEnd, sum('bytesWritten') > 0]).toEqual([0, true])
   await machine.run(db.close())
 })

@@ -99,3 +99,20 @@ test('a rewrite that has not fitted is not repeated until there is more room', a
   expect([db.health, sizeOf(db) < 0.85 * size]).toEqual(['ok', true])
   await machine.run(db.close())
 })
+
+test('without a reserve, compact() does not go by the free space of an earlier shortage', async () => {
+  const machine = new Machine(1)
+  native.memoryCapacity(machine.fs, 2 << 20)
+  const events = { 'background-error': () => {} }
+  const db = await machine.run(machine.open({ ...options, limits: { diskReserveBytes: 0 }, events }))
+  const fill = async (): Promise<never> => {
+    for (let i = 0; ; i++) await db.put(keyOf((i * 7919) % count), noise(i, 1000))
+  }
+  expect((await failureOf(() => machine.run(fill()))).code).toBe('VARVE_DISK_FULL')
+  native.memoryCapacity(machine.fs, (2 << 20) + 300e3)
+  await machine.run(db.resume())
+  native.memoryCapacity(machine.fs, ample)
+  await machine.run(db.compact())
+  expect(db.stats().levels.filter(({ tables }) => tables > 0)).toHaveLength(1)
+  await machine.run(db.close())
+})

@@ -363,3 +363,12 @@ describe('a value GC', () => {
     expect(reasons(withGarbage([50]))).toEqual([undefined, undefined, 'values'])
   })
 })
+
+test('a merge of tiered runs that is too long for a short run gives way to a part', () => {
+  const picker = new LeveledPicker({ memtableBytes: 1000, tableBytes: 1000 })
+  const last = Array.from({ length: 40 }, (_, at) => table(100 + at, 10 * at, 10 * at + 9))
+  const version = versionOf([[], [], [], [], [table(1, 0, 99, { fileBytes: 500 })], [table(2, 0, 99)], last])
+  const bytesOfFirst = (partBytes?: number) =>
+    neededBytesOf(picker.pick(version, new Set(), { spaceBytes: 1e9, partBytes }, { limitBytes: 100 }) as Compaction)
+  expect([bytesOfFirst(), bytesOfFirst(1500)]).toEqual([11_500, 1500])
+})

@@ -26,6 +26,8 @@ const filesMax = {
 const writtenMax = {
   /** Sorted keys that are removed in their order need a flush, a merge of level 0, and at most one rewrite. */
   sorted: 3,
+  /** Without room for tiering, the table with the range tombstone spans the base level, which its merge rewrites too. */
+  sortedOnSmallDisk: 4,
   /** Leveled compaction writes about 9 for random overwrites in a database of this many memtables. */
   busy: 10,
   /** At rest or short of space, a merge may also write 8 bytes to free one, and each byte put frees one. */
@@ -52,13 +54,14 @@ function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures
   const isRemovedInOrder = removal === 'range' || removal === 'ttl' || (removal === 'space' && keys === 'rising')
   const staysSorted = isSorted && isRemovedInOrder && variant !== 'index'
   const reclaims = load === 'bursts' || load === 'short' || disk !== 'ample'
+  const sortedMax = disk === 'ample' ? writtenMax.sorted : writtenMax.sortedOnSmallDisk
   const isRested = load !== 'busy'
   // The peak on a full disk is the disk itself, from before the removal.
   const peakFiles = isContiguous && disk !== 'full' ? filesMax.contiguous : filesMax.scattered
   return {
     peakFiles,
     endFiles: isRested ? filesMax.rested : peakFiles,
-    written: staysSorted ? writtenMax.sorted : reclaims ? writtenMax.reclaiming : writtenMax.busy,
+    written: staysSorted ? sortedMax : reclaims ? writtenMax.reclaiming : writtenMax.busy,
     scanned: isRested ? scannedMax.rested : scannedMax.busy,
     // Dense deletes do not count at `close`.
     ...(isRested && load !== 'short' && { scannedOldest: scannedMax.oldest }),
