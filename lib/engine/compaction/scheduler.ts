@@ -24,7 +24,7 @@ import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing, type Waiting } from '../tree/pacing.ts'
 import type { ReadReport } from '../tree/read-work.ts'
-import { bytesOf, type TableFile, valueLevel } from '../tree/version.ts'
+import { bytesOf, fileBytesOf, type TableFile, valueLevel } from '../tree/version.ts'
 import { Workload } from '../tree/workload.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
 import { Forecast } from './forecast.ts'
@@ -296,7 +296,10 @@ export class Scheduler {
     const isWanted = workload.hasSteadyWrites || isBehind || (this.#isTiered && picker.isTiered(tree.version))
     const limitBytes = mayTier && isWanted ? picker.tieredLimit(tree.version, health.spaceBytes) : 0
     this.#isTiered = limitBytes > 0
-    const waitsForMore = this.#isTiered && (workload.hasSteadyFlushes || isBehind)
+    // Puts have to leave room for a copy of level 0. With little room, it does not wait through a pause of the writes.
+    const hasRoom = health.spaceBytes >= fileBytesOf(tree.version.levels)
+    const isSteady = hasRoom ? workload.hasSteadyFlushes : workload.hasSteadyWrites
+    const waitsForMore = this.#isTiered && (isSteady || isBehind)
     tree.level0Trigger = waitsForMore ? runTablesOf(tree.version) : limits.level0Trigger
     return this.#isTiered ? { limitBytes, runTables: tree.level0Trigger } : undefined
   }
