@@ -283,7 +283,7 @@ declare namespace native {
     engine: Engine,
     request: GarbageFacts & { readonly seed: number }
   ): Job<{ table: number; isWhole: boolean; bytes: number }[]>
-  /** The read work (table/reader.h) of each table since the last call. */
+  /** The read work (table/reader.h) of each table above the last level since the last call. */
   function takeReadWork(engine: Engine): ReadWork[]
   /** An engine can have one alarm at a time. It does not keep the process alive. */
   function openReadAlarm(engine: Engine, onRing: () => void): ReadAlarm

@@ -146,8 +146,9 @@ napi_value TakeReadWork(napi_env env, napi_callback_info info) {
   if (arguments.failed()) return nullptr;
   if (!engine->view()) return Throw(env, Status::InvalidArgument("the engine has no view yet"));
   std::map<uint64_t, uint64_t> work;
-  for (const View::Tables& tables : engine->view()->levels()) {
-    for (const auto& table : tables) {
+  const std::vector<View::Tables>& levels = engine->view()->levels();
+  for (size_t level = 0; level + 1 < levels.size(); ++level) {
+    for (const auto& table : levels[level]) {
       if (const uint64_t bytes = table->TakeReadWork(); bytes > 0) work[table->number()] = bytes;
     }
   }

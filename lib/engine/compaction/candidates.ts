@@ -77,10 +77,12 @@ export function* mergesOfRuns(
   { picker, version, busy, room }: Choosing,
   workOf: (table: TableFile) => number
 ): Generator<Compaction> {
-  const read = keyLevelsOf(version)
-    .slice(1, -1)
-    .flatMap((tables, at) => tables.map((table) => ({ level: at + 1, table, rank: workOf(table) / table.fileBytes })))
-    .filter(({ rank }) => rank > 0)
+  const read: (PlacedTable & { readonly rank: number })[] = []
+  for (let level = 1; level < lastLevel; level++)
+    for (const table of version.levels[level] ?? []) {
+      const work = workOf(table)
+      if (work > 0) read.push({ level, table, rank: work / table.fileBytes })
+    }
   for (const { level, table } of read.sort((a, b) => b.rank - a.rank).slice(0, readTablesMax)) {
     const merge = picker.mergeDown(version, busy, room, level, [table])
     if (merge !== undefined && merge.outputLevel > level) yield merge

@@ -21,7 +21,7 @@ import {
   valueSizesOf
 } from '../tree/version.ts'
 import type { PlacedTable } from './candidates.ts'
-import { expiredShareOf, hasManyExpired, listsGarbage } from './expiry.ts'
+import { expiredShareOf, hasExpired, hasManyExpired } from './expiry.ts'
 import { runsBelow, tablesOf } from './merges.ts'
 import type { Compaction } from './picker.ts'
 
@@ -73,7 +73,7 @@ const sampled = { bytesPerBlock: 64 << 10, blocksMin: 32, blocksMax: 128 } as co
 /** A survey is due when later writes may have made this share of the files garbage. The levels limit overwrites anyway. */
 const surveyShare = { usual: 1 / 16, busyOverwrites: 1 / 4 } as const
 /** About what a tombstone or a range tombstone takes in its table. */
-const tombstoneBytes = 16
+export const tombstoneBytes = 16
 
 const combined = (a: Garbage, b: Garbage, combine: (a: number, b: number) => number): Garbage => ({
   tableBytes: combine(a.tableBytes, b.tableBytes),
@@ -136,9 +136,15 @@ export class GarbageEstimates {
     this.#surveySeen = { sequence, unpinned: sequence }
   }
 
-  /** A quick test that most tables fail. The others have no suspected garbage. */
-  mayHaveGarbage(table: TableFile, expiredMs: number): boolean {
-    const isListed = listsGarbage(table, expiredMs)
+  /**
+   * A quick test that most tables fail. A rewrite of the others cannot pay, if dropping one tombstone is worth at most
+   * `tombstoneGain` written bytes.
+   */
+  mayHaveGarbage(table: TableFile, expiredMs: number, tombstoneGain: number): boolean {
+    const { tombstones, entries, fileBytes } = table
+    const hasManyTombstones = tombstones > 0 && (tombstones === entries || tombstones * tombstoneGain >= fileBytes)
+    const isListed =
+      hasManyTombstones || table.rangeTombstones + table.snapshotSequenceLast > 0 || hasExpired(table, expiredMs)
     return (isListed && !this.#withMemtables) || this.#hints.has(table) || this.#samples.has(table)
   }
 

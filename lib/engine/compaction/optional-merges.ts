@@ -32,7 +32,8 @@ import {
   type Horizon,
   noGarbage,
   type Surveying,
-  sumOf
+  sumOf,
+  tombstoneBytes
 } from './garbage-estimates.ts'
 import { inputBytesOf, runsBelow, tablesOf } from './merges.ts'
 import { type Compaction, neededBytesOf, type Picker, type Room } from './picker.ts'
@@ -180,7 +181,7 @@ export class OptionalMerges {
   /** `planned`: a merge that runs unless there is a step here. It frees the garbage of its inputs itself. */
   #forGarbage(choosing: Choosing, occasion: Occasion, usual: Terms, planned = occasion.due): Step | undefined {
     const estimates = this.#estimates
-    const tables = this.#tablesWithGarbage(estimates, usual.expiredMs)
+    const tables = this.#tablesWithGarbage(estimates, usual)
     const covered = tables.filter(({ table }) => estimates.isCovered(table) && table.referredBytes === undefined)
     const drop = dropOf(covered)
     if (drop !== undefined) return { merge: drop }
@@ -200,7 +201,8 @@ export class OptionalMerges {
     return firstOf(likely, stepOf) ?? renewal() ?? firstOf(suspects.slice(likely.length), stepOf)
   }
 
-  #tablesWithGarbage(estimates: GarbageEstimates, expiredMs: number): PlacedTable[] {
+  #tablesWithGarbage(estimates: GarbageEstimates, { price, expiredMs }: Terms): PlacedTable[] {
+    const tombstoneGain = price * (tombstoneBytes + denseEntryBytes) + tombstoneBytes
     const { version, busy, aside } = this.#context.tree
     // A merge reads the index of a value file to count its garbage.
     const damaged = aside.size === 0 ? [] : valueFilesOf(version).filter(({ number }) => aside.has(number))
@@ -209,7 +211,7 @@ export class OptionalMerges {
     const found: PlacedTable[] = []
     for (const [level, tables] of keyLevelsOf(version).entries())
       for (const table of tables)
-        if (estimates.mayHaveGarbage(table, expiredMs) && isFree(table)) found.push({ level, table })
+        if (estimates.mayHaveGarbage(table, expiredMs, tombstoneGain) && isFree(table)) found.push({ level, table })
     return found
   }
 
@@ -332,9 +334,13 @@ export class OptionalMerges {
     // `close` cancels such a merge at once, so it need not be short.
     const choosing = { ...usual, room: { spaceBytes: usual.room.spaceBytes } }
     this.readWork.update()
-    const ofLevel0 = hasLevel0 ? picker.mergeLevel0(version, busy, choosing.room, isTiered) : undefined
+    // Planning a new run takes milliseconds in a large database, so that waits until level 0 has paid for its own bytes.
+    const level0 = version.levels[0] ?? []
+    const level0Work = hasLevel0 && isTiered ? this.#workOf(level0) : Number.POSITIVE_INFINITY
+    const isUnpaid = level0Work < bytesOf(level0)
+    const ofLevel0 = hasLevel0 && !isUnpaid ? picker.mergeLevel0(version, busy, choosing.room, isTiered) : undefined
     const ofRuns = isTiered ? mergesOfRuns(choosing, (table) => this.readWork.bytesOf(table)) : []
-    let missingBytes: number | undefined
+    let missingBytes = isUnpaid && level0Work > 0 ? bytesOf(level0) - level0Work : undefined
     for (const merge of [...(ofLevel0 === undefined ? [] : [ofLevel0]), ...ofRuns]) {
       const work = this.#savedWorkOf(merge)
       const surplus = surplusOf(neededBytesOf(merge), noGarbage, terms, work)
@@ -347,20 +353,23 @@ export class OptionalMerges {
     return undefined
   }
 
+  #workOf(tables: readonly TableFile[]): number {
+    return tables.reduce((sum, table) => sum + this.readWork.bytesOf(table), 0)
+  }
+
   #savedWorkOf({ inputs, outputLevel }: Compaction): number {
-    const workOf = (tables: readonly TableFile[]): number =>
-      tables.reduce((sum, table) => sum + this.readWork.bytesOf(table), 0)
     const runs = inputs.flatMap(({ level, tables }) => (level === 0 ? tables.map((table) => [table]) : [tables]))
-    const works = runs.map(workOf)
+    const works = runs.map((run) => this.#workOf(run))
     const isLast = runsBelow(this.#context.tree.version, outputLevel, tablesOf(inputs)).length === 0
     return works.reduce((sum, work) => sum + work, 0) - (isLast ? 0 : Math.max(...works))
   }
 
   /** Whether a merge may pay once the entries up to `timeMs` count as expired, although none does yet. */
   gainsFromTime(timeMs: number, occasion: Occasion): boolean {
-    const tables = this.#tablesWithGarbage(this.#estimates, timeMs).filter(({ table }) => hasExpired(table, timeMs))
+    const later = this.#termsOf(occasion, timeMs)
+    const tables = this.#tablesWithGarbage(this.#estimates, later).filter(({ table }) => hasExpired(table, timeMs))
     const countAt = (terms: Terms): number => this.#suspectsAmong(tables, this.#estimates, terms).length
-    return tables.length > 0 && countAt(this.#termsOf(occasion, timeMs)) > countAt(this.#termsOf(occasion))
+    return tables.length > 0 && countAt(later) > countAt(this.#termsOf(occasion))
   }
 
   /** The bytes that a flush of the memtable causes. They include the new table's share of the next merge of level 0. */
@@ -383,7 +392,7 @@ export class OptionalMerges {
       // The second renewal is the survey, if the first one has looked at ranges. Writes must not cause further ones.
       for (let count = 0; count < 2; count++) yield* estimates.renewal(surveying) ?? []
       for (;;) {
-        const suspects = this.#suspectsAmong(this.#tablesWithGarbage(estimates, terms.expiredMs), estimates, terms)
+        const suspects = this.#suspectsAmong(this.#tablesWithGarbage(estimates, terms), estimates, terms)
         const [best] = suspects
         if (best === undefined || suspects.reduce((sum, { surplus }) => sum + surplus, 0) < this.flushBytes)
           return false

@@ -4,7 +4,7 @@
 import native from '#native'
 import { limits } from '../../options/options.ts'
 import type { LsmTree } from './lsm-tree.ts'
-import { fileBytesOf, filesOf, keyLevelsOf, type TableFile, type Version } from './version.ts'
+import { fileBytesOf, keyLevelsOf, type TableFile, type Version } from './version.ts'
 
 /** The reads of another process since its last report. */
 export interface ReadReport {
@@ -68,14 +68,15 @@ export class ReadWork {
 
   add(work: readonly native.ReadWork[]): void {
     const { version } = this.#context.tree
-    if (version !== this.#version) {
-      const upper = filesOf(keyLevelsOf(version).slice(0, -1))
-      this.#bytes = new Map(upper.map((table) => [table.number, this.bytesOf(table)]))
-      this.#version = version
-    }
-    for (const { table, bytes } of work) {
-      const before = this.#bytes.get(table)
-      if (before !== undefined) this.#bytes.set(table, before + bytes)
-    }
+    if (work.length === 0 && (version === this.#version || this.#bytes.size === 0)) return
+    for (const { table, bytes } of work) this.#bytes.set(table, (this.#bytes.get(table) ?? 0) + bytes)
+    const kept = new Map<number, number>()
+    for (const tables of keyLevelsOf(version).slice(0, -1))
+      for (const { number } of tables) {
+        const bytes = this.#bytes.get(number)
+        if (bytes !== undefined) kept.set(number, bytes)
+      }
+    this.#bytes = kept
+    this.#version = version
   }
 }
