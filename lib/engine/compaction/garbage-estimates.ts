@@ -343,6 +343,11 @@ export class GarbageEstimates {
     }
   }
 
+  /** Whether a task waits for its native job. It does not once that job has ended, even if it has not been resumed. */
+  get isSampling(): boolean {
+    return this.#job !== undefined && native.progress(this.#job) !== undefined
+  }
+
   /** Lets the running task fail soon. */
   cancel(): void {
     if (this.#job !== undefined) native.cancel(this.#job)

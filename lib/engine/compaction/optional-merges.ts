@@ -144,6 +144,11 @@ export class OptionalMerges {
     return this.#estimates.surveys + this.#afterFlush.surveys
   }
 
+  /** Whether an estimate from `next` is still reading. */
+  get isSampling(): boolean {
+    return this.#estimates.isSampling
+  }
+
   /** Returns undefined if no merge can pay. */
   next(occasion: Occasion): Step | undefined {
     const { tree, picker } = this.#context
@@ -151,10 +156,12 @@ export class OptionalMerges {
     if ([...tree.aside.keys()].some((number) => !tree.isOpen(number))) return undefined
     const choosing = { picker, version: tree.version, busy: tree.busy, room: occasion.room }
     const terms = this.#termsOf(occasion)
-    const forRoom = occasion.due === undefined ? this.#forRoom(choosing, terms) : undefined
+    const tried = (merge: Compaction | undefined): Compaction | undefined =>
+      merge !== undefined && this.#mayTry(merge, occasion.room) ? merge : undefined
+    const forRoom = occasion.due === undefined ? tried(this.#forRoom(choosing, terms)) : undefined
     const forGarbage = this.#forGarbage(choosing, occasion, terms, forRoom)
     if (forGarbage !== undefined || occasion.due !== undefined) return forGarbage
-    const merge = forRoom ?? this.#valueGc(choosing, terms) ?? this.#forReads(choosing, occasion, terms)
+    const merge = forRoom ?? tried(this.#valueGc(choosing, terms)) ?? this.#forReads(choosing, occasion, terms)
     return merge && { merge }
   }
 
@@ -203,16 +210,21 @@ export class OptionalMerges {
 
   #tablesWithGarbage(estimates: GarbageEstimates, { price, expiredMs }: Terms): PlacedTable[] {
     const tombstoneGain = price * (tombstoneBytes + denseEntryBytes) + tombstoneBytes
-    const { version, busy, aside } = this.#context.tree
-    // A merge reads the index of a value file to count its garbage.
-    const damaged = aside.size === 0 ? [] : valueFilesOf(version).filter(({ number }) => aside.has(number))
-    const isFree = (table: TableFile): boolean =>
-      !busy.has(table.number) && !damaged.some((file) => mayReferTo(table, file))
+    const { version } = this.#context.tree
+    const isFree = this.#testOfFree()
     const found: PlacedTable[] = []
     for (const [level, tables] of keyLevelsOf(version).entries())
       for (const table of tables)
         if (estimates.mayHaveGarbage(table, expiredMs, tombstoneGain) && isFree(table)) found.push({ level, table })
     return found
+  }
+
+  /** Returns a test of whether a table may be an input. */
+  #testOfFree(): (table: TableFile) => boolean {
+    const { version, busy, aside } = this.#context.tree
+    // A merge reads the index of a value file to count its garbage.
+    const damaged = aside.size === 0 ? [] : valueFilesOf(version).filter(({ number }) => aside.has(number))
+    return (table) => !busy.has(table.number) && !damaged.some((file) => mayReferTo(table, file))
   }
 
   #loweredIfLittle(tables: readonly PlacedTable[], terms: Terms): Terms {
@@ -243,6 +255,7 @@ export class OptionalMerges {
 
   #stepFor(suspect: Suspect, choosing: Choosing, { activity }: Occasion, terms: Terms): Step | undefined {
     const { table, known } = suspect
+    if (table.fileBytes > this.#quickBytes) return undefined
     if (rewriteSurplusOf(table, known, terms) < 0) {
       const maySample = this.#refuted.whileClosing < closingRefutedMax
       return maySample ? { estimate: this.#sample(this.#estimates, suspect, terms, activity) } : undefined
@@ -272,15 +285,24 @@ export class OptionalMerges {
   #shortMergeInto(placed: PlacedTable, choosing: Choosing): Compaction | undefined {
     const { spaceBytes, partBytes = spaceBytes } = choosing.room
     const bytesMax = Math.min(spaceBytes, partBytes, mergedBytesMaxOf(choosing.version, this.#context))
-    for (const merge of mergesInto(choosing, placed))
-      if (this.#hasRoomFor(merge, undefined, { spaceBytes: bytesMax })) return merge
+    const isFree = this.#testOfFree()
+    for (const merge of mergesInto(choosing, placed)) {
+      const mayRun = tablesOf(merge.inputs).every(isFree) && this.#mayTry(merge, choosing.room)
+      if (mayRun && this.#hasRoomFor(merge, undefined, { spaceBytes: bytesMax })) return merge
+    }
     return undefined
+  }
+
+  /** Without a reserve the free space is unknown, so a merge that has filled the disk would do so again and again. */
+  #mayTry(merge: Compaction, { spaceBytes }: Room): boolean {
+    if (neededBytesOf(merge) > this.#quickBytes) return false
+    return Number.isFinite(spaceBytes) || !tablesOf(merge.inputs).some((table) => this.#retryBytes.has(table))
   }
 
   /** Without `garbage`, all inputs have to fit. */
   #hasRoomFor(merge: Compaction, garbage: Garbage | undefined, { spaceBytes }: Room): boolean {
+    if (!this.#mayTry(merge, { spaceBytes })) return false
     const most = neededBytesOf(merge)
-    if (most > this.#quickBytes) return false
     const expected = garbage === undefined ? most : Math.min(most, outputMargin * writtenOf(most, garbage))
     return tablesOf(merge.inputs).every((table) => Math.max(expected, this.#retryBytes.get(table) ?? 0) <= spaceBytes)
   }
@@ -413,7 +435,8 @@ export class OptionalMerges {
 
   /** A merge from `next` has not fitted into `spaceBytes`. It is tried again with twice as much. */
   noteFullDisk(merge: Compaction, spaceBytes: number): void {
-    const bytes = Math.max(spaceBytes + 1, Math.min(2 * spaceBytes, neededBytesOf(merge)))
+    const most = neededBytesOf(merge)
+    const bytes = Number.isFinite(spaceBytes) ? Math.max(spaceBytes + 1, Math.min(2 * spaceBytes, most)) : most
     for (const table of tablesOf(merge.inputs)) this.#retryBytes.set(table, bytes)
   }
 

@@ -250,7 +250,7 @@ export class Scheduler {
   #nextStep(): (Step & { readonly isOptional: boolean }) | undefined {
     const due = this.#pick(this.#dueRoom, this.spaceLimits)
     this.#isShort = false
-    const optional = due === undefined || this.#mayDefer(due) ? this.optional.next(this.occasionBeside(due)) : undefined
+    const optional = due === undefined || this.#mayDefer(due) ? this.#nextOptional(due) : undefined
     if (optional !== undefined) return { ...optional, isOptional: true }
     if (due === undefined) this.#checkShortage()
     const merge = due ?? this.#pickJoin()
@@ -263,10 +263,15 @@ export class Scheduler {
     return !this.#wasOptionalLast || (this.#context.tree.overdueTables <= 0 && !this.#failing.has('compaction'))
   }
 
-  occasionBeside(due?: Compaction): Occasion {
-    const found = this.#context.activity()
+  #nextOptional(due: Compaction | undefined): Step | undefined {
+    const occasion = this.occasionBeside(due)
     // A program that waits for compactions looks idle, but should not wait for those of an idle database.
-    const activity = this.#callers > 0 && (found === 'idle' || found === 'still') ? 'pausing' : found
+    const isWaiting = this.#callers > 0 && (occasion.activity === 'idle' || occasion.activity === 'still')
+    return this.optional.next(isWaiting ? { ...occasion, activity: 'pausing' } : occasion)
+  }
+
+  occasionBeside(due?: Compaction): Occasion {
+    const activity = this.#context.activity()
     const room = this.#roomOf(activity === 'closing' || this.#hasInheritedWork)
     const tiering = !this.#isTiered ? undefined : this.#workload.hasSteadyWrites ? 'steady' : 'left'
     return { activity, room, due, tiering, needsRoom: this.#roomCalls > 0, isEnding: this.#ending }
@@ -528,12 +533,8 @@ export class Scheduler {
     const { tree } = this.#context
     this.finishFlushes(1)
     settleJobs()
-    const isQuick = (): boolean => !this.#pacing.isMerging && !this.#isEstimating
+    const isQuick = (): boolean => !this.#pacing.isMerging && !this.optional.isSampling
     while ((isQuick() || tree.backlog >= limits.level0Slow) && this.#finishCompaction());
-  }
-
-  get #isEstimating(): boolean {
-    return this.#step !== undefined && 'estimate' in this.#step
   }
 
   /** Blocks until at most so many memtables are frozen, unless a flush fails. */
@@ -556,7 +557,7 @@ export class Scheduler {
   /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
   async finishCompactions(): Promise<void> {
     for (let count = 0; count < followingMax && !this.#gaveUp; ) {
-      const isEstimate = this.#isEstimating
+      const isEstimate = this.#step !== undefined && 'estimate' in this.#step
       const failures = this.#failures
       await (this.#compacting && this.#awaited(this.#compacting))
       if (!isEstimate || this.#failures > failures) count++

@@ -116,3 +116,22 @@ test('without a reserve, compact() does not go by the free space of an earlier s
   expect(db.stats().levels.filter(({ tables }) => tables > 0)).toHaveLength(1)
   await machine.run(db.close())
 })
+
+test('without a reserve, a rewrite that has filled the disk is not repeated', async () => {
+  const machine = new Machine(1)
+  native.memoryCapacity(machine.fs, ample)
+  let stalls = 0
+  const events = { 'background-error': () => {}, stall: () => void stalls++ }
+  const db = await machine.run(machine.open({ ...options, limits: { diskReserveBytes: 0 }, events }))
+  await machine.run(Promise.all(Array.from({ length: count }, (_, i) => db.put(keyOf(i), noise(i, 1000)))))
+  await machine.run(db.compact())
+  await machine.run(Promise.all(Array.from({ length: count / 4 }, (_, i) => db.del(keyOf(4 * i)))))
+  await machine.run(db.flush())
+  native.memoryCapacity(machine.fs, ample - native.memoryFreeBytes(machine.fs) + 400e3)
+  await machine.sleep(600_000)
+  const early = stalls
+  await machine.sleep(3_600_000)
+  expect([early > 0, stalls - early]).toEqual([true, 0])
+  await machine.run(db.put('key', 'value'))
+  await machine.run(db.close())
+})
