@@ -23,13 +23,13 @@ export interface Excerpt {
   readonly length: number
 }
 
-const headBytes = 128
+export const excerptBytes = 128
 const excerpts = new WeakMap<ArrayBufferLike, Excerpt>()
 
 /** Declares that the buffer of `argument` holds no other argument. */
 export function noteOwnBuffer(argument: Buffer): void {
   const { buffer, length } = argument
-  if (length >= freedBytesMin) excerpts.set(buffer, { head: Buffer.from(argument.subarray(0, headBytes)), length })
+  if (length >= freedBytesMin) excerpts.set(buffer, { head: Buffer.from(argument.subarray(0, excerptBytes)), length })
 }
 
 export const isLongArgument = (bytes: Uint8Array): boolean =>
@@ -37,4 +37,4 @@ export const isLongArgument = (bytes: Uint8Array): boolean =>
 
 /** The excerpt is also available after the argument was freed. */
 export const excerptOf = (argument: Buffer): Excerpt =>
-  excerpts.get(argument.buffer) ?? { head: argument.subarray(0, headBytes), length: argument.length }
+  excerpts.get(argument.buffer) ?? { head: argument.subarray(0, excerptBytes), length: argument.length }

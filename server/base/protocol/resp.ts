@@ -38,6 +38,8 @@ const argumentBytes = 96
 /** The longest name that is kept for error messages; no command has a longer one. */
 const nameBytesMax = 128
 
+const noneDecoded: Decoded[] = []
+
 export class RespCodec implements Codec {
   readonly name = 'resp'
   /** 2 until HELLO selects 3. */
@@ -60,8 +62,10 @@ export class RespCodec implements Codec {
   /** The length of the unfinished argument, or -1 if its header has not arrived. */
   #bulk = -1
   #isBroken = false
-  #inline = new LineSplitter(0)
-  #decoded: Decoded[] = []
+  /** Only a client that has sent an inline command has one. */
+  #inline: LineSplitter | undefined
+  /** The result of the running `push`. */
+  #decoded = noneDecoded
 
   readonly #findsBursts: boolean
 
@@ -72,18 +76,20 @@ export class RespCodec implements Codec {
   }
 
   get isUnfinished(): boolean {
-    return this.#heldBytes > 0 || this.#missing > 0 || this.#inline.isUnfinished
+    return this.#heldBytes > 0 || this.#missing > 0 || this.#inline?.isUnfinished === true
   }
 
   get heldBytes(): number {
+    const inlineBytes = this.#inline?.heldBytes ?? 0
+    if (this.#heldBytes === 0 && this.#missing === 0) return inlineBytes
     const used = 2 * this.#heldBytes + (this.#heldBytes > firstBytesMax ? reusedBytesMax : 0)
-    const held = Math.min(this.#held.length, used) + this.#inline.heldBytes
+    const held = Math.min(this.#held.length, used) + inlineBytes
     return held + this.#argsBytes + argumentBytes * this.#args.length
   }
 
   /** The size of the unfinished request, as far as its headers have announced it. */
   get announcedBytes(): number {
-    return this.#argsBytes + Math.max(this.#bulk, 0) + this.#inline.heldBytes
+    return this.#argsBytes + Math.max(this.#bulk, 0) + (this.#inline?.heldBytes ?? 0)
   }
 
   /** The bytes that the unfinished argument still lacks. */
@@ -97,9 +103,10 @@ export class RespCodec implements Codec {
   }
 
   push(chunk: Buffer): Decoded[] {
+    const decoded: Decoded[] = []
+    this.#decoded = decoded
     if (!this.#isBroken) this.#read(chunk)
-    const decoded = this.#decoded
-    this.#decoded = []
+    this.#decoded = noneDecoded
     return decoded
   }
 
@@ -114,14 +121,14 @@ export class RespCodec implements Codec {
     copy.#firstInChunk = this.#firstInChunk
     copy.#bulk = this.#bulk
     copy.#isBroken = this.#isBroken
-    copy.#inline = this.#inline.copy()
+    copy.#inline = this.#inline?.copy()
     return copy
   }
 
   #read(chunk: Buffer): void {
     let at = 0
     if (this.#heldBytes > 0) at = this.#fill(chunk)
-    else if (this.#inline.isUnfinished) at = this.#readInline(chunk, 0)
+    else if (this.#inline?.isUnfinished === true) at = this.#readInline(chunk, 0)
     const args = this.#args
     // One copy of the chunk is much faster than one of each of its many short arguments.
     const isCopied = at !== -1 && this.#missing > wholeArgumentsMax && this.#argsBytes < argumentBytes * args.length
@@ -130,7 +137,7 @@ export class RespCodec implements Codec {
     if (isCopied && args === this.#args && chunk.length < 2 * argumentBytes * (args.length - this.#firstInChunk))
       this.#firstInChunk = args.length
     if (end < chunk.length && !this.#isBroken) this.#hold(chunk, end)
-    this.#ownArguments()
+    if (this.#missing > 0) this.#ownArguments()
   }
 
   encode(replies: readonly Reply[]): Buffer {
@@ -311,6 +318,7 @@ export class RespCodec implements Codec {
 
   /** Reads one line, or as much of it as has arrived. Returns where the next request begins. */
   #readInline(chunk: Buffer, from: number): number {
+    this.#inline ??= new LineSplitter(0)
     this.#inline.lineBytesMax = this.limits.lineBytesMax
     const bytes = this.#inline.push(chunk.subarray(from), (line) => {
       const request = line === undefined ? inlineTooBig : decodeInline(line, this.limits)

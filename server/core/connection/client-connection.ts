@@ -20,7 +20,6 @@ import { RespCodec } from '../../base/protocol/resp.ts'
 import type { Identity } from '../auth/users.ts'
 import { Caller, type Link, type ServerView } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
-import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { Answering, type Asking } from './answering.ts'
 import { BatchingDelay } from './batching-delay.ts'
 import type { Limits } from './limits.ts'
@@ -288,7 +287,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
           this.#isServing ||
           this.#isWithheld ||
           this.#socket.isPaused() ||
-          subscriptionsOf(this.caller) > 0 ||
+          this.caller.subscriptionCount > 0 ||
           this.#context.server.activity.monitors.clients.has(this.caller),
         isUnfinished: this.#reader.decoder.isUnfinished,
         heldBytes: this.inputBytes,

@@ -21,6 +21,9 @@ const syncStalledMs = 60_000
 /** One tick is no proof, because the server itself may have stood still since the last one. */
 const stalledTicksMin = 2
 
+/** It stays empty. An array for each idle connection would be read from cold memory by its next request. */
+const noReplies: Reply[] = []
+
 export class ReplyWriter {
   readonly #socket: Connection
   readonly #connection: Writing
@@ -28,7 +31,7 @@ export class ReplyWriter {
   readonly #memory: Memory
   readonly #outbox: Outbox
   /** The replies and messages that are not encoded yet, and their approximate size. */
-  #replies: Reply[] = []
+  #replies = noReplies
   #bytes = 0
   /** Long values among them whose memory has no other user. They are freed once they are encoded. */
   #owned: Set<Uint8Array> | undefined
@@ -163,7 +166,7 @@ export class ReplyWriter {
     const { codec, caller } = this.#connection
     if (this.#chunks !== undefined && !this.#sendChunks()) return false
     if (replies.length === 0 || codec === undefined) return !this.#outbox.hasBacklog
-    this.#replies = []
+    this.#replies = noReplies
     this.#owned = undefined
     if (this.#socket.destroyed) {
       this.#bytes = 0
@@ -223,7 +226,8 @@ export class ReplyWriter {
   /** Returns the size of the messages that the client has not taken. */
   #appendMessage(message: Reply, bytes: number): number {
     this.#pushedBytes = Math.min(this.#pushedBytes, this.unsentBytes) + bytes
-    this.#replies.push(message)
+    if (this.#replies.length === 0) this.#replies = [message]
+    else this.#replies.push(message)
     this.#bytes += bytes
     if (!this.#connection.isServing && !this.#isFlushPlanned) {
       this.#isFlushPlanned = true

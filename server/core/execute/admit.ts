@@ -23,7 +23,6 @@ import { lineCommands } from '../commands/line.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { busyText } from '../lua/scripts.ts'
 import { importIsOpen } from '../services/import-guard.ts'
-import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { keyBytesMax } from '../store/store.ts'
 import { movedReply } from './errors.ts'
 import { letsScriptGoOn, removesOrMoves } from './reserve.ts'
@@ -159,7 +158,7 @@ function stateRefusal(
   transaction?: Transaction
 ): Reply | undefined {
   const { scripts } = caller.server
-  if (subscriptionsOf(caller) > 0 && caller.version === 2 && !command.flags.includes('subscribed')) {
+  if (caller.subscriptionCount > 0 && caller.version === 2 && !command.flags.includes('subscribed')) {
     const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
     return errorReply(`Can't execute '${displayNameOf(command)}': only ${allowed} are allowed in this context`)
   }

@@ -1,7 +1,7 @@
 // The most recent slow commands, for SLOWLOG. The number of entries and the stored part of their arguments are bounded.
 
 import { type CommandDescription, type CommandRequest, displayNameOf } from '../../base/protocol/description.ts'
-import { excerptOf } from '../../base/protocol/long-arguments.ts'
+import { excerptBytes, excerptOf } from '../../base/protocol/long-arguments.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { requestsOf } from '../../base/protocol/resp-bursts.ts'
 import { LatencySpikes } from './latency-spikes.ts'
@@ -48,7 +48,7 @@ export class SlowLog implements Observer {
 
   set lengthMax(length: number) {
     this.#lengthMax = length
-    this.#shorten()
+    this.#entries = this.#entries.slice(Math.max(this.#entries.length - length, 0))
   }
 
   answered(
@@ -97,8 +97,7 @@ export class SlowLog implements Observer {
       address,
       clientName: name
     }
-    this.#entries.push(added)
-    this.#shorten()
+    if (this.#entries.push(added) > this.#lengthMax) this.#entries.shift()
     this.#onAdd(added)
   }
 
@@ -109,11 +108,6 @@ export class SlowLog implements Observer {
 
   reset(): void {
     this.#entries = []
-  }
-
-  #shorten(): void {
-    if (this.#entries.length > this.#lengthMax)
-      this.#entries = this.#entries.slice(this.#entries.length - this.#lengthMax)
   }
 }
 
@@ -128,6 +122,8 @@ function shownRequest({ name, spelt = name, args }: CommandRequest): string[] {
 }
 
 function shownWord(bytes: Buffer): string {
+  // A long argument that has been freed is empty.
+  if (bytes.length > 0 && bytes.length <= excerptBytes) return bytes.toString('latin1')
   const { head, length } = excerptOf(bytes)
   const text = head.toString('latin1')
   return length === head.length ? text : `${text}... (${length - head.length} more bytes)`

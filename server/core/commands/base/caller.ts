@@ -101,6 +101,7 @@ export class Caller implements Subscriber, ObservedClient {
   readonly channels = new Map<string, Buffer>()
   readonly patterns = new Map<string, Buffer>()
   readonly shardChannels = new Map<string, Buffer>()
+  subscriptionCount = 0
   lastCommand: CommandDescription | undefined
   /** Set by SELECT. */
   database = 0

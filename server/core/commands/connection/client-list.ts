@@ -6,7 +6,6 @@
 import { type Arguments, argument, displayNameOf, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../../base/protocol/reply.ts'
 import type { Users } from '../../auth/users.ts'
-import { subscriptionsOf } from '../../services/pubsub/broker.ts'
 import { syntaxError } from '../base/arguments.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
@@ -56,7 +55,7 @@ export function lineOf(caller: Caller, server: ServerView): string {
 
 function flagsOf(caller: Caller): string {
   let flags = caller.server.activity.monitors.clients.has(caller) ? 'O' : ''
-  if (subscriptionsOf(caller) > 0) flags += 'P'
+  if (caller.subscriptionCount > 0) flags += 'P'
   if (caller.transaction !== undefined) flags += 'x'
   if (caller.server.waits.of(caller) !== undefined) flags += 'b'
   if (caller.tracking !== undefined) flags += caller.tracking.options.mode === 'bcast' ? 'tB' : 't'
@@ -91,7 +90,7 @@ function clientTypeOf(word: Buffer): ClientType | Reply {
   return errorReply(`Unknown client type '${word.toString('latin1', 0, 128)}'`)
 }
 
-const typeOf = (caller: Caller): ClientType => (subscriptionsOf(caller) > 0 ? 'pubsub' : 'normal')
+const typeOf = (caller: Caller): ClientType => (caller.subscriptionCount > 0 ? 'pubsub' : 'normal')
 
 type Filter = (caller: Caller) => boolean
 

@@ -12,7 +12,6 @@ import {
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
-import { subscriptionsOf } from '../../services/pubsub/broker.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { syntaxError } from '../base/arguments.ts'
 import type { Caller } from '../base/caller.ts'
@@ -176,7 +175,7 @@ export const ping: Command = {
   run: ({ caller }, [message, ...more]) => {
     if (more.length > 0) return errorReply("wrong number of arguments for 'ping' command")
     // In RESP2 only the form distinguishes replies from messages, so a subscriber gets the form of a message.
-    if (caller.version === 2 && subscriptionsOf(caller) > 0)
+    if (caller.version === 2 && caller.subscriptionCount > 0)
       return arrayReply([textValue('pong'), message === undefined ? textValue('') : valueReply(message)])
     return message === undefined ? pong : valueReply(message)
   }

@@ -11,8 +11,7 @@ import {
   type ChannelKind,
   reportedCount,
   type SubscriptionKind,
-  subscriptionReply,
-  subscriptionsOf
+  subscriptionReply
 } from '../../services/pubsub/broker.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
@@ -79,7 +78,7 @@ const revoked = errorReply('this user has no permissions to access one of the ch
 
 /** Below these sizes, a connection may subscribe whatever memory the others use. */
 const hasMany = (caller: Caller): boolean =>
-  subscriptionsOf(caller) >= 10_000 || caller.server.broker.bytesOf(caller) > heldBytesMin
+  caller.subscriptionCount >= 10_000 || caller.server.broker.bytesOf(caller) > heldBytesMin
 const tooMany = errorReply(`too many subscriptions; raise ${requestSetting}`)
 
 function unsubscription(name: string, kind: SubscriptionKind, summary: string): Command {

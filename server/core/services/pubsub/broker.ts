@@ -15,6 +15,8 @@ export interface Subscriber {
   readonly patterns: Map<string, Buffer>
   /** The channels of SSUBSCRIBE. They are separate from the other channels, and patterns do not match them. */
   readonly shardChannels: Map<string, Buffer>
+  /** The entries of these three maps. Each request asks for it, so the broker keeps the sum. */
+  subscriptionCount: number
   readonly access: Access
   push(reply: Reply): void
   /** Closes the connection, and logs the limit that it has exceeded. */
@@ -27,9 +29,6 @@ export type ChannelKind = Exclude<SubscriptionKind, 'patterns'>
 
 /** The letter that precedes `subscribe`, `unsubscribe` and `message` for each kind. */
 export const wordPrefixes = { channels: '', patterns: 'p', shardChannels: 's' } as const
-
-export const subscriptionsOf = ({ channels, patterns, shardChannels }: Pick<Subscriber, SubscriptionKind>): number =>
-  channels.size + patterns.size + shardChannels.size
 
 /** The number of subscriptions that replies report. Shard channels are counted separately. */
 export const reportedCount = ({ channels, patterns, shardChannels }: Subscriber, kind: SubscriptionKind): number =>
@@ -89,7 +88,10 @@ export class Broker {
     // The copy lives as long as the subscription and does not keep the received chunk in memory.
     const own = Buffer.from(bytes)
     const name = latin1Name(own)
-    if (!subscriber[kind].has(name)) this.#bytes.set(subscriber, this.bytesOf(subscriber) + memoryOf(name))
+    if (!subscriber[kind].has(name)) {
+      this.#bytes.set(subscriber, this.bytesOf(subscriber) + memoryOf(name))
+      subscriber.subscriptionCount++
+    }
     subscriber[kind].set(name, own)
     const topic = this.#topics[kind].get(name)
     if (topic === undefined) this.#topics[kind].set(name, { bytes: own, subscribers: new Set([subscriber]) })
@@ -101,6 +103,7 @@ export class Broker {
     const name = latin1Name(bytes)
     if (subscriber[kind].delete(name)) {
       this.#bytes.set(subscriber, this.bytesOf(subscriber) - memoryOf(name))
+      subscriber.subscriptionCount--
       const subscribers = this.#topics[kind].get(name)?.subscribers
       subscribers?.delete(subscriber)
       if (subscribers?.size === 0) this.#topics[kind].delete(name)

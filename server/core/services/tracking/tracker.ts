@@ -10,7 +10,7 @@ import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } 
 import { canObserveKey } from '../../auth/access.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import type { ObservedClient, ObservedRequest, Observer } from '../observers.ts'
-import { type Subscriber, subscriptionsOf } from '../pubsub/broker.ts'
+import { type Subscriber } from '../pubsub/broker.ts'
 import { matchingPrefixes } from './prefixes.ts'
 import type { Tracked, TrackingTable } from './table.ts'
 
@@ -177,7 +177,7 @@ export class Tracker implements Tracked {
     if (receiver === undefined || receiver.link.hasEnded) {
       if (caller.version === 3) caller.push(pushOf(['tracking-redir-broken'], integerReply(redirect)))
     } else if (receiver.version === 3) receiver.push(pushOf(['invalidate'], list))
-    else if (redirect !== 0 && subscriptionsOf(receiver) > 0)
+    else if (redirect !== 0 && receiver.subscriptionCount > 0)
       receiver.push(pushOf(['message', '__redis__:invalidate'], list))
   }
 }

@@ -157,6 +157,7 @@ test('random subscriptions and messages are delivered as a simple model predicts
       channels: new Map(),
       patterns: new Map(),
       shardChannels: new Map(),
+      subscriptionCount: 0,
       access: fullAccess,
       push: (reply) => got.push(JSON.stringify(reply)),
       disconnect: () => got.push('disconnected')
