@@ -130,6 +130,9 @@ export const longParts = {
   benchmarks: { tests: 'system/project/benchmarks' },
   // These benchmarks limit only bytes, descriptors and threads, so they need no idle machine.
   resources: { programs: ['bench/run.mjs amplification', 'bench/run.mjs databases', 'bench/run.mjs descriptors'] },
+  'io-threads': {
+    programs: ['scripts/with-io-threads.mjs scripts/test.mjs test/server/ test/system/server/ test/system/clients/']
+  },
   project: { tests: 'system/', programs: ['scripts/lint.mjs --only=units'] },
   native: {
     programs: [

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 
-/** Empty if the file is missing, or if the permission model forbids it. */
-function textOf(path: string): string {
+/** Empty if the file is missing, or if the permission model forbids it. @internal */
+export function fileTextOf(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {
@@ -17,7 +17,7 @@ const limitIn = (text: string | undefined): number => Number(text) || Number.POS
  * The lowest limit that the process's cgroup inherits, as from a slice of systemd or a task of ECS. Node.js knows only the
  * group's own limit. Like Node.js, this expects the groups in /sys/fs/cgroup. @internal
  */
-export function inheritedLimitBytes(read: (path: string) => string = textOf): number {
+export function inheritedLimitBytes(read: (path: string) => string = fileTextOf): number {
   const memberships = read('/proc/self/cgroup')
   const ofVersion1 = /^\d+:(?:\w+,)*memory(?:,\w+)*:(.*)$/m.exec(memberships)?.[1]
   if (ofVersion1 !== undefined) {

@@ -37,7 +37,7 @@ export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix }
 export { bytesOf, textOf } from '../base/key-text.ts'
 export { keyBytesMax } from '../base/keys.ts'
 export { checkOptions, warnOfIgnored, warnOfOption } from '../base/known-options.ts'
-export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
+export { availableMemoryBytes, fileTextOf, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
 export { permissionFault } from '../base/permissions.ts'

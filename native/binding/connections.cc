@@ -47,21 +47,14 @@ napi_value WriteParts(napi_env env, napi_callback_info info) {
   uint32_t* parts = arguments.Uint32Array(2, "parts", &length);
   const uint64_t count = arguments.Integer(3, "count", length / 2);
   if (arguments.failed()) return nullptr;
-  net::Reactor& reactor = handle->reactor();
-  size_t start = 0;
-  uint32_t waiting = 0;
-  for (size_t i = 0; i < count; ++i) {
-    const uint32_t number = parts[2 * i];
-    const size_t end = parts[2 * i + 1];
-    if (end < start || end > bytes.size())
+  for (size_t i = 0, start = 0; i < count; start = parts[2 * i++ + 1]) {
+    if (parts[2 * i + 1] < start || parts[2 * i + 1] > bytes.size())
       return ThrowInvalid(env, "parts", "must be in order, and within the bytes");
-    size_t left = 0;
-    if (reactor.IsOpen(number)) left = reactor.Write(number, bytes.data() + start, end - start);
-    parts[2 * i + 1] = static_cast<uint32_t>(left);
-    if (left > 0) ++waiting;
-    start = end;
   }
-  return MakeNumber(env, waiting);
+  auto* const typed = reinterpret_cast<net::Reactor::Part*>(parts);
+  napi_value is_queued = nullptr;
+  napi_get_boolean(env, handle->reactor().WriteParts(bytes.data(), typed, count), &is_queued);
+  return is_queued;
 }
 
 napi_value Waiting(napi_env env, napi_callback_info info) {
@@ -93,8 +86,9 @@ napi_value Cork(napi_env env, napi_callback_info info) {
 
 napi_value Finish(napi_env env, napi_callback_info info) {
   ConnectionArguments<2> arguments(env, info);
-  if (net::Reactor* reactor = arguments.reactor()) reactor->Finish(arguments.number);
-  return nullptr;
+  if (arguments.failed()) return nullptr;
+  net::Reactor* reactor = arguments.reactor();
+  return MakeNumber(env, uint64_t{reactor ? reactor->Finish(arguments.number) : 0});
 }
 
 napi_value Close(napi_env env, napi_callback_info info) {

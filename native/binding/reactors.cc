@@ -14,15 +14,20 @@ namespace {
 // then three numbers for each event.
 constexpr size_t kHead = 3;
 constexpr size_t kEach = sizeof(net::Event) / sizeof(int32_t);
+constexpr uint64_t kThreadsMax = 127;
 
 napi_value OpenReactor(napi_env env, napi_callback_info info) {
-  Arguments<1> arguments(env, info);
+  Arguments<3> arguments(env, info);
+  net::Reactor::Threads threads;
+  threads.count = arguments.Integer(1, "threads", kThreadsMax);
+  threads.parts_min = arguments.Integer(2, "partsMin", UINT32_MAX);
+  if (arguments.failed()) return nullptr;
   napi_valuetype type = napi_undefined;
   if (napi_typeof(env, arguments[0], &type) != napi_ok || type != napi_function) {
     return ThrowInvalid(env, "callback", "must be a function");
   }
   std::shared_ptr<ReactorHandle> handle;
-  const Status opened = ReactorHandle::Open(env, arguments[0], &handle);
+  const Status opened = ReactorHandle::Open(env, arguments[0], threads, &handle);
   if (!opened.ok()) return Throw(env, opened);
   return GiveHandle(&arguments.environment(), std::move(handle));
 }
@@ -70,10 +75,24 @@ napi_value Take(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+napi_value ThreadCounts(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  ReactorHandle* handle = arguments.Handle<ReactorHandle>(0, "reactor");
+  if (arguments.failed()) return nullptr;
+  const net::Reactor::ThreadCounts counts = handle->reactor().thread_counts();
+  ObjectBuilder object(env);
+  object.Number("started", counts.started);
+  object.Number("sends", counts.sends);
+  object.Number("reads", counts.reads);
+  object.Number("cpuMicros", counts.cpu_micros);
+  return object.value();
+}
+
 constexpr Export kReactorExports[] = {{"openReactor", OpenReactor},
                                       {"listen", Listen},
                                       {"stopListening", StopListening},
-                                      {"takeEvents", Take}};
+                                      {"takeEvents", Take},
+                                      {"ioThreadCounts", ThreadCounts}};
 
 }  // namespace
 

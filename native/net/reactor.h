@@ -1,15 +1,18 @@
-// Reactor: the connections of a server, driven by one pollable descriptor instead of threads.
+// Reactor: the connections of a server, driven by one pollable descriptor.
 //
 // When fd() is readable, the owner calls Poll. It reports every event since the last call, and puts
 // the received bytes into one buffer, in the order of their kData events.
 //
-// 1. No call blocks. Bytes that a socket does not accept at once are kept here, and sent when the
+// 1. No call waits for a client. Bytes that a socket does not accept at once are kept here, and sent when the
 //    socket is writable again.
 // 2. One Poll reads each connection at most once, and starts with the connection that found the
 //    buffer full the last time. So a client that sends without pause does not starve the others.
 // 3. The number of a connection is reused only after Close. Each connection needs exactly one
 //    Close, also after kGone.
 // 4. Events that do not fit into one Poll are not lost: the next Poll reports them.
+//
+// I/O threads may send and receive for it, which changes none of these rules
+// (docs/internals/io-threads.md). But a connection may have one more kData after SetReading(false).
 //
 // Thread safety: all calls come from one thread.
 #pragma once
@@ -26,11 +29,12 @@ namespace varve::net {
 // Values are part of the contract with JavaScript (takeEvents in index.d.cts).
 enum class EventKind : int32_t {
   kAccepted = 1,
-  kData,    // detail: the number of bytes in the buffer
-  kEnd,     // the client has closed its sending side
-  kSent,    // the kernel has accepted all bytes that were kept for the connection
-  kGone,    // detail: errno, or 0; the socket is closed, and no further event follows
-  kRefused  // detail: errno; a connection could not be accepted
+  kData,     // detail: the number of bytes in the buffer
+  kEnd,      // the client has closed its sending side
+  kSent,     // the kernel has accepted all bytes that were kept for the connection
+  kGone,     // detail: errno, or 0; the socket is closed, and no further event follows
+  kRefused,  // detail: errno; a connection could not be accepted
+  kFull      // the kernel has refused bytes to an I/O thread; kSent or kGone follows
 };
 
 struct Event {
@@ -46,8 +50,13 @@ class Reactor {
   static constexpr size_t kReadMin = size_t{16} << 10;
   static constexpr size_t kReadMax = size_t{64} << 10;
 
+  // The I/O threads start at the first WriteParts with at least `parts_min` parts, and take all such calls.
+  struct Threads {
+    size_t count = 0, parts_min = 1;
+  };
+
   // kUnsupported: the system has no epoll.
-  static Status Open(std::unique_ptr<Reactor>* result);
+  static Status Open(Threads threads, std::unique_ptr<Reactor>* result);
   Reactor() = default;
   virtual ~Reactor() = default;
   Reactor(const Reactor&) = delete;
@@ -68,21 +77,37 @@ class Reactor {
   };
   virtual PollResult Poll(char* buffer, size_t size, Event* events, size_t events_max) = 0;
 
+  // The bytes of a part begin where those of the previous one end.
+  struct Part {
+    uint32_t connection;
+    uint32_t end;
+  };
+  // Writes to many connections, and replaces each `end` by the result of Write. It skips those that are
+  // not open. True: some bytes wait for an I/O thread.
+  virtual bool WriteParts(const char* bytes, Part* parts, size_t count) = 0;
+
+  // What the I/O threads have done so far.
+  struct ThreadCounts {
+    uint64_t started = 0, sends = 0, reads = 0, cpu_micros = 0;
+  };
+  virtual ThreadCounts thread_counts() const = 0;
+
   // True from kAccepted until Close.
   virtual bool IsOpen(uint32_t connection) const = 0;
   // The following calls REQUIRE IsOpen(connection). After kGone they have no effect.
 
-  // Returns how many bytes are kept for later. 0: the kernel has accepted all, or the connection
-  // has failed, which the next Poll reports.
+  // Returns how many bytes are kept because the kernel has refused them. 0: there are none, or the
+  // connection has failed, which the next Poll reports.
   virtual size_t Write(uint32_t connection, const char* bytes, size_t size) = 0;
+  // Those bytes, and the ones that wait for an I/O thread.
   virtual size_t PendingBytes(uint32_t connection) const = 0;
   virtual void SetReading(uint32_t connection, bool on) = 0;
   // Probes a client that is silent for `seconds`; kGone follows if it stays silent. 0: no probes.
   virtual void SetKeepAlive(uint32_t connection, int seconds) = 0;
   // Makes the kernel keep short writes, so that they share a packet with the end that Finish sends.
   virtual void Cork(uint32_t connection) = 0;
-  // Closes the sending side once all kept bytes are sent.
-  virtual void Finish(uint32_t connection) = 0;
+  // Closes the sending side once all bytes are sent. Returns what Write does.
+  virtual size_t Finish(uint32_t connection) = 0;
   virtual void Close(uint32_t connection) = 0;
   // "address port address port" of the client and of this side; "" after kGone.
   virtual std::string Addresses(uint32_t connection) const = 0;

@@ -5,7 +5,7 @@
 
 namespace varve::net {
 
-Status Reactor::Open(std::unique_ptr<Reactor>*) {
+Status Reactor::Open(Threads, std::unique_ptr<Reactor>*) {
   return Status::Unsupported("this system has no epoll");
 }
 

@@ -2,6 +2,7 @@
 
 import { messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
+import { connectionsFor, ioThreadsFor, usableCores } from '../base/config/machine.ts'
 import { version } from '../base/config/version.ts'
 import type { Address } from '../base/net/connection.ts'
 import { isLoopback } from '../base/net/loopback.ts'
@@ -40,6 +41,7 @@ export async function listen(
 ): Promise<Server> {
   const { Server } = await import('./server.ts')
   const { host, port, hasTcp, socket, insecure } = config.server
+  const connectionsMax = config.limits.connectionsMax ?? connectionsFor(config)
   const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
   try {
     const server = await Server.listen({
@@ -53,7 +55,8 @@ export async function listen(
       forwardsWrites: config.cluster.writes === 'auto' ? 'auto' : config.cluster.writes === 'forward',
       clusterPorts:
         parts.store.cluster === undefined || !hasTcp ? [] : clusterPortsOf(config, parts.store.cluster.members),
-      limits: Object.fromEntries(given),
+      limits: { ...Object.fromEntries(given), connectionsMax },
+      ioThreads: config.server.ioThreads ?? ioThreadsFor(usableCores()),
       tls: tlsOf(config, log),
       insecure,
       dataBytesMax: config.storage.dataBytesMax,

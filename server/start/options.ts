@@ -8,6 +8,7 @@ import { isUnset, unsetText } from '../../lib/internal/tools.ts'
 import { readObjectLayer } from '../base/config/file.ts'
 import { type KeyName, type Setting, table, type Values } from '../base/config/keys.ts'
 import { type Effective, loadConfig } from '../base/config/load.ts'
+import { connectionsDefault } from '../base/config/machine.ts'
 import { shown } from '../base/config/readers.ts'
 import { isEncryptionKey, readKeyFile } from '../base/config/secret-files.ts'
 
@@ -90,6 +91,10 @@ export function effectiveOf(options: ServeOptions): Effective {
   }
   if (faults.length === 0) faults.push(...dataFaults(options, layer))
   if (!layer.has('server.tcp')) layer.set('server.tcp', { value: layer.has('server.port'), origin: 'default' })
+  // The cores and the descriptors belong to the program.
+  if (!layer.has('server.io_threads')) layer.set('server.io_threads', { value: 1, origin: 'default' })
+  if (!layer.has('limits.connections'))
+    layer.set('limits.connections', { value: connectionsDefault.least, origin: 'default' })
   if (layer.get('http.rest')?.value === true) addRestDefaults(layer)
   const program = { layer, faults, notes: read?.notes ?? [] }
   const result = loadConfig({

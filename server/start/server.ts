@@ -10,8 +10,10 @@ import {
   type Address,
   type Connection,
   endAndLinger,
+  type IoThreadCounts,
   type ListenAddress,
-  type Listener
+  type Listener,
+  threadCountsOf
 } from '../base/net/connection.ts'
 import { keepAliveSecondsMax } from '../base/net/keep-alive.ts'
 import { NodeListener } from '../base/net/node-listener.ts'
@@ -87,6 +89,8 @@ export interface ServerOptions extends Listening {
   readonly stalls?: ServerView['stalls']
   readonly plainPaths?: ServerView['plainPaths']
   readonly limits?: Partial<Limits>
+  /** The threads that send and receive for each plain listener, including the calling one. Default: 1. */
+  readonly ioThreads?: number
   /** Without users, every client has all permissions. */
   readonly users?: Users | undefined
   /** Without it, commands that make backups are refused. */
@@ -131,6 +135,7 @@ export class Server {
   #socketListener: SocketListener | undefined
   readonly #store: Store
   readonly #nodeId: number
+  readonly #ioThreads: number
   readonly #statistics = new Statistics()
   readonly #limits: Limits
   readonly #onLimit: ServerOptions['onLimit']
@@ -157,6 +162,7 @@ export class Server {
   private constructor(options: ServerOptions) {
     this.#store = options.store
     this.#nodeId = options.nodeId ?? 1
+    this.#ioThreads = options.ioThreads ?? 1
     this.#limits = { ...defaultLimits, ...options.limits }
     this.#onFault = options.onFault ?? (() => {})
     this.#onLimit = options.onLimit
@@ -257,6 +263,10 @@ export class Server {
 
   get blockedConnections(): number {
     return this.#view.waits.count
+  }
+
+  get ioThreadCounts(): IoThreadCounts {
+    return threadCountsOf(this.#listeners)
   }
 
   get quota(): Quota {
@@ -381,7 +391,7 @@ export class Server {
     const plain = { ...options, onConnection: (connection: Connection) => this.accept(connection, path) }
     // The file of a socket has to be created within this call, so no `await` may come before Node's listener.
     if (process.platform !== 'linux') return NodeListener.listen(plain)
-    return (await Reactor.listen(plain)) ?? NodeListener.listen(plain)
+    return (await Reactor.listen(plain, this.#ioThreads)) ?? NodeListener.listen(plain)
   }
 
   async #listenForCluster(host: string, [port, ...others]: readonly number[]): Promise<void> {
@@ -515,6 +525,8 @@ export class Server {
       statistics: this.#statistics,
       slowLog,
       limits: this.#limits,
+      ioThreads: this.#ioThreads,
+      ioThreadCounts: () => this.ioThreadCounts,
       shutDown: onShutdown,
       onFault: (error) => this.#onFault(error),
       limitConnections: (countMax) => this.#limitConnections(countMax),

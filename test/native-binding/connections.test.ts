@@ -32,7 +32,7 @@ class RecordingReactor {
   #wake = () => {}
 
   constructor() {
-    this.reactor = native.openReactor(() => this.#take())
+    this.reactor = native.openReactor(() => this.#take(), 0, 1)
     this.port = Number(native.listen(this.reactor, '127.0.0.1', 0, 16).split(' ')[1])
   }
 
@@ -73,7 +73,7 @@ test('calls back when there are events, and sends data', async () => {
   one.client.write('first')
   expect(await listening.next(data)).toMatchObject({ connection: one.connection, text: 'first' })
   const parts = new Uint32Array([one.connection, 3, two.connection, 6, 77, 9])
-  expect(native.writeParts(listening.reactor, Buffer.from('oneTWO???'), parts, 3)).toBe(0)
+  native.writeParts(listening.reactor, Buffer.from('oneTWO???'), parts, 3)
   expect([...parts]).toEqual([one.connection, 0, two.connection, 0, 77, 0])
   expect(String((await once(one.client, 'data'))[0])).toBe('one')
   expect(String((await once(two.client, 'data'))[0])).toBe('TWO')
@@ -87,7 +87,7 @@ test('calls back when there are events, and sends data', async () => {
 })
 
 test('release closes all connections, also when it is called from the callback', async () => {
-  const reactor: native.Reactor = native.openReactor(() => native.release(reactor))
+  const reactor: native.Reactor = native.openReactor(() => native.release(reactor), 0, 1)
   const port = Number(native.listen(reactor, '127.0.0.1', 0, 16).split(' ')[1])
   const client = connect(port, '127.0.0.1')
   client.on('error', () => {})
@@ -98,7 +98,7 @@ test('release closes all connections, also when it is called from the callback',
 })
 
 test('writeParts rejects parts that are not in order, or outside the bytes', () => {
-  const reactor = native.openReactor(() => {})
+  const reactor = native.openReactor(() => {}, 0, 1)
   const bytes = Buffer.alloc(10)
   expect(() => native.writeParts(reactor, bytes, new Uint32Array([0, 5, 0, 4]), 2)).toThrow('in order')
   expect(() => native.writeParts(reactor, bytes, new Uint32Array([0, 11]), 1)).toThrow('within')
@@ -115,9 +115,10 @@ const program = `
   let calls = 0
   const reactor = native.openReactor(() => {
     native.takeEvents(reactor, buffer, 0, events)
+    native.writeParts(reactor, buffer, new Uint32Array([0, 100, 1, 200]), 2)
     native.writeConnection(reactor, 0, Buffer.alloc(16 << 20))
     parentPort.postMessage(++calls)
-  })
+  }, 2, 1)
   parentPort.postMessage(Number(native.listen(reactor, '127.0.0.1', 0, 16).split(' ')[1]))
 `
 

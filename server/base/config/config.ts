@@ -44,6 +44,7 @@ export interface ServerConfig {
     /** The address that clients are told; undefined: the one that the server listens on. */
     readonly advertise: Peer | undefined
     readonly threads: number
+    readonly ioThreads?: number | undefined
     readonly keyspaceEvents: string | undefined
     readonly insecure: boolean
   }
@@ -145,6 +146,7 @@ export function configOf(values: Values): ServerConfig {
       advertise: advertisedOf(values['server.advertise']),
       keyspaceEvents: values['server.keyspace_events'],
       threads: values['server.threads'],
+      ioThreads: values['server.io_threads'],
       insecure: values['server.insecure']
     },
     replication: {

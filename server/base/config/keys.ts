@@ -72,6 +72,10 @@ const keys = {
     'host:port that clients are told, if it differs from the address to listen on'
   ),
   'server.threads': key(integer(1, 64), 4, 'threads that scan the disk'),
+  'server.io_threads': optional(
+    integer(1, 128),
+    'threads that [send and receive](deploy/sizing.md#cores), including the main thread; default: by the cores, from 1 to 8'
+  ),
   'server.keyspace_events': optional(eventClasses, 'keyspace notifications in the letters of Redis, such as `Ex`'),
   'server.insecure': key(
     trueOrFalse,
@@ -235,7 +239,10 @@ const keys = {
     'require',
     '`allow` and `prefer` also accept connections without TLS; with `allow`, members connect without it'
   ),
-  'limits.connections': optional(integer(1, 1_000_000), 'number of connections; default: 1 000'),
+  'limits.connections': optional(
+    integer(1, 1_000_000),
+    'number of connections; default: 1 000, and up to 10 000 [with enough memory and descriptors](server/limits.md#connections)'
+  ),
   'limits.line': optional(size, 'longest line of the line protocol; default: 1 MiB'),
   'limits.bulk': optional(size, 'longest argument in the Redis protocol; default: 1/16 of the memory, at most 512 MiB'),
   'limits.arguments': optional(

@@ -91,9 +91,8 @@ export const redisParameters: ReadonlyMap<string, RedisParameter> = new Map(
     databases: { fixed: '16', advice: 'varve always has 16 databases.' },
     dbfilename: redisFile,
     dir: sameAs('storage.data_dir'),
-    'io-threads': {
-      advice: 'One thread serves the clients. server.threads is the number of those that read the disk.'
-    },
+    'io-threads': sameAs('server.io_threads'),
+    'io-threads-do-reads': { fixed: 'yes', advice: 'The threads of server.io_threads always read too.' },
     loadmodule: { advice: 'varve has no modules.' },
     logfile: { fixed: '', advice: 'varve writes no log file: redirect the output of the process.' },
     loglevel: sameAs(

@@ -39,10 +39,27 @@ export interface Connection {
 /** A source of connections. */
 export interface Listener {
   readonly address: Address | undefined
+  /** Only the reactor has I/O threads. */
+  readonly threadCounts?: IoThreadCounts | undefined
   /** Further connections are closed without a reply. */
   limit(connectionsMax: number): void
   /** Stops accepting connections. Resolves when all connections are closed. */
   close(): Promise<void>
+}
+
+/** What the I/O threads have done so far. */
+export interface IoThreadCounts {
+  /** The threads that have been started. */
+  readonly started: number
+  readonly sends: number
+  readonly reads: number
+  readonly cpuMicros: number
+}
+
+export function threadCountsOf(listeners: readonly Listener[]): IoThreadCounts {
+  const all = listeners.map(({ threadCounts }) => threadCounts)
+  const sumOf = (name: keyof IoThreadCounts): number => all.reduce((sum, counts) => sum + (counts?.[name] ?? 0), 0)
+  return { started: sumOf('started'), sends: sumOf('sends'), reads: sumOf('reads'), cpuMicros: sumOf('cpuMicros') }
 }
 
 export interface Address {

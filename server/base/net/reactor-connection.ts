@@ -3,7 +3,7 @@
 import type { Connection } from './connection.ts'
 
 export interface ReactorPort {
-  /** Returns the number of bytes that the system has not taken. */
+  /** Returns the number of bytes that the system has refused. */
   write(connection: number, bytes: Uint8Array): number
   /** Copies short data and sends it at the end of this turn, together with that of other connections. */
   writeLater(connection: ReactorConnection, bytes: Uint8Array): void
@@ -13,7 +13,8 @@ export interface ReactorPort {
   setReading(connection: number, on: boolean): void
   setKeepAlive(connection: number, seconds: number): void
   cork(connection: number): void
-  finish(connection: number): void
+  /** Returns what `write` does. */
+  finish(connection: number): number
   forget(connection: ReactorConnection): void
   addresses(connection: number): string
 }
@@ -37,8 +38,10 @@ export class ReactorConnection implements Connection {
   #addresses: readonly string[] | undefined
   #isDestroyed = false
   #isPaused = false
-  /** The reactor holds data that the system has not taken yet. */
+  /** The reactor holds data that the system has refused. */
   #isWaiting = false
+  /** Data may still wait for an I/O thread. That does not make the connection full. */
+  #mayBeQueued = false
   #laterBytes = 0
   #corked: [bytes: Uint8Array, done: (() => void) | undefined][] | undefined
   #corkedBytes = 0
@@ -76,7 +79,9 @@ export class ReactorConnection implements Connection {
   }
 
   get writableLength(): number {
-    const waiting = this.#isWaiting && !this.#isDestroyed ? this.#port.waiting(this.number) : 0
+    const mayWait = (this.#isWaiting || this.#mayBeQueued) && !this.#isDestroyed
+    const waiting = mayWait ? this.#port.waiting(this.number) : 0
+    if (waiting === 0) this.#mayBeQueued = false
     return waiting + this.#laterBytes + this.#corkedBytes
   }
 
@@ -142,7 +147,7 @@ export class ReactorConnection implements Connection {
     if (this.#isDestroyed) return
     if (this.#laterBytes > 0) this.#port.flush()
     if (this.#isDestroyed) return
-    this.#port.finish(this.number)
+    if (this.#port.finish(this.number) > 0) this.#isWaiting = true
     if (this.#isWaiting) this.#whenFinished = done
     else process.nextTick(done)
   }
@@ -237,10 +242,16 @@ export class ReactorConnection implements Connection {
     this.#onError()
   }
 
-  /** The data of `writeLater` is sent, except for `waiting` bytes that the system has not taken yet. */
-  flushed(waiting: number): void {
+  /** The data of `writeLater` is passed on. The system has refused `waiting` bytes. */
+  flushed(waiting: number, isQueued: boolean): void {
     this.#laterBytes = 0
+    this.#mayBeQueued ||= isQueued
     if (waiting > 0) this.#isWaiting = true
+  }
+
+  /** The system has refused data to an I/O thread. */
+  filled(): void {
+    this.#isWaiting = true
   }
 
   /** The system has taken all data. */

@@ -1,6 +1,6 @@
 // Reactor: serves plain connections without Node's streams. One call of the addon returns all events of a turn of
 // the event loop, and another one sends all short writes of the turn. A request then costs little beyond its two system
-// calls (native/net/reactor.h).
+// calls (native/net/reactor.h), and I/O threads can make those (docs/internals/io-threads.md).
 //
 // The chunks that are received lie one after the other in a slab, a buffer that connections share. Any part of a chunk
 // that is kept longer than its request keeps the whole slab in memory, so slabs are no larger than the buffers into
@@ -9,7 +9,7 @@ import { lookup } from 'node:dns/promises'
 import { getSystemErrorName } from 'node:util'
 import native from '#native'
 import { copyAll, SlabBuffer } from '../../../lib/internal/base.ts'
-import type { Address, Connection, ListenEvents, Listener, ListenOptions } from './connection.ts'
+import type { Address, Connection, IoThreadCounts, ListenEvents, Listener, ListenOptions } from './connection.ts'
 import { ReactorConnection, type ReactorPort } from './reactor-connection.ts'
 import { turn } from './turn.ts'
 
@@ -22,6 +22,8 @@ const pollsMax = 16
 const backlog = 511
 const sendBytes = 64 * 2 ** 10
 const partsMax = 1_024
+/** Waking a thread costs about as much as one send. And with fewer replies in a turn, the event loop has time to spare. */
+const threadPartsMin = 8
 const acceptRetryMs = 1_000
 
 /** The kinds of events that the addon reports. */
@@ -31,6 +33,7 @@ const end = 3
 const sent = 4
 const closed = 5
 const acceptFailed = 6
+const full = 7
 
 type SystemError = Error & { readonly code?: string; readonly errno?: number }
 
@@ -61,18 +64,21 @@ export class Reactor implements Listener, ReactorPort {
     this.#resolveClosed = resolve
   })
 
-  private constructor({ onConnection, onFault }: ListenEvents) {
+  private constructor({ onConnection, onFault }: ListenEvents, ioThreads: number) {
     this.#onConnection = onConnection
     this.#onFault = onFault
-    this.#handle = native.openReactor(() => turn.serveTogether(this.#poll))
+    this.#handle = native.openReactor(() => turn.serveTogether(this.#poll), ioThreads - 1, threadPartsMin)
   }
 
-  /** Returns undefined if the system has no epoll. Rejects with the system's error if the address cannot be used. */
-  static async listen(options: ListenOptions): Promise<Reactor | undefined> {
+  /**
+   * `ioThreads` counts the calling thread. Returns undefined if the system has no epoll. Rejects with the system's error
+   * if the address cannot be used.
+   */
+  static async listen(options: ListenOptions, ioThreads = 1): Promise<Reactor | undefined> {
     const [host, port] = 'path' in options ? [options.path, 0] : [(await lookup(options.host)).address, options.port]
     let reactor: Reactor
     try {
-      reactor = new Reactor(options)
+      reactor = new Reactor(options, ioThreads)
     } catch {
       return undefined
     }
@@ -87,6 +93,10 @@ export class Reactor implements Listener, ReactorPort {
 
   get address(): Address | undefined {
     return this.#address
+  }
+
+  get threadCounts(): IoThreadCounts | undefined {
+    return this.#isReleased ? undefined : native.ioThreadCounts(this.#handle)
   }
 
   limit(connectionsMax: number): void {
@@ -208,9 +218,9 @@ export class Reactor implements Listener, ReactorPort {
     this.#isFlushPlanned = false
     const writers = this.#writers
     if (writers.length === 0) return
-    native.writeParts(this.#handle, this.#shortWrites, this.#parts, writers.length)
+    const isQueued = native.writeParts(this.#handle, this.#shortWrites, this.#parts, writers.length)
     this.#shortWritesBytes = 0
-    for (let i = 0; i < writers.length; i++) writers[i]?.flushed(this.#parts[2 * i + 1] as number)
+    for (let i = 0; i < writers.length; i++) writers[i]?.flushed(this.#parts[2 * i + 1] as number, isQueued)
     writers.length = 0
   }
 
@@ -230,8 +240,8 @@ export class Reactor implements Listener, ReactorPort {
     native.corkConnection(this.#handle, connection)
   }
 
-  finish(connection: number): void {
-    native.finishConnection(this.#handle, connection)
+  finish(connection: number): number {
+    return native.finishConnection(this.#handle, connection)
   }
 
   addresses(connection: number): string {
@@ -248,6 +258,7 @@ export class Reactor implements Listener, ReactorPort {
 
 function dispatch(connection: ReactorConnection, what: number): void {
   if (what === sent) connection.sent()
+  else if (what === full) connection.filled()
   else if (what === end) connection.ended()
   else if (what === closed) connection.failed()
 }

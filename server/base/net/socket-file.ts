@@ -50,6 +50,9 @@ function withFile(listener: Listener, file: { path: string; mode: number }, remo
   return {
     ...file,
     address: undefined,
+    get threadCounts() {
+      return listener.threadCounts
+    },
     limit: (connectionsMax) => listener.limit(connectionsMax),
     close: () => {
       if (closed === undefined) remove()

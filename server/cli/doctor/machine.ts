@@ -5,6 +5,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { type FileHandle, open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { about, inspectSyncs, type SyncMethod } from '../../../lib/internal/tools.ts'
+import { connectionsDefault, connectionsFor, descriptorLimit } from '../../base/config/machine.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { sizeText } from '../terminal/output.ts'
@@ -57,12 +58,14 @@ function readIfThere(path: string): string {
 const descriptorsMin = 4_096
 
 function descriptorFinding(): Finding {
-  const limit = /^Max open files\s+(\d+|unlimited)/m.exec(readIfThere('/proc/self/limits'))?.[1]
+  const limit = descriptorLimit()
   if (limit === undefined) return warning('descriptors', 'not checked: the system does not report its limit')
-  if (limit !== 'unlimited' && Number(limit) < descriptorsMin) {
-    return warning('descriptors', `at most ${limit}; for many connections raise the limit with: ulimit -n 65536`)
-  }
-  return well('descriptors', `at most ${limit}`)
+  const connections = connectionsFor({}, { descriptors: limit, memoryBytes: Number.POSITIVE_INFINITY })
+  const text = `at most ${Number.isFinite(limit) ? limit : 'unlimited'}`
+  const advice = 'raise the limit with: ulimit -n 65536'
+  if (limit < descriptorsMin) return warning('descriptors', `${text}; for many connections ${advice}`)
+  if (connections === connectionsDefault.most) return well('descriptors', text)
+  return well('descriptors', `${text}, enough for ${connections} connections; for more, ${advice}`)
 }
 
 // Every release is newer than this time, so a clock that shows an earlier one is wrong.

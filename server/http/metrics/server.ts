@@ -1,5 +1,6 @@
 // Metrics of connections and commands. Command names are the only labels that clients influence, and only known
 // commands are counted, so the number of series is bounded.
+import type { IoThreadCounts } from '../../base/net/connection.ts'
 import type { ClusterFigures } from './cluster.ts'
 import type { Exposition, Histogram } from './exposition.ts'
 
@@ -7,6 +8,7 @@ export interface ServerFigures {
   readonly activeConnections: number
   readonly blockedConnections?: number
   readonly isStopping: boolean
+  readonly ioThreadCounts?: IoThreadCounts
   readonly importState?: { readonly phase: string | undefined; readonly batches: number }
   readonly statistics?: StatisticsView
   readonly quota?: { readonly usedBytes: number; readonly bytesMax: number }
@@ -41,12 +43,20 @@ interface TallyView {
   readonly durations: Readonly<Uint32Array>
 }
 
+function exposeIoThreads(to: Exposition, { started, sends, reads, cpuMicros }: IoThreadCounts): void {
+  to.gauge('varve_io_threads', 'I/O threads that have been started besides the main thread.', started)
+  to.counter('varve_io_thread_sends_total', 'Writes to sockets that were left to I/O threads.', sends)
+  to.counter('varve_io_thread_reads_total', 'Reads from sockets that I/O threads have made.', reads)
+  to.counter('varve_io_thread_cpu_seconds_total', 'Processor time of the I/O threads.', cpuMicros / 1e6)
+}
+
 export function exposeServer(
   to: Exposition,
-  { activeConnections, blockedConnections = 0, statistics, quota, importState }: ServerFigures
+  { activeConnections, blockedConnections = 0, statistics, quota, importState, ioThreadCounts }: ServerFigures
 ): void {
   to.gauge('varve_connections', 'Open connections.', activeConnections)
   to.gauge('varve_blocked_connections', 'Connections that wait in a blocking command.', blockedConnections)
+  if (ioThreadCounts !== undefined) exposeIoThreads(to, ioThreadCounts)
   if (quota !== undefined) {
     to.gauge('varve_data_bytes', 'The size of the data that counts for maxmemory.', quota.usedBytes)
     to.gauge('varve_data_limit_bytes', 'The value of maxmemory; 0 means no limit.', quota.bytesMax)

@@ -1,6 +1,7 @@
 // The checks of `varve doctor <url>`: what a server of Redis uses that varve does not offer. A finding is bad if data
 // cannot be imported or a program would fail, and a warning if something has to be set up or looked at.
 
+import { connectionsDefault, connectionsFor } from '../../../base/config/machine.ts'
 import { valueBytesForMemory } from '../../../base/protocol/long-arguments.ts'
 import { redisRelease, redisVersionNumber } from '../../../base/protocol/redis-version.ts'
 import { redisTypes } from '../../../base/protocol/type-names.ts'
@@ -177,16 +178,15 @@ function topology(inventory: Inventory): Finding[] {
   return [warning('replication', `${plural(replicas, 'replica')}; Redis cannot follow varve. Run a cluster of varve`)]
 }
 
-/** The default of limits.connections. */
-const connectionsMax = 1_000
-
 function settings(inventory: Inventory): Finding[] {
   const findings: Finding[] = []
   const clients = Math.max(...numbersOf(inventory, 'connected_clients'))
-  if (clients > 0.8 * connectionsMax) {
-    findings.push(
-      warning('clients', `${clients} are connected; varve takes ${connectionsMax}. Raise limits.connections`)
-    )
+  // The server may run on a smaller machine than this one.
+  if (clients > 0.8 * connectionsDefault.least) {
+    const { least, most } = connectionsDefault
+    const usual = `by default varve takes ${least} to ${most}, and ${connectionsFor({})} on this machine`
+    const text = `${clients} are connected; ${usual}. Check limits.connections`
+    findings.push(warning('clients', text))
   }
   if (inventory.keyspaceEvents !== '') {
     findings.push(

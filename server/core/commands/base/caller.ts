@@ -297,6 +297,9 @@ export interface ServerView {
   readonly slowLog: SlowLog
   readonly limits: ServedLimits
   limitConnections(countMax: number): void
+  /** The setting, which includes the main thread. */
+  readonly ioThreads: number
+  ioThreadCounts(): Readonly<Record<'started' | 'sends' | 'reads' | 'cpuMicros', number>>
   /** Reports an internal error of the server. */
   onFault(error: unknown): void
   /** Asks the owner of the server to stop it. */

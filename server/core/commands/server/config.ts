@@ -161,6 +161,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
       }
     }
   ],
+  ['io-threads', { get: ({ ioThreads }) => ioThreads }],
   ['latency-tracking', latencyTracking],
   ['latency-tracking-info-percentiles', latencyPercentiles],
   ['list-compress-depth', tuning('listCompressDepth', 0)],

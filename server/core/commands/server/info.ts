@@ -20,7 +20,10 @@ import { clusterFields, replication, shardFields } from './info-cluster.ts'
 import { type Fields, type Section, textOfSections } from './info-text.ts'
 import { moduleFields } from './modules.ts'
 
-function statistics({ statistics: { counts, samples, expiring }, broker, trackingTable }: ServerView): Fields {
+function statistics(view: ServerView): Fields {
+  const { counts, samples, expiring } = view.statistics
+  const { broker, trackingTable } = view
+  const threads = view.ioThreadCounts()
   expiring.countDue()
   const tracked = trackingTable.sizes
   return [
@@ -53,7 +56,9 @@ function statistics({ statistics: { counts, samples, expiring }, broker, trackin
     ['tracking_total_prefixes', tracked.prefixes],
     ['total_error_replies', counts.errors],
     ['total_reads_processed', counts.socketReads],
-    ['total_writes_processed', counts.socketWrites]
+    ['total_writes_processed', counts.socketWrites],
+    ['io_threaded_reads_processed', threads.reads],
+    ['io_threaded_writes_processed', threads.sends]
   ]
 }
 
@@ -197,7 +202,7 @@ function server(view: ServerView, caller: Caller): Fields {
     ['configured_hz', 1],
     ['executable', process.execPath],
     ['config_file', view.configFile ?? ''],
-    ['io_threads_active', 0]
+    ['io_threads_active', Number(view.ioThreadCounts().started > 0)]
   ]
 }
 
@@ -285,7 +290,7 @@ function persistence(view: ServerView): Fields {
   ]
 }
 
-function cpu(): Fields {
+function cpu(view: ServerView): Fields {
   const of = (suffix: string, { user, system }: NodeJS.CpuUsage): Fields => [
     [`used_cpu_sys${suffix}`, (system / 1e6).toFixed(6)],
     [`used_cpu_user${suffix}`, (user / 1e6).toFixed(6)]
@@ -295,7 +300,8 @@ function cpu(): Fields {
     ...of('', process.cpuUsage()),
     // The server starts no processes.
     ...of('_children', { user: 0, system: 0 }),
-    ...(thread === undefined ? [] : of('_main_thread', thread))
+    ...(thread === undefined ? [] : of('_main_thread', thread)),
+    ['used_cpu_io_threads', (view.ioThreadCounts().cpuMicros / 1e6).toFixed(6)]
   ]
 }
 

@@ -1,0 +1,18 @@
+// Runs a script so that each server has four I/O threads, which send all its short replies. Otherwise few tests would
+// have enough clients to wake a thread. This includes the servers of child processes.
+//
+//   node scripts/with-io-threads.mjs scripts/test.mjs test/server   those tests, after `npm run build`
+import { helpIfAsked } from './support/help.mjs'
+import { inRoot, run } from './support/project.mjs'
+
+helpIfAsked(import.meta.url)
+const args = process.argv.slice(2)
+if (args.length === 0) {
+  console.error('with-io-threads: give a script, such as "scripts/test.mjs test/server".')
+  process.exit(2)
+}
+
+const preload = `--require ${JSON.stringify(inRoot('test/support/io-threads.cjs'))}`
+process.exitCode = run(process.execPath, args, {
+  env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${preload}` }
+})

@@ -1,0 +1,69 @@
+// The defaults of the server that follow its machine: the number of I/O threads, and that of connections.
+import { availableParallelism } from 'node:os'
+import { getHeapStatistics } from 'node:v8'
+import { availableMemoryBytes, fileTextOf } from '../../../lib/internal/base.ts'
+
+const ioThreadsMax = 8
+
+/** From three cores on, one is left for the log, compactions and the garbage collector. */
+export const ioThreadsFor = (cores: number): number => Math.max(1, Math.min(Math.floor(cores) - 1, ioThreadsMax))
+
+/** The cores that the process may use. Node.js 20 does not know of a quota, as a container has. */
+export const usableCores = (): number => Math.min(availableParallelism(), quotaCores())
+
+/** The lowest CPU quota of the process's cgroup and its visible parents, in cores; Infinity without one. */
+export function quotaCores(read: (path: string) => string = fileTextOf): number {
+  const memberships = read('/proc/self/cgroup')
+  const ofVersion1 = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m.exec(memberships)?.[1]
+  const names = (ofVersion1 ?? /^0::(.*)$/m.exec(memberships)?.[1] ?? '').split('/').filter(Boolean)
+  const quotaOf = (path: string): number => {
+    const [quota, period] =
+      ofVersion1 === undefined
+        ? read(`/sys/fs/cgroup/${path}cpu.max`).split(' ')
+        : ['quota', 'period'].map((name) => read(`/sys/fs/cgroup/cpu/${path}cpu.cfs_${name}_us`))
+    const cores = Number(quota) / Number(period)
+    return cores > 0 ? cores : Number.POSITIVE_INFINITY
+  }
+  // In a container, the root of the mount is the group itself.
+  const paths = ['', ...names.map((_, at) => `${names.slice(0, at + 1).join('/')}/`)]
+  return Math.min(...paths.map(quotaOf))
+}
+
+export const connectionsDefault = { least: 1_000, most: 10_000 } as const
+/** An idle connection takes far less, but a busy one has buffers, and the data needs most of the memory. */
+const memoryBytesPerConnection = 256 << 10
+const heapBytesPerConnection = 32 << 10
+/** For the log, backups, the links to other members, the HTTP port, and the clients that are being refused. */
+const otherDescriptors = 700
+
+/** The limit of the process's file descriptors; undefined if the system does not report it. */
+export function descriptorLimit(): number | undefined {
+  const limit = /^Max open files\s+(\d+|unlimited)/m.exec(fileTextOf('/proc/self/limits'))?.[1]
+  return limit === 'unlimited' ? Number.POSITIVE_INFINITY : Number(limit) || undefined
+}
+
+interface Resources {
+  readonly descriptors: number | undefined
+  readonly memoryBytes: number
+}
+
+/** The settings that take descriptors too. */
+interface Sharing {
+  readonly storage?: { readonly openFilesMax?: number | undefined }
+  readonly http?: { readonly rest?: boolean | undefined }
+}
+
+function resources(): Resources {
+  const byHeap = (getHeapStatistics().heap_size_limit / heapBytesPerConnection) * memoryBytesPerConnection
+  return { descriptors: descriptorLimit(), memoryBytes: Math.min(availableMemoryBytes(), byHeap) }
+}
+
+/** The default of `limits.connections`. */
+export function connectionsFor({ storage, http }: Sharing, { descriptors = 0, memoryBytes } = resources()): number {
+  // The pool of tables takes half of the descriptors, unless it is told otherwise.
+  const left = storage?.openFilesMax === undefined ? descriptors / 2 : descriptors - storage.openFilesMax
+  // Redis over HTTP may keep as many idle sockets open as there are connections.
+  const byDescriptors = (left - otherDescriptors) / (http?.rest === true ? 2 : 1)
+  const { least, most } = connectionsDefault
+  return Math.max(least, Math.floor(Math.min(most, byDescriptors, memoryBytes / memoryBytesPerConnection)))
+}

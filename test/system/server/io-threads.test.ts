@@ -1,0 +1,63 @@
+// A server with I/O threads and many clients, as it is started from the command line or by a program.
+import { expect, test } from 'vitest'
+import { serve } from '../../../server/start/index.ts'
+import { connectTo } from '../../server/support/ask.ts'
+import { scratch } from '../../support/directory.ts'
+import { needsReactor, skipUnless } from '../../support/skip.ts'
+import { startServerProcess } from '../../support/varve.ts'
+
+const fieldOf = (info: string, name: string): number => Number(new RegExp(` ${name}:(\\S*)`).exec(info)?.[1])
+
+test.runIf(skipUnless(...needsReactor))(
+  'threads serve many clients of both protocols, but not a single one',
+  async () => {
+    const flags = [
+      '--port',
+      '0',
+      '--http-port',
+      '0',
+      '--dir',
+      scratch(),
+      '--io-threads',
+      '4',
+      '--io-threads-do-reads',
+      'yes'
+    ]
+    await using server = await startServerProcess(flags)
+    const connect = () => connectTo(server)
+    const admin = await connect()
+    for (let i = 0; i < 100; i++) await admin('INCR alone')
+    const isForced = process.env['NODE_OPTIONS']?.includes('io-threads.cjs') === true
+    expect(fieldOf(await admin('INFO'), 'io_threads_active')).toBe(Number(isForced))
+    expect(await admin('CONFIG GET io-threads')).toBe('*2 $10 io-threads $1 4')
+
+    const clients = await Promise.all(Array.from({ length: 200 }, connect))
+    let info = ''
+    for (let round = 0; round < 20 || !(fieldOf(info, 'io_threaded_reads_processed') > 0); round++) {
+      const counting = clients.map(async (client, at) => {
+        for (let i = 10 * round + 1; i <= 10 * round + 10; i++) {
+          if (at % 2 === 0) expect(await client(`INCR count${at}`)).toBe(`:${i}`)
+          else
+            expect(await client.peer.exchange(`PUT key${at} ${i}\nGET key${at}\n`, `+OK\n${i}\n`)).toBe(`+OK\n${i}\n`)
+        }
+      })
+      await Promise.all(counting)
+      info = await admin('INFO')
+    }
+    for (const name of ['io_threads_active', 'io_threaded_writes_processed', 'used_cpu_io_threads'])
+      expect(fieldOf(info, name), name).toBeGreaterThan(0)
+    const metrics = await (await fetch(`${/http:\/\/127[\d.:]+/.exec(server.output)?.[0]}/metrics`)).text()
+    expect(metrics).toMatch(/^varve_io_threads 3$/m)
+    expect(metrics).toMatch(/^varve_io_thread_sends_total [1-9]/m)
+  }
+)
+
+test('a server in a program has one thread and 1 000 connections, unless it is told otherwise', async () => {
+  const settingsOf = async (config = {}) => {
+    await using server = await serve({ temporary: true, port: 0, config })
+    const ask = await connectTo({ port: server.port as number })
+    return (await ask('CONFIG GET io-threads maxclients')).match(/ \d+/g)?.map(Number)
+  }
+  expect(await settingsOf()).toEqual([1, 1000])
+  expect(await settingsOf({ server: { io_threads: 3 }, limits: { connections: 5000 } })).toEqual([3, 5000])
+})
