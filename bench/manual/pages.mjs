@@ -33,6 +33,8 @@ const titles = {
   silent: 'it stops answering, as when its machine fails'
 }
 
+const rivalsOfCores = { valkey: 'Valkey', kvrocks: 'Kvrocks' }
+
 const grouped = (number) => number.toLocaleString('en-US').replaceAll(',', ' ')
 const rounded = (number) => grouped(Number(number.toPrecision(3)))
 const sizeOf = (bytes) => (bytes < 1000 ? `${bytes} bytes` : `${bytes / 1000} KB`)
@@ -75,6 +77,7 @@ const summaryLines = {
     'counters, collections, scripts, BullMQ': ({ rival }) => rival === 'Redis',
     'more data than memory': () => true
   },
+  'a model of a server with 4 I/O threads': { 'GET, SET, INCR, HSET': () => true },
   cluster: { 'writes and reads': () => true }
 }
 
@@ -91,6 +94,7 @@ function summary(sections) {
   const parts = {
     library: [...libraryRows(sections), ...rowsOf('beyond_memory')],
     server: rowsOf('server', 'queue', 'large_server'),
+    'a model of a server with 4 I/O threads': coresRows(sections),
     cluster: rowsOf('cluster')
   }
   const lines = Object.entries(summaryLines).flatMap(([part, takes]) => {
@@ -109,7 +113,7 @@ function writtenSummary({ steady_writes }) {
   const figuresOf = (name) => steady_writes.stores.map((store) => store[name].toFixed(1))
   const [[own, other], [afterwards]] = ['written', 'afterwards'].map(figuresOf)
   return `Under steady overwrites of ${sizeOf(steady_writes.valueBytes)}, varve writes ${own} bytes to the disk for each byte put, and RocksDB ${other}.
-For that, varve postpones some merges until the writes end, and then writes ${afterwards} times the size of the data once.`
+When the writes have ended, varve writes ${afterwards} times the size of the data once more, to free space.`
 }
 
 function library(sections) {
@@ -202,6 +206,39 @@ function largeServer(sections) {
 
 Each server has ${grouped(memoryMiB)} MiB of memory, and ${grouped(entries)} strings and as many hashes of 500 bytes each. There are a tenth as many lists and sorted sets.
 The files of varve take ${rounded(diskMB.varve)} MB, and those of Kvrocks ${rounded(diskMB.Kvrocks)} MB.`
+}
+
+/** The rows of `cores` with many threads, beside the faster of the two rivals. */
+function coresRows({ cores }) {
+  const rivalsOf = (row) =>
+    cores.results.filter(({ server, command }) => command === row.command && rivalsOfCores[server] !== undefined)
+  return (cores?.results ?? [])
+    .filter(({ server }) => server === 'varve')
+    .map((row) => {
+      const [best] = rivalsOf(row).sort((a, b) => b.many - a.many)
+      return { name: row.command, varve: row.many, rival: rivalsOfCores[best.server], other: best.many }
+    })
+}
+
+function cores(sections) {
+  if (sections.cores === undefined) return unmeasured('cores')
+  const { share, clients, threads, results } = sections.cores
+  const [few, many] = threads
+  const names = { varve: 'varve', line: 'varve, line protocol', leader: 'varve, leader of three', ...rivalsOfCores }
+  const order = unique(results.map(({ command }) => command))
+  const rows = results
+    .toSorted((a, b) => order.indexOf(a.command) - order.indexOf(b.command))
+    .map((row) => [
+      row.command,
+      names[row.server],
+      rounded(row.few),
+      rounded(row.many),
+      row.gain.toFixed(2),
+      `${row.fewBusiestUs.toFixed(1)} and ${row.manyBusiestUs.toFixed(1)} µs`
+    ])
+  return `${table(['requests a second', 'server', `${few} thread`, `${many} threads`, 'gain', 'busiest thread'], rows)}
+
+${grouped(clients)} connections send one request at a time, and each thread has 1/${share} of a core.`
 }
 
 function replace(sections) {
@@ -301,6 +338,7 @@ const blocks = {
   space,
   steady_writes: steadyWrites,
   large_server: largeServer,
+  cores,
   beyond_memory: beyondMemory,
   replace,
   capacity,

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { CondaEnvironment } from '../../scripts/support/conda.mjs'
+import { whyNoThrottle } from '../cores/threads.mjs'
 import { Container, NoContainer } from '../support/container.mjs'
 import { directoryOf, provide } from '../support/installed.mjs'
 import { isTrial } from '../support/trial.mjs'
@@ -19,6 +20,7 @@ const programs = {
   'redis-benchmark': { debian: 'redis-tools', conda: 'redis-server=7' },
   etcd: { debian: 'etcd-server', conda: 'etcd=3.4', variable: 'ETCD_PROGRAM' },
   kvrocks: { conda: 'kvrocks=2', variable: 'KVROCKS_PROGRAM' },
+  'valkey-server': { conda: 'valkey-server=9', variable: 'VALKEY_PROGRAM' },
   h2load: { debian: 'nghttp2-client' }
 }
 
@@ -42,6 +44,12 @@ export function container(directory) {
     if (!(error instanceof NoContainer)) throw error
     return { name, remedy: error.message.replace(/\.$/, '') }
   }
+}
+
+export function throttle() {
+  const name = 'a limit for each thread'
+  const obstacle = whyNoThrottle()
+  return obstacle === undefined ? { name } : { name, remedy: `use another machine: ${obstacle}` }
 }
 
 /** @param {string} name */

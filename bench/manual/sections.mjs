@@ -13,7 +13,7 @@ import { peer as steadyPeer } from '../steady-writes.mjs'
 import { engines } from '../support/engines.mjs'
 import { median } from '../support/report.mjs'
 import { sized } from '../support/trial.mjs'
-import { container, npmPackage, program } from './rivals.mjs'
+import { container, npmPackage, program, throttle } from './rivals.mjs'
 
 const peerNames = Object.keys(engines)
 const enginesFile = fileURLToPath(new URL('../support/engines.mjs', import.meta.url))
@@ -131,6 +131,15 @@ const largeServer = {
   }
 }
 
+const cores = {
+  isLong: true,
+  needs: () => [throttle(), program('valkey-server'), program('kvrocks')],
+  measure(bench) {
+    const { share, clients, threads, results } = bench(['cores'], {})
+    return { share, clients, threads, results }
+  }
+}
+
 const beyondMemory = {
   isLong: true,
   needs: ({ directory }) => [container(directory), ...largePeers.map(npmPackage)],
@@ -171,6 +180,7 @@ export const sections = {
   space,
   steady_writes: steadyWrites,
   large_server: largeServer,
+  cores,
   beyond_memory: beyondMemory,
   replace,
   capacity_1kb: capacity('1kb'),

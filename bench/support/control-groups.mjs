@@ -14,7 +14,7 @@ const wordsOf = (path) => textOf(path).match(/\S+/g) ?? []
  * The group that a controller has in these contents of /proc/self/cgroup and /proc/self/mountinfo. A machine may have
  * both versions, and a controller then belongs to version 1 if that lists it.
  *
- * @param {'memory' | 'io'} controller
+ * @param {'memory' | 'io' | 'cpu'} controller
  * @param {string} memberships
  * @param {string} mounts
  * @returns {Group}
@@ -36,7 +36,7 @@ let firstMemberships
 /**
  * The group in which this process has started. `delegate` may have moved it since.
  *
- * @param {'memory' | 'io'} controller
+ * @param {'memory' | 'io' | 'cpu'} controller
  */
 export function ownGroup(controller) {
   firstMemberships ??= textOf('/proc/self/cgroup')

@@ -92,9 +92,13 @@ class Nodes {
     return readFileSync(this.#fileOf(id, '.log'), 'utf8')
   }
 
+  pid(id) {
+    return this.#running.get(id).child.pid
+  }
+
   /** Only on Linux. */
   residentMiB(id) {
-    return /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${this.#running.get(id).child.pid}/status`, 'utf8'))[1] / 1024
+    return /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${this.pid(id)}/status`, 'utf8'))[1] / 1024
   }
 
   /** The CPU time of the running nodes with all their threads, in steps of 10 ms. Only on Linux. */
@@ -112,7 +116,7 @@ class Nodes {
       .filter((other) => other !== id || this.founders.length === 1)
       .map((other) => this.relayPorts.get(other) ?? this.peerPort(other))
     const member = { id, port: this.port(id), peerPort: this.peerPort(id), peers, directory: this.directory(id) }
-    const { config, prefixOf, program, isWatched = false } = this.#options
+    const { config, prefixOf, program, mayElect, electionTimeoutMs, isWatched = false } = this.#options
     const sections = {
       ...(this.relayPorts.has(id) && { replication: { advertise: `127.0.0.1:${this.relayPorts.get(id)}` } }),
       ...(typeof config === 'function' ? config(id) : config),
@@ -120,7 +124,7 @@ class Nodes {
       // A trial shares its machine with other tests, which must not cause an election.
       cluster: {
         join_token: joinToken,
-        election_timeout_ms: this.#options.mayElect ? undefined : sized(undefined, 2500)
+        election_timeout_ms: electionTimeoutMs ?? (mayElect ? undefined : sized(undefined, 2500))
       }
     }
     writeFileSync(this.#fileOf(id, '.yaml'), memberConfig(member, sections))

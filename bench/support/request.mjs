@@ -58,6 +58,7 @@ export const suites = {
   range_deletes: { file: './range-deletes.mjs', names: ['range_deletes'], entries: 500_000 },
   terabyte: { file: './terabyte.mjs', names: ['terabyte'] },
   server: { file: './server.mjs', names: ['server'], entries: 400_000 },
+  cores: { file: './cores.mjs', names: ['cores'] },
   cluster: { file: './cluster.mjs', names: ['cluster'], entries: 300_000 },
   elections: { file: './elections.mjs', names: ['elections'] },
   partitions: { file: './partitions.mjs', names: ['partitions'] },

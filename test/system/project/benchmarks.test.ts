@@ -62,7 +62,7 @@ const isLinux = process.platform === 'linux'
 const isWhole = campaign('benchmarks, each in all its parts', { short: false, long: true })
 
 for (const [suite, { names }] of Object.entries(suites).filter(([suite]) => !withOwnTest.includes(suite))) {
-  const runsHere = isLinux || !['churn', 'descriptors', 'long_copy', 'steady_writes'].includes(suite)
+  const runsHere = isLinux || !['churn', 'cores', 'descriptors', 'long_copy', 'steady_writes'].includes(suite)
   test.runIf(skipUnless('benchmarks of Linux', runsHere, 'they read /proc'))(suite, async () => {
     for (const name of isWhole ? names : names.slice(0, 1)) expect(await trial(name)).toMatchObject({ bench: suite })
   })
