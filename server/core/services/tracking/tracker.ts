@@ -10,7 +10,7 @@ import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } 
 import { canObserveKey } from '../../auth/access.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import type { ObservedClient, ObservedRequest, Observer } from '../observers.ts'
-import { type Subscriber } from '../pubsub/broker.ts'
+import type { Subscriber } from '../pubsub/broker.ts'
 import { matchingPrefixes } from './prefixes.ts'
 import type { Tracked, TrackingTable } from './table.ts'
 
