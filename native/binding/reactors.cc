@@ -14,12 +14,12 @@ namespace {
 // then three numbers for each event.
 constexpr size_t kHead = 3;
 constexpr size_t kEach = sizeof(net::Event) / sizeof(int32_t);
-constexpr uint64_t kThreadsMax = 127;
+constexpr uint64_t kIoThreadsMax = 127;
 
 napi_value OpenReactor(napi_env env, napi_callback_info info) {
   Arguments<3> arguments(env, info);
   net::Reactor::Threads threads;
-  threads.count = arguments.Integer(1, "threads", kThreadsMax);
+  threads.count = arguments.Integer(1, "threads", kIoThreadsMax);
   threads.parts_min = arguments.Integer(2, "partsMin", UINT32_MAX);
   if (arguments.failed()) return nullptr;
   napi_valuetype type = napi_undefined;
