@@ -28,14 +28,18 @@ export interface Ended {
 }
 
 export interface RunOptions {
+  /** A program that starts Node.js, with its first arguments. */
+  readonly prefix?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   readonly input?: string | Buffer
   readonly cwd?: string
 }
 
 /** Runs a Node.js program until it ends. */
-export async function runNode(args: readonly string[], { env, input, cwd = root }: RunOptions = {}): Promise<Ended> {
-  const child = tracked(spawn(process.execPath, args, { cwd, env: { ...process.env, ...env } }))
+export async function runNode(args: readonly string[], options: RunOptions = {}): Promise<Ended> {
+  const { env, input, cwd = root, prefix = [] } = options
+  const [command = '', ...words] = [...prefix, process.execPath, ...args]
+  const child = tracked(spawn(command, words, { cwd, env: { ...process.env, ...env } }))
   const out: Buffer[] = []
   const err: Buffer[] = []
   child.stdout.on('data', (chunk: Buffer) => out.push(chunk))

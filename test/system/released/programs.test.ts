@@ -27,6 +27,8 @@ const commands = [
   '4e6b5974/data.mjs open',
   '9c98f58a/data.mjs open'
 ]
+/** api/server.mjs expects a limit of 1 000 connections, which is the default with so few descriptors. */
+const withFewDescriptors = process.platform === 'linux' ? ['sh', '-c', 'ulimit -n 3400; exec "$@"', 'sh'] : []
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
 const programMs = 600_000
@@ -42,7 +44,8 @@ describe.runIf(skipUnless('released API', hasReleased, absent))('programs of ear
       PROGRAM_MS: String(programMs),
       TMPDIR: scratchInMemory()
     }
-    const { code, stdout, stderr } = await runNode(command.split(' '), { env, cwd: released })
+    const prefix = command === 'api/server.mjs' ? withFewDescriptors : []
+    const { code, stdout, stderr } = await runNode(command.split(' '), { env, cwd: released, prefix })
     expect(stdout.split('\n').filter((line) => line.startsWith('BROKEN'))).toEqual([])
     expect([code, stderr.replace(ofUndefinedKey, '')]).toEqual([0, ''])
     expect(stdout).toMatch(/^[1-9]\d* ok, 0 broken$/m)
