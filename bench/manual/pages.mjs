@@ -108,6 +108,13 @@ function summary(sections) {
   return table(['workloads', 'compared with', 'ratio'], lines)
 }
 
+function coresSummary({ cores }) {
+  if (cores === undefined) return ''
+  const gains = cores.results.filter(({ server }) => server === 'varve').map(({ gain }) => gain)
+  const [least, most] = [Math.min(...gains), Math.max(...gains)].map((gain) => gain.toFixed(1))
+  return `In the model, ${cores.threads[1]} [I/O threads](docs/deploy/sizing.md#cores) give the server ${least} to ${most} times its rate with one.\n\n`
+}
+
 function writtenSummary({ steady_writes }) {
   if (steady_writes === undefined) return unmeasured('steady_writes')
   const figuresOf = (name) => steady_writes.stores.map((store) => store[name].toFixed(1))
@@ -330,7 +337,7 @@ function setup(sections) {
 }
 
 const blocks = {
-  summary: (sections) => `${summary(sections)}\n\n${writtenSummary(sections)}`,
+  summary: (sections) => `${summary(sections)}\n\n${coresSummary(sections)}${writtenSummary(sections)}`,
   library,
   server,
   cluster: ({ cluster }) => rates(cluster.rows),
