@@ -31,7 +31,7 @@ export async function run(options) {
     }
     await fillStore(store, entries, entryOf, Math.ceil(250_000 / valueBytes))
     await store.flush()
-    await settle({ quietMs: sized(2000, 20) })
+    await settle({ quietMs: sized(8000, 20) })
     const [written, space, peakSpace] = [bytesWritten() - before, bytesIn(directory), most].map((bytes) =>
       hundredths(bytes / liveBytes)
     )
