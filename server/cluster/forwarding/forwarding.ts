@@ -9,7 +9,8 @@
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection. Within a mixed group it travels as an EXEC with `queued`. Otherwise it is a whole message with
 //    `watched`: only that form carries watched keys, and a leader of varve 0.6.0 or earlier knows no other.
-// 4. A mixed group is one job on the leader. It is sent once, and the connection goes on with what has not run.
+// 4. A mixed group is one job on the leader. The connection goes on with what has not run. After a refusal, the group is
+//    sent again only if it begins with an atomic section.
 // 5. Blocking writes take another way (waits/), on which they can be sent again.
 // 6. Queries and declarations of indexes go to all shards (shards/).
 
@@ -24,7 +25,7 @@ import type { AdmittedRequest } from '../../core/commands/base/command.ts'
 import { accept } from '../../core/execute/accept.ts'
 import { dispatch, dispatchAll } from '../../core/execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../../core/execute/errors.ts'
-import { asWrite, mixes } from '../../core/execute/mixed-groups.ts'
+import { asWrite, isRefusalOfSection, mixes } from '../../core/execute/mixed-groups.ts'
 import { aborted, transact, transactionRequest } from '../../core/execute/transaction.ts'
 import { endAll, isTouched, type Watched } from '../../core/services/watched-keys.ts'
 import { LeaderQueue } from '../../core/store/leader-queue.ts'
@@ -134,15 +135,20 @@ export class Forwarder implements Forwarding {
 
   get takesMixedGroups(): boolean {
     const { view } = this.#context
-    const leader = this.#leads ? undefined : leaderOf(view)
-    return leader !== undefined && view.peerMessages?.takesMixedGroups(leader.id) === true
+    const id = leaderOf(view)?.id ?? view.ownId
+    return id === view.ownId || view.peerMessages?.takesMixedGroups(id) !== false
   }
 
-  async forwardMixed(requests: readonly ForwardedRequest[], caller: Caller): Promise<readonly Reply[]> {
-    if (!this.takesMixedGroups || hasManyArguments(requests)) return []
+  async forwardMixed(
+    requests: readonly ForwardedRequest[],
+    caller: Caller,
+    isAtomic: boolean
+  ): Promise<readonly Reply[]> {
+    if (hasManyArguments(requests)) return []
     const payload = { ...senderOf(caller), requests, isMixed: true }
-    const replies = await this.#attempt(payload).catch(() => repeated(unknownOutcome, requests.length))
-    return replies[0] === undefined || isRefused(replies[0]) ? [] : replies
+    return isAtomic
+      ? this.#request(payload)
+      : this.#attempt(payload).catch(() => repeated(unknownOutcome, requests.length))
   }
 
   wait(request: AdmittedRequest, caller: Caller): Promise<Reply> {
@@ -225,12 +231,14 @@ export class Forwarder implements Forwarding {
     let replies = await this.#send(payload)
     while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {
       const positions = repeatable(replies)
-      if (positions.length === 0) break
+      if (positions.length === 0 || (payload.isMixed === true && positions[0] !== 0)) break
       if (view.epoch === epoch) await sleep(this.#context, retryDelayMs, this.#wakeSignal)
       epoch = view.epoch
       const { requests, watched } = payload
-      const rest = watched === undefined ? positions.map((at) => requests[at] as CommandRequest) : requests
-      replies = replaced(replies, positions, await this.#send({ ...payload, requests: rest }))
+      const isWhole = watched !== undefined || payload.isMixed === true
+      const rest = isWhole ? requests : positions.map((at) => requests[at] as CommandRequest)
+      const again = await this.#send({ ...payload, requests: rest })
+      replies = isWhole ? again : replaced(replies, positions, again)
     }
     return replies.map((reply) => (isRefused(reply) ? refused : reply))
   }
@@ -250,13 +258,14 @@ export class Forwarder implements Forwarding {
     const count = replyCountOf(payload)
     if (leader === undefined) return repeated(refused, count)
     if (leader.id === view.ownId) return this.#execute(payload)
+    const isMixed = payload.isMixed === true
+    if (isMixed && !this.takesMixedGroups) return []
     const id = ++this.#lastId
     const isPacked = hasManyArguments(payload.requests) && view.peerMessages?.takesLongMessages(leader.id) === true
     const body = isPacked ? { ...payload, requests: [], packed: await packRequests(payload.requests) } : payload
     if (this.#isClosed) return repeated(refused, count)
     const message = encodeForwardRequest({ ...body, id, run: server().runId })
     const bytesMax = messageBytesMaxTo(view, leader.id)
-    const isMixed = payload.isMixed === true
     if (message.length > bytesMax) return isMixed ? [] : repeated(tooLarge(bytesMax), count)
     if (view.peerMessages?.send(leader.id, message, shareBytesFor(server().limits.inputBytesTotalMax)) !== true)
       return repeated(refused, count)
@@ -268,10 +277,11 @@ export class Forwarder implements Forwarding {
     })
   }
 
-  #receive(from: string, { id, run, replies }: ForwardResponse): void {
+  #receive(from: string, { id, run, replies, refusal }: ForwardResponse): void {
     const pending = this.#pending.get(id)
     if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
     if (replies === 'running') this.#extend(pending)
+    else if (pending.isMixed && isRefusalOfSection(refusal)) this.#pending.resolve(id, [refusal])
     else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
     else {
       const isWhole = pending.isMixed ? replies.length <= pending.count : replies.length === pending.count
@@ -312,8 +322,10 @@ export class Forwarder implements Forwarding {
       const isTransaction = (at: number): boolean => (watched ?? requests[at]?.queued) !== undefined
       replies = await encodeLongArrays(replies, request.version, isTransaction)
     }
-    const encode = (some: readonly Reply[]) =>
-      encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
+    const encode = (some: readonly Reply[]): Buffer => {
+      const body = isRefusalOfSection(some[0]) ? { replies: [], refusal: some[0] } : { replies: some.map(plain) }
+      return encodePeerMessage('forwarded', { id, run, ...body } satisfies ForwardResponse)
+    }
     const message = encode(replies)
     const isTooLong = message.length > messageBytesMaxTo(this.#context.view, from)
     this.#answer(from, isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message)

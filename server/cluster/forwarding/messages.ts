@@ -82,6 +82,8 @@ export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
    * 0.3.0 drop that message.
    */
   readonly replies: readonly Reply[] | 'refused' | 'running'
+  /** @see refusalOfSection. There are no replies then, so members of varve 0.7.0 run the requests one by one. */
+  readonly refusal?: Reply | undefined
 }
 
 /** The reply as plain data, which is all that a message can hold. */
@@ -159,11 +161,12 @@ export function parseForwardRequest(outer: unknown): ForwardRequest | undefined 
 }
 
 export function parseForwardResponse(body: unknown): ForwardResponse | undefined {
-  const { id, run, replies } = fieldsOf(body)
+  const { id, run, replies, refusal } = fieldsOf(body)
   const isResponseBody =
     typeof id === 'number' &&
     typeof run === 'string' &&
-    (replies === 'refused' || replies === 'running' || isListOf(replies, isReply))
+    (replies === 'refused' || replies === 'running' || isListOf(replies, isReply)) &&
+    (refusal === undefined || isReply(refusal))
   return isResponseBody ? (body as ForwardResponse) : undefined
 }
 

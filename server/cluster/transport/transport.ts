@@ -297,8 +297,10 @@ export class Transport {
     return hasLongMessages(this.#handshakes.welcomeOf(id)?.features ?? 0)
   }
 
+  /** Before the first handshake it is true. No message can be sent until then. */
   takesMixedGroups(id: NodeId): boolean {
-    return hasMixedGroups(this.#handshakes.welcomeOf(id)?.features ?? 0)
+    const welcome = this.#handshakes.welcomeOf(id)
+    return welcome === undefined || hasMixedGroups(welcome.features)
   }
 
   status(): ReadonlyMap<NodeId, PeerStatus> {

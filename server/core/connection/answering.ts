@@ -4,7 +4,7 @@
 // stays short, which bounds the memory that one connection can make the server use.
 import { performance } from 'node:perf_hooks'
 import { turn } from '../../base/net/turn.ts'
-import { type Reply, sizeOf } from '../../base/protocol/reply.ts'
+import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
@@ -20,6 +20,7 @@ import {
   storeGatheredSets,
   storeSets
 } from '../execute/fast-path.ts'
+import { isRefusalOfSection } from '../execute/mixed-groups.ts'
 import type { Output } from '../execute/sliced-execution.ts'
 import { completeTransactions } from '../execute/transaction.ts'
 import { mayWait } from '../execute/waiting.ts'
@@ -28,7 +29,7 @@ import type { Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
 import type { ReplyReservation } from './reply-reservation.ts'
 import type { ReplyWriter } from './reply-writer.ts'
-import type { Requests } from './requests.ts'
+import type { Requests, Sharing } from './requests.ts'
 import type { Unanswered } from './used-keys.ts'
 import type { WriteOrder } from './write-order.ts'
 
@@ -73,13 +74,14 @@ export class Answering implements Output, Asker {
   /** Whether the last replies came from reads. @see ReplyWriter.add */
   isRead = false
   isConfirmed = false
+  isInLongPipeline = false
   readonly #caller: Caller
   readonly #connection: Asking
   readonly #writer: ReplyWriter
   readonly #order: WriteOrder
   readonly #limits: Limits
   readonly #memory: Memory
-  /** Whether writes wait for the store, so that groups are mixed. */
+  /** Whether writes wait for the store, so that other requests share their wait. */
   readonly #isSynced: boolean
   /** No closed connection had writes left when the running requests began, so their barrier or commit shows these. */
   #mayConfirm = false
@@ -171,8 +173,9 @@ export class Answering implements Output, Asker {
    */
   next(requests: Requests, isSingly: boolean): Reply[] | Promise<undefined> | undefined {
     const { next } = requests
-    const mayMix = this.#isSynced && !isSingly && !this.#hasMixingFailed
-    const command = mayMix && requests.beginsMixed(this.#readsWait) ? undefined : requests.takeBurst()
+    const sharing = isSingly ? 'nothing' : this.#sharing
+    const command = requests.takeBurst(sharing)
+    this.isInLongPipeline = requests.isInLongPipeline
     this.#hasMixingFailed = false
     this.isRead = false
     if (command !== undefined) {
@@ -189,7 +192,7 @@ export class Answering implements Output, Asker {
     }
     const { batchMax } = this.#limits
     const alike = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, batchMax)
-    const group = mayMix ? requests.mix(alike, batchMax, this.#readsWait) : alike
+    const group = isSingly ? alike : requests.mix(alike, batchMax, sharing)
     if (group[0]?.kind === 'read' && this.#connection.isGone && !mayWait(group[0])) return this.#skip(group.length)
     const earlier = this.#order.waitFor(group)
     if (earlier !== undefined) {
@@ -200,7 +203,7 @@ export class Answering implements Output, Asker {
     if (group[0]?.kind !== 'read') storeGatheredSets()
     this.#group = group
     this.#transaction = this.#caller.transaction
-    const replies = this.#isSynced ? this.#dispatchSynced(group) : dispatch(group, this.#caller, this)
+    const replies = this.#dispatch(group)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
     replies.then((late) => this.#connection.resume(() => this.#finish(group, late, requests)), this.#connection.abandon)
     return undefined
@@ -273,10 +276,14 @@ export class Answering implements Output, Asker {
     }
   }
 
-  /** Whether a read would wait for the other members. */
-  get #readsWait(): boolean {
-    const { reads, server } = this.#caller
+  get #sharing(): Sharing {
+    if (this.#hasMixingFailed) return 'failed'
+    const { reads, server, tracking } = this.#caller
+    // The leader would answer the reads of a follower's client, although they are tracked on the follower.
+    if (!this.#isSynced || tracking !== undefined) return 'nothing'
     return !this.isConfirmed && server.store.cluster !== undefined && reads === server.store.reads
+      ? 'barrier'
+      : 'commit'
   }
 
   /** A write may run on another member, and only a later barrier or commit shows it here. */
@@ -285,9 +292,9 @@ export class Answering implements Output, Asker {
     if (mayWrite) this.isConfirmed = false
   }
 
-  #dispatchSynced(group: readonly AdmittedRequest[]): Reply[] | Promise<Reply[]> {
+  #dispatch(group: readonly AdmittedRequest[]): Reply[] | Promise<Reply[]> {
     const { kind, command } = group[0] as AdmittedRequest
-    this.#beginWait(kind === 'write' || (kind === 'serve' && (command.isWrite || !command.isFast)))
+    if (this.#isSynced) this.#beginWait(kind === 'write' || (kind === 'serve' && (command.isWrite || !command.isFast)))
     const replies = dispatch(group, this.#caller, this)
     if (kind !== 'write' || group.every(({ transaction }) => transaction === undefined)) return replies
     return Promise.resolve(replies).then((late) => completeTransactions(group, late, this.#caller))
@@ -306,10 +313,14 @@ export class Answering implements Output, Asker {
   }
 
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
+    const [first] = replies
+    const refusal = isRefusalOfSection(first) ? errorReply(first.message, first.code) : undefined
+    if (refusal !== undefined) replies.length = 0
     this.#group = this.#transaction = undefined
     this.#order.answered(replies.length)
     this.#hasMixingFailed = replies.length === 0 || group[replies.length]?.original?.kind === 'read'
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
+    if (replies.length === 0) requests.divideSection(refusal)
     const caller = this.#caller
     const micros = this.#share(replies.length)
     for (const observer of caller.server.observers.always.answered) observer.answered(group, replies, caller, micros)

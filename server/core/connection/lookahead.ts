@@ -50,6 +50,15 @@ export function countTrailingReads(decoded: readonly Decoded[], start: number, c
   return decoded.length - end
 }
 
+/** Whether all items from `start` on belong to the transaction that the MULTI before them begins. */
+export function isOneTransaction(decoded: readonly Decoded[], start: number): boolean {
+  for (let at = start; at < decoded.length - 1; at++) {
+    const item = decoded[at] as Decoded
+    if (item.kind === 'request' && item.name === 'EXEC') return false
+  }
+  return true
+}
+
 /**
  * Whether the MULTI before `start` begins a transaction that can join a mixed group: it watches no key, its EXEC has
  * arrived, and none of its requests concerns the connection or the server.

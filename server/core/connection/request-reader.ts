@@ -69,6 +69,8 @@ export class RequestReader {
   #queuedBytes = 0
   #queuedHeapBytes = 0
   #transactionTicks = 0
+  /** The last chunk was full, or continued a request of such a chunk. */
+  #isInLongPipeline = false
   #isCopy = false
 
   constructor(caller: Caller, holder: Holder, limits: Limits, memory: InputMemory) {
@@ -177,6 +179,8 @@ export class RequestReader {
     // The requests of one chunk share their wait for a sync.
     const sharesWait = !isLong && !isEarly && this.#caller.server.store.isAlwaysSynced === true
     const chunk = sharesWait ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
+    const isFull = !isLong && (chunk as Buffer).length === chunkBytesMax
+    this.#isInLongPipeline = isFull || (this.#isInLongPipeline && this.#unfinishedBytes > 0)
     return this.#decode(chunk as Buffer, isEarly)
   }
 
@@ -284,6 +288,6 @@ export class RequestReader {
       if (bytes >= inputBytesMin) this.#memory.beginRunning(this.#holder, bytes)
       if (this.#queuedHeapBytes === 0) this.#memory.requestArrived(this.#holder)
     }
-    return new Requests(decoded, this.#caller, codec.name)
+    return new Requests(decoded, this.#caller, codec.name, this.#isInLongPipeline)
   }
 }

@@ -11,9 +11,10 @@ import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
 import { admitAlike, beginsRun } from '../execute/admit.ts'
+import { AtomicSections, shortSectionMax } from '../execute/atomic-sections.ts'
 import { joins, serve, standsAlone } from '../execute/dispatch.ts'
 import { admitBurst } from '../execute/fast-path.ts'
-import { asWrite, endsAtLastWrite, mayMix, mixes } from '../execute/mixed-groups.ts'
+import { asWrite, endsAtLastWrite, mayMix, mixes, sharesWait } from '../execute/mixed-groups.ts'
 import { takeTransaction } from '../execute/transaction.ts'
 import type { ActiveObservers } from '../services/observers.ts'
 import {
@@ -22,6 +23,7 @@ import {
   hasPlainTransaction,
   hasWrite,
   isMulti,
+  isOneTransaction,
   mayBeMixed,
   needsNoCommit
 } from './lookahead.ts'
@@ -29,7 +31,15 @@ import {
 /** A SET burst up to this length joins the writes before it, which saves a batch. */
 const joinedBurstMax = 16
 
+/**
+ * Why a group may be mixed besides its atomic sections: to share the wait for a commit, or also that for a read barrier.
+ * `failed`: the last mixed group has got no reply, or has ended before a read.
+ */
+export type Sharing = 'nothing' | 'commit' | 'barrier' | 'failed'
+
 export class Requests {
+  /** The pipeline of these requests is longer than their chunk. */
+  readonly isInLongPipeline: boolean
   readonly #decoded: Decoded[]
   readonly #caller: Caller
   readonly #language: 'resp' | 'line'
@@ -37,8 +47,14 @@ export class Requests {
   #isOwn = false
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
   #ahead: AdmittedRequest[] = []
+  /** The number of requests that are taken. Once the sections are known, it counts from their first request. */
+  #position = 0
+  #sections: AtomicSections | undefined
+  /** The requests before this position could not run together with their section. */
+  #dividedEnd = 0
 
-  constructor(decoded: Decoded[], caller: Caller, language: 'resp' | 'line') {
+  constructor(decoded: Decoded[], caller: Caller, language: 'resp' | 'line', isInLongPipeline = false) {
+    this.isInLongPipeline = isInLongPipeline
     this.#decoded = decoded
     this.#caller = caller
     this.#language = language
@@ -57,34 +73,119 @@ export class Requests {
   }
 
   /** Takes the burst that comes next, and returns its command. Undefined if the next requests have to be taken as a group. */
-  takeBurst(): ResolvedCommand | undefined {
+  takeBurst(sharing: Sharing): ResolvedCommand | undefined {
     const { next } = this
-    const command = next?.kind === 'burst' ? admitBurst(next, this.#caller) : undefined
-    if (command !== undefined) this.#at++
+    if (next?.kind !== 'burst') return undefined
+    const command = admitBurst(next, this.#caller)
+    if (command === undefined || (this.#at + 1 < this.#decoded.length && this.#beginsMixed(next, sharing)))
+      return undefined
+    this.#at++
+    this.#position += next.count - next.from
     return command
   }
 
-  /** Whether a short burst comes next, and can share the wait of a later write. `readsWait`: a read would take a barrier. */
-  beginsMixed(readsWait: boolean): boolean {
-    const { next } = this
-    if (next?.kind !== 'burst' || this.#at + 1 === this.#decoded.length || !mayBeMixed(next)) return false
-    return (next.name === 'SET' || readsWait) && mayMix(this.#caller) && this.#hasWriteFrom(this.#at + 1)
+  /**
+   * Returns the mixed group that begins with the group that was just taken. If there is none, it returns that group, or its
+   * part before an atomic section.
+   */
+  mix(group: AdmittedRequest[], countMax: number, sharing: Sharing): AdmittedRequest[] {
+    const first = group[0] as AdmittedRequest
+    const isRead = first.kind === 'read'
+    if (this.isAtEnd || !(isRead || first.kind === 'write' || isMulti(first)) || !mayMix(this.#caller)) return group
+    if (isMulti(first)) return this.#beginTransaction(group, sharing)
+    const sections = this.#sectionsFrom(group)
+    let count = sharing === 'barrier' || (sharing === 'commit' && !isRead) ? this.#countSharing(group, countMax) : 0
+    if (this.#isWithinSection(this.#position + count)) {
+      // A read is cheaper outside of a mixed group. And after a failure, only the section itself is worth another try.
+      const before = sections.startOf(this.#position) - (this.#position - group.length)
+      if (count === 0 && before > 0 && (isRead || sharing === 'failed')) return this.#shortened(group, before)
+      count = this.#countInSections(group, count, countMax)
+    }
+    if (count === 0 || (isRead && !this.#ahead.slice(0, count).some(({ kind }) => kind === 'write'))) return group
+    this.#position += count
+    return [...group, ...this.#ahead.splice(0, count)].map(asWrite)
   }
 
-  /** Returns the mixed group that begins with the group that was just taken, or that group if there is none. */
-  mix(group: AdmittedRequest[], countMax: number, readsWait: boolean): AdmittedRequest[] {
-    const caller = this.#caller
-    const first = group[0] as AdmittedRequest
-    if (this.isAtEnd || !mayMix(caller)) return group
-    if (isMulti(first)) {
-      this.#ahead = group
-      this.#acceptTransaction()
-      return this.#ahead.splice(0, 1)
+  /** The atomic section that comes next cannot run as one group. With `refusal`, its writes get that reply. */
+  divideSection(refusal?: Reply): void {
+    const end = this.#sectionsFrom([]).endOf(this.#position)
+    this.#dividedEnd = end
+    if (refusal === undefined) return
+    this.#ahead = this.#ahead.map((request, i) =>
+      i < end - this.#position && request.kind === 'write' ? { ...request, kind: 'answered', reply: refusal } : request
+    )
+  }
+
+  /** `taken` are the requests that were taken last. The sections are searched once, and only if a chunk has several groups. */
+  #sectionsFrom(taken: readonly AdmittedRequest[]): AtomicSections {
+    if (this.#sections === undefined) {
+      this.#sections = AtomicSections.of([...taken, ...this.rest], this.#caller, this.isInLongPipeline)
+      this.#position = taken.length
     }
+    return this.#sections
+  }
+
+  /** Whether a group that ends at this position would divide an atomic section. */
+  #isWithinSection(position: number): boolean {
+    return position > this.#dividedEnd && (this.#sections as AtomicSections).continuesAt(position)
+  }
+
+  /** Whether the burst that comes next belongs to an atomic section, or is short and can share the wait of a later write. */
+  #beginsMixed(burst: Burst, sharing: Sharing): boolean {
+    if (!mayMix(this.#caller)) return false
+    const waits = sharing === 'barrier' || (sharing === 'commit' && burst.name === 'SET')
+    if (waits && mayBeMixed(burst) && this.#hasWriteFrom(this.#at + 1)) return true
+    this.#sectionsFrom([])
+    return this.#isWithinSection(this.#position + burst.count - burst.from)
+  }
+
+  /** Returns the group of a MULTI. It is answered already if its transaction may begin a mixed group. */
+  #beginTransaction(group: AdmittedRequest[], sharing: Sharing): AdmittedRequest[] {
+    if (sharing === 'nothing' || sharing === 'failed') {
+      if (isOneTransaction(this.#decoded, this.#at)) return group
+      this.#sectionsFrom(group)
+      if (!this.#isWithinSection(this.#position)) return group
+    }
+    this.#ahead = group
+    this.#acceptTransaction()
+    return this.#ahead.splice(0, 1)
+  }
+
+  #shortened(group: AdmittedRequest[], length: number): AdmittedRequest[] {
+    this.putBack(group.splice(length))
+    return group
+  }
+
+  /**
+   * Accepts the requests up to the end of the section, after `from` that have joined the group already. Short sections that
+   * follow join too, because each job takes a turn. Returns the number of all that can join.
+   */
+  #countInSections(group: readonly AdmittedRequest[], from: number, countMax: number): number {
+    const caller = this.#caller
     const ahead = this.#ahead
+    const first = group[0] as AdmittedRequest
+    if (!group.every((request) => mixes(first, request, caller))) return from
+    const sections = this.#sections as AtomicSections
+    const start = this.#position - group.length
+    const end = sections.lastEnd(sections.endOf(this.#position + from), start + shortSectionMax)
+    const observers = caller.server.observers.activeFor(caller)
+    let count = from
+    for (; this.#position + count < Math.min(end, start + countMax); count++) {
+      if (count === ahead.length) this.#accept(observers)
+      if (isMulti(ahead[count] as AdmittedRequest)) this.#acceptTransaction()
+      if (!mixes(first, ahead[count] as AdmittedRequest, caller)) break
+    }
+    return count
+  }
+
+  /** Accepts the requests that can share the wait of the group's writes, or of later ones. Returns their number. */
+  #countSharing(group: readonly AdmittedRequest[], countMax: number): number {
+    const caller = this.#caller
+    const ahead = this.#ahead
+    const first = group[0] as AdmittedRequest
     const isRead = first.kind === 'read'
-    if (isRead ? !(readsWait && this.#hasWriteFrom(this.#at)) : first.kind !== 'write') return group
-    if (!group.every((request) => mixes(first, request, caller))) return group
+    if (isRead && !this.#hasWriteFrom(this.#at)) return 0
+    if (!group.every((request) => sharesWait(first, request, caller))) return 0
     const observers = caller.server.observers.activeFor(caller)
     const endsEarly = endsAtLastWrite(caller)
     // A burst that is accepted loses the fast path.
@@ -98,11 +199,10 @@ export class Requests {
         this.#accept(observers)
       }
       if (isMulti(ahead[count] as AdmittedRequest)) this.#acceptTransaction()
-      if (!mixes(first, ahead[count] as AdmittedRequest, caller)) break
+      if (!sharesWait(first, ahead[count] as AdmittedRequest, caller)) break
     }
     while (endsEarly && count > 0 && needsNoCommit(ahead[count - 1] as AdmittedRequest)) count--
-    if (count === 0 || (isRead && !ahead.slice(0, count).some(({ kind }) => kind === 'write'))) return group
-    return [...group, ...ahead.splice(0, count)].map(asWrite)
+    return isRead && !ahead.slice(0, count).some(({ kind }) => kind === 'write') ? 0 : count
   }
 
   /** Takes the longest group that begins with the next request. */
@@ -120,6 +220,7 @@ export class Requests {
       if (isNew && observers.admitted.length === 0) count += this.#acceptRun(request, countMax - count - 1)
     }
     this.#ahead = count === group.length ? [] : group.splice(count)
+    this.#position += count
     return group
   }
 
@@ -150,11 +251,13 @@ export class Requests {
 
   /** Returns requests that did not run; they come next. */
   putBack(requests: readonly AdmittedRequest[]): void {
+    this.#position -= requests.length
     this.#ahead = [...requests.map((request) => request.original ?? request), ...this.#ahead]
   }
 
   /** Returns the rest of the burst that was taken last. Its first `singles` requests leave the burst. */
   putBackBurst(burst: Burst, singles = 0): void {
+    this.#position -= burst.count - burst.from
     if (singles === 0) this.#decoded[--this.#at] = burst
     else {
       const end = Math.min(burst.from + singles, burst.count)

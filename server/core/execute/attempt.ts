@@ -6,15 +6,17 @@
 // 2. If a request throws, the workspace is rolled back, and the requests since the savepoint run again. The job ends
 //    before that request. If it is the first one, the job has a failure, and job.ts decides what follows.
 // 3. The savepoint is then moved past the repeated requests. So the time stays linear, however many requests fail.
+// 4. A job does not end within an atomic section (atomic-sections.ts), but before it. If the section is the first of its job,
+//    a need for the disk is a failure of the job, which then loads and runs again. Only other obstacles divide the section.
 
 import { assert, sliceUnits } from '../../../lib/internal/base.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps } from '../commands/base/keyspace.ts'
-import { needsOwnSaves } from '../store/signals.ts'
+import { needsOwnSaves, tooLong } from '../store/signals.ts'
 import type { DecidingLimits } from '../store/store.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
-import { Execution, type Runner, shortUnitsMax } from './execution.ts'
+import { Execution, isShortMiss, type Runner, shortUnitsMax } from './execution.ts'
 import { declaredBy, type Fetched, fetchAll, fetchedMax, fetchedMin, nothingFetched } from './fetch.ts'
 import { JobRun } from './job-run.ts'
 
@@ -69,6 +71,15 @@ export const failedWith = (obstacle: unknown): Attempted => ({
   units: 1
 })
 
+/** A savepoint that lies in the job at `at`, after `count` of its requests, and the lookups up to there. */
+interface Saved {
+  readonly savepoint: Savepoint
+  readonly at: number
+  readonly count: number
+  readonly hits: number
+  readonly misses: number
+}
+
 class Attempt {
   /** The work that it has done, also that which was rolled back. */
   #units = 0
@@ -79,10 +90,8 @@ class Attempt {
   readonly #isAlone: boolean
   /** The position of the running job. */
   #at = 0
-  /** The savepoint lies in the job at `#savedAt`, after `#savedCount` of its requests. */
-  #savepoint: Savepoint
-  #savedAt = 0
-  #savedCount = 0
+  /** The savepoints to which it may return, in their order. Only an atomic section needs another than the last. */
+  #saves: Saved[]
   /** The position of the last job in which a request has thrown. */
   #failedAt = -1
 
@@ -96,12 +105,12 @@ class Attempt {
     this.#execution = execution
     this.#limits = limits
     this.#isAlone = isAlone
-    this.#savepoint = start
+    this.#saves = [{ savepoint: start, at: 0, count: 0, hits: 0, misses: 0 }]
   }
 
   run(onRun?: (run: JobRun) => void): Attempted {
     const runs = this.#runs
-    const start = this.#savepoint
+    const { savepoint: start } = this.#saves[0] as Saved
     for (let isSaved = false; !isSaved; ) {
       try {
         for (; this.#at < runs.length; this.#at++) {
@@ -118,6 +127,7 @@ class Attempt {
         this.#rollBack(obstacle)
       }
     }
+    this.#execution.countLookups()
     // A job of a client session has its attempt to itself.
     const first = runs[0] as JobRun
     try {
@@ -151,11 +161,28 @@ class Attempt {
       // A command that is not fast may have effects outside of the workspace, such as a cursor, and is costly to repeat.
       const isRepeatable = request.command.isFast && !execution.hasIndexes && execution.mayPostpone !== false
       if (!isRepeatable && !execution.open.hasPostponed) this.#save()
-      run.isSpent = execution.totalUnits >= unitsMax && replies.length >= run.furthest
+      run.isSpent = execution.totalUnits >= unitsMax && replies.length >= run.furthest && this.#mayEnd(run)
       // A swap of databases ends its batch, so that WATCH sees each swap.
       if (run.isSpent || run.leavesWaiters || execution.workspace.order !== undefined) run.requestsMax = replies.length
     }
     this.#count(run)
+  }
+
+  /** Whether a job that has done its share of the work ends. An atomic section may take all the work of a short attempt. */
+  #mayEnd(run: JobRun): boolean {
+    const { length } = run.replies
+    const start = length === run.requestsMax ? length : this.#startOfSection(run, length)
+    if (start === length) return true
+    if (run.units + this.#execution.totalUnits < shortUnitsMax) return false
+    if (start > 0) throw tooLong
+    return true
+  }
+
+  /** The first request of the atomic section that has this one. It is the request itself if the attempt cannot return there. */
+  #startOfSection({ job }: JobRun, position: number): number {
+    const start = position === 0 ? 0 : (job.sections?.startOf(position) ?? position)
+    const { at, count } = this.#saves[0] as Saved
+    return at < this.#at || count <= start ? start : position
   }
 
   /** Fetches for the next request and those that follow it, also in later jobs. Returns the result for the next one. */
@@ -191,8 +218,10 @@ class Attempt {
       const units = endsBatch ? undefined : waits.serveOn(workspace)
       execution.spend(units ?? 0)
       run.leavesWaiters = units === undefined
-    } else if (!run.savesEachRequest) return
-    this.#save()
+      this.#save()
+      // Their requests cannot be undone.
+      this.#saves = this.#saves.slice(-1)
+    } else if (run.savesEachRequest) this.#save()
   }
 
   #endsAfter({ leavesWaiters }: JobRun): boolean {
@@ -208,10 +237,16 @@ class Attempt {
     execution.open.saveAll()
     // With indexes, hashes were saved after each request, so these saves need no update of an index.
     execution.workspace.markIndexed()
-    execution.countLookups()
-    this.#savepoint = execution.workspace.savepoint()
-    this.#savedAt = this.#at
-    this.#savedCount = (this.#runs[this.#at] as JobRun).replies.length
+    const { workspace, hits, misses } = execution
+    const count = (this.#runs[this.#at] as JobRun).replies.length
+    this.#saves.push({ savepoint: workspace.savepoint(), at: this.#at, count, hits, misses })
+  }
+
+  /** Drops the savepoints behind so many requests of the running job, and returns the last one. */
+  #savedBefore(count: number): Saved {
+    const saves = this.#saves
+    saves.length = 1 + saves.findLastIndex((saved) => saved.at < this.#at || saved.count <= count)
+    return saves.at(-1) as Saved
   }
 
   #rollBack(obstacle: unknown): void {
@@ -219,16 +254,19 @@ class Attempt {
     const runs = this.#runs
     const run = runs[this.#at] as JobRun
     const failed = run.replies.length
+    const end = this.#endFor(obstacle, run)
+    const saved = this.#savedBefore(end)
     this.#count(run)
     let repeated = 0
-    for (let at = this.#savedAt; at <= this.#at; at++) {
+    for (let at = saved.at; at <= this.#at; at++) {
       const { replies } = runs[at] as JobRun
-      const kept = at === this.#savedAt ? this.#savedCount : 0
+      const kept = at === saved.at ? saved.count : 0
       repeated += replies.length - kept
       replies.length = kept
     }
-    execution.rollback(this.#savepoint)
-    execution.hits = execution.misses = 0
+    execution.rollback(saved.savepoint)
+    execution.hits = saved.hits
+    execution.misses = saved.misses
     if (obstacle === needsOwnSaves || (isRefusedByIndex(obstacle) && repeated > 0)) {
       // From here on, the savepoint follows each request.
       assert(execution.mayPostpone !== false, 'a request has failed behind others that are not saved')
@@ -239,11 +277,19 @@ class Attempt {
     } else if (run.requestsMax === 0) throw obstacle
     else {
       // If a save has thrown, no request was running. The job still loses one, so that the attempt comes to an end.
-      run.requestsMax = Math.min(failed, run.requestsMax - 1)
+      run.requestsMax = Math.min(end, run.requestsMax - 1)
       if (run.requestsMax === 0) run.failure = { obstacle }
     }
     this.#failedAt = Math.max(this.#failedAt, this.#at)
-    this.#at = this.#savedAt
+    this.#at = saved.at
+  }
+
+  /** The number of requests that the job keeps if its next one has thrown. */
+  #endFor(obstacle: unknown, run: JobRun): number {
+    const failed = run.replies.length
+    if (obstacle === needsOwnSaves || isRefusedByIndex(obstacle) || failed === run.requestsMax) return failed
+    const start = this.#startOfSection(run, failed)
+    return start > 0 || isShortMiss(obstacle) ? start : failed
   }
 
   #count(run: JobRun): void {

@@ -18,10 +18,11 @@ import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller, ForwardedRequest, Forwarding } from '../commands/base/caller.ts'
 import { type AdmittedRequest, isJoined, isPublication } from '../commands/base/command.ts'
 import { receiversOf } from '../commands/pubsub/subscribe.ts'
+import { AtomicSections } from './atomic-sections.ts'
 import { withUpgradeAdvice } from './collections.ts'
-import { errorReplyTo, repeatable, replaced } from './errors.ts'
+import { errorReplyTo, isRefused, repeatable, replaced } from './errors.ts'
 import { areAlike, Job } from './job.ts'
-import { isForwarded } from './mixed-groups.ts'
+import { isForwarded, isMixed, isRefusalOfSection, refusalOfSection } from './mixed-groups.ts'
 import { wrapOnce } from './once.ts'
 import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
@@ -104,6 +105,7 @@ export async function forwardRefused(
 ): Promise<Reply[]> {
   if (!caller.forwardsWrites || !replies.some((reply) => reply.kind === 'error' && reply.code === 'NOT_LEADER'))
     return replies
+  if (isRefusalOfSection(replies[0])) return forward(requestsOf(), caller)
   const positions = repeatable(replies)
   const requests = requestsOf()
   const refused = positions.map((at) => requests[at] as AdmittedRequest)
@@ -118,7 +120,10 @@ function sentOf(request: AdmittedRequest, caller: Caller): ForwardedRequest {
 }
 
 async function forward(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
-  if (requests.some(isJoined)) return forwardMixed(requests, caller)
+  if (isMixed(requests)) {
+    const replies = await forwardMixed(requests, caller)
+    if (replies.length > 0 || requests.some(isJoined)) return replies
+  }
   const forwarding = caller.server.forwarding as Forwarding
   const sent = (request: AdmittedRequest): ForwardedRequest => sentOf(request, caller)
   const { transaction } = requests[0] as AdmittedRequest
@@ -132,7 +137,12 @@ async function forward(requests: readonly AdmittedRequest[], caller: Caller): Pr
 
 async function forwardMixed(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
   const sent = requests.filter(isForwarded).map((request) => sentOf(request, caller))
-  const received = (await (caller.server.forwarding as Forwarding).forwardMixed(sent, caller)).values()
+  const isAtomic = AtomicSections.of(requests, caller, false).includes(0)
+  const all = await (caller.server.forwarding as Forwarding).forwardMixed(sent, caller, isAtomic)
+  const [first] = all
+  if (first !== undefined && (isRefused(first) || isRefusalOfSection(first)))
+    return isAtomic ? [refusalOfSection(first)] : []
+  const received = all.values()
   const replies: Reply[] = []
   for (const request of requests) {
     const reply = isForwarded(request)

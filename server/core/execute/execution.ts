@@ -23,6 +23,7 @@ import { tooLong } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
 import { type Entry, type Key, StoreError } from '../store/store.ts'
 import { isLongPaged, WholeStrings } from '../store/whole-strings.ts'
+import type { AtomicSections } from './atomic-sections.ts'
 import { type Fetched, nothingFetched } from './fetch.ts'
 import { OpenCollections } from './open-collections.ts'
 import { letsScriptGoOn, removesOrMoves, reserveFlagsOf } from './reserve.ts'
@@ -60,6 +61,8 @@ export interface Runner {
   readonly database: number
   readonly requests: readonly AdmittedRequest[]
   readonly first: AdmittedRequest
+  /** Those among its requests. They are searched at the first use, so only an attempt that has to end early asks. */
+  readonly sections?: AtomicSections
   /** The size of the arguments, if it writes. */
   readonly bytes: number
   /** Whether it can run in one attempt with the jobs of other clients. */

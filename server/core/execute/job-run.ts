@@ -8,14 +8,14 @@ import type { ReplyOrSteps } from '../commands/base/keyspace.ts'
 import { refusalOfKeys } from '../commands/base/slots.ts'
 import { type Step, stepOf } from '../services/sessions/request-id.ts'
 import { needsRoom, tooLong } from '../store/signals.ts'
-import { DatabaseView, execute } from './database-view.ts'
+import { DatabaseView, execute, streamedBytesMin } from './database-view.ts'
 import type { Execution, Runner } from './execution.ts'
 import type { Fetched } from './fetch.ts'
 
 export class JobRun {
   readonly job: Runner
   readonly db: DatabaseView
-  /** Whether each request is saved at once and never repeated, because a client session or tracking has recorded it. */
+  /** Whether each request is saved at once, because a client session or tracking records it. */
   readonly savesEachRequest: boolean
   /** The replies to its first requests. They count only if there is no failure. */
   readonly replies: Reply[] = []
@@ -73,8 +73,7 @@ export class JobRun {
     if (reply.kind !== 'ok' && reply.kind !== 'integer') {
       this.#replyBytes += sizeOfReply(reply)
       if (this.#replyBytes > longBytes) {
-        // A job of reads can send its replies in chunks, and on a follower they need not come from the leader.
-        if (original?.kind === 'read' && replies.length >= this.furthest) throw tooLong
+        if (original?.kind === 'read' && replies.length >= this.furthest && this.#isBetterAlone) throw tooLong
         this.#reserve(isRepeatable)
       }
     }
@@ -86,6 +85,14 @@ export class JobRun {
       if (requestId !== undefined) sent = (this.#session as Step).executed(requestId, reply)
     }
     this.furthest = Math.max(this.furthest, replies.push(sent))
+  }
+
+  /**
+   * Whether a joined read has to leave its job, whose replies are long. A job of reads can send them in chunks, and on a
+   * follower they need not come from the leader.
+   */
+  get #isBetterAlone(): boolean {
+    return this.#replyBytes > streamedBytesMin || this.job.sections?.includes(this.replies.length) !== true
   }
 
   #reserve(isRepeatable: boolean): void {

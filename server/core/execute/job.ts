@@ -1,10 +1,12 @@
 // Job: consecutive reads, consecutive writes, or a mixed group (mixed-groups.ts) of one client, from their admission to their
 // replies. It answers as many requests as fit into a short attempt (attempt.ts), and its caller puts the rest into the next
-// job. A request that throws ends the job before it, so only the first request ever leaves the usual path. Its states are:
+// job. A request that throws ends the job before it, so only the first request ever leaves the usual path, or the first
+// atomic section (atomic-sections.ts) if that needs the disk. Its states are:
 //
 //   from        event                                            to
 //   preparing   its commands have what they need, such as Lua    queued
 //   queued      CacheMiss                                        loading, or snapshot if that does not pay
+//   queued      CacheMiss in an atomic section                   loading, or queued without sections if that does not pay
 //   queued      `wantsWrite`                                     writing
 //   queued      `tooLong`; any other error of a read             snapshot
 //   loading     the disk has been read                           queued
@@ -44,10 +46,12 @@ import {
   StoreError,
   writtenNothing
 } from '../store/store.ts'
+import { AtomicSections } from './atomic-sections.ts'
 import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
 import { errorReplyTo } from './errors.ts'
 import { isShortMiss, type Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
+import { isMixed, refusalOfSection } from './mixed-groups.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
 import { loadAhead, loadDeclared } from './rehearsal.ts'
 import { runScript } from './scripts.ts'
@@ -126,6 +130,9 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   readonly #needsPreparing: boolean = false
   /** The number of requests that the last attempt has answered, or 1 if the first has thrown; 0 before it. */
   #begun = 0
+  /** What the last attempt has thrown. Other errors come from the store. */
+  #thrown: unknown
+  #sections: AtomicSections | undefined
   #loads: Loads | undefined
   #conflicts = 0
   #rehearsals = 0
@@ -170,6 +177,15 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   /** A job loads its keys itself, outside of the queue. */
   get keys(): readonly Key[] {
     return noKeys
+  }
+
+  get sections(): AtomicSections {
+    const { requests, first, caller, output } = this
+    this.#sections ??=
+      first.kind === 'write' && requests.length > 1
+        ? AtomicSections.of(requests, caller, output?.isInLongPipeline === true)
+        : AtomicSections.none
+    return this.#sections
   }
 
   get count(): number {
@@ -233,7 +249,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     return { outcomes, units: attempted.units }
   }
 
-  #note({ replies, units, leavesWaiters }: Outcome): void {
+  #note({ replies, failure, units, leavesWaiters }: Outcome): void {
+    this.#thrown = failure?.obstacle
     this.#begun = Math.max(1, replies.length)
     this.units = units + this.#begun
     this.leavesWaiters = leavesWaiters
@@ -315,6 +332,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       // The later writes of a session can run only once this one has a reply.
       if (error instanceof SlotError && this.#fenceWait !== undefined && first.requestId !== undefined)
         return new Job([{ ...first, reply: error.reply }], caller).run()
+      const refusal = this.#refusalOfSection(error)
+      if (refusal !== undefined) return [refusal]
       const failed = this.#failedBy(error)
       if (error instanceof Disconnected) {
         const writes = (first.transaction?.requests ?? failed).filter(({ kind }) => kind === 'write')
@@ -322,6 +341,19 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       }
       return failed.map((request) => errorReplyTo(request, error, caller))
     }
+  }
+
+  /** Each write has to get its own MOVED, which names its slot. */
+  #refusalOfSection(error: unknown): Reply | undefined {
+    const isRefused = error !== this.#thrown && (this.#begun === 0 || writtenNothing(error))
+    if (!isRefused || error instanceof Disconnected || !this.#isInSection || !isMixed(this.requests)) return undefined
+    const reply = errorReplyTo(this.first, error, this.caller)
+    return reply.kind === 'error' && reply.code !== 'MOVED' ? refusalOfSection(reply) : undefined
+  }
+
+  /** Whether it begins with an atomic section. */
+  get #isInSection(): boolean {
+    return this.sections.includes(0)
   }
 
   /**
@@ -333,7 +365,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (this.#begun > 1 && !writtenNothing(error)) return failed
     // A follower forwards a transaction by itself.
     const end = this.first.transaction === undefined ? failed.findIndex(isJoined) : 1
-    return end < 0 ? failed : failed.slice(0, end)
+    return end < 0 ? failed : failed.slice(0, this.sections.startOf(end) || end)
   }
 
   /** Moves from state to state until there are replies. Rejects with an error that no state cures. */
@@ -351,9 +383,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   #stateAfter(obstacle: unknown): State {
     const state = this.#state
-    if (isJoined(this.first)) return 'answered'
+    if (this.#isInSection && obstacle instanceof CacheMiss) return 'loading'
+    if (isJoined(this.first) && !this.#isInSection) return 'answered'
     if (obstacle === fenced) return 'fenced'
     if (obstacle === needsRoom) return 'reserving'
+    if (isJoined(this.first)) return 'answered'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
     if (state === 'snapshot' && obstacle === needsStreaming) return 'streaming'
     if (state === 'locked' && obstacle === needsDisk) return 'rehearsing'
@@ -373,6 +407,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (this.#state === 'fenced') return this.#afterFence()
     if (this.#state === 'reserving') return this.#afterReserving()
     if (this.#state === 'rehearsing') return this.#rehearse()
+    // A sliced execution runs only the first request.
+    this.#sections = AtomicSections.none
     const { output, first } = this
     const isRead = first.kind === 'read'
     const isMiss = obstacle instanceof CacheMiss
@@ -420,7 +456,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
    * the cache drops what was read. The snapshot of a sliced execution keeps it.
    */
   #load(miss: unknown): void {
-    if (!(miss instanceof CacheMiss) || isJoined(this.first)) return
+    if (!(miss instanceof CacheMiss) || (isJoined(this.first) && !this.#isInSection)) return
     const { first, units } = this
     this.#loads ??= { count: 0, wastedUnits: 0, furthest: -1, stalls: 0, running: undefined }
     const loads = this.#loads
@@ -440,10 +476,12 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   async #afterLoad(): Promise<Reply[]> {
     const [outcome] = (await this.#loads?.running) ?? []
     if (this.first.kind === 'read') return this.#takeRead(readAlone(this))
-    // A damaged block fails the first request only.
-    if (outcome?.status === 'rejected' && !(outcome.reason instanceof StoreError)) throw outcome.reason
+    const isDamaged = outcome?.status === 'rejected' && !(outcome.reason instanceof StoreError)
+    // A damaged block fails only the request that needs it. In an atomic section, the next attempt shows which one that is.
+    if (isDamaged && !this.#isInSection) throw outcome.reason
     this.#begun = 0
-    if (outcome?.status === 'rejected') throw outcome.reason
+    if (isDamaged || outcome === undefined) this.#sections = AtomicSections.none
+    else if (outcome.status === 'rejected') throw outcome.reason
     checkConnected(this.caller)
     return this.#enqueue()
   }

@@ -1,14 +1,18 @@
-// Mixed groups: on a store whose writes wait for a sync or a commit, the requests between a connection's writes join the
-// job of these writes, so that all share one wait.
+// Mixed groups: other requests of a connection join the job of its writes, for one of two reasons. The requests of an atomic
+// section (atomic-sections.ts) have to run together. And on a store whose writes wait for a sync or a commit, the requests
+// between two writes share that wait.
 //
 // 1. A *joined* request runs as a write that stores nothing. It sees the writes before it, and has its reply after their
 //    commit. A batch without writes waits for a read barrier instead, so a joined read is always linearizable.
-// 2. It never leaves the usual path of a job. If it is long, needs the disk or fails, or if the store refuses the batch,
-//    the job ends before it. It then runs as the request that it was.
-// 3. A follower forwards the writes, reads, transactions and messages together, and answers the other requests itself.
+// 2. It never runs in a sliced execution. If it is long or fails, or if the store refuses the batch, the job ends before it.
+//    It then runs as the request that it was. The same holds if it needs the disk, except in an atomic section.
+// 3. If the store refuses an atomic section, its writes get that error, and only its reads run by themselves. If the writes
+//    were tried again, they might succeed after other clients have seen or changed the key.
+// 4. A follower forwards the writes, reads, transactions and messages together, and answers the other requests itself.
 
+import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { type AdmittedRequest, isHeavy, type ResolvedCommand } from '../commands/base/command.ts'
+import { type AdmittedRequest, isHeavy, isJoined, type ResolvedCommand } from '../commands/base/command.ts'
 import { resolve } from '../commands/base/resolved.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { publish } from '../commands/pubsub/subscribe.ts'
@@ -16,11 +20,8 @@ import { mayWait } from './waiting.ts'
 
 let publishInJob: ResolvedCommand | undefined
 
-/** REQUIRES: the store is always synced. Tracking has to record a read on the client's own member. */
 export const mayMix = (caller: Caller): boolean =>
-  caller.tracking === undefined &&
-  caller.link.language === 'resp' &&
-  (!caller.forwardsWrites || caller.server.forwarding?.takesMixedGroups === true)
+  caller.link.language === 'resp' && (!caller.forwardsWrites || caller.server.forwarding?.takesMixedGroups === true)
 
 /**
  * Whether the reads behind the last write need no barrier after its commit (`Output.confirm`). They then stay out of the
@@ -35,16 +36,29 @@ export function mixes(first: AdmittedRequest, next: AdmittedRequest, caller: Cal
   if ((kind === 'write' || requestId !== undefined) && requestId?.sessionId !== first.requestId?.sessionId) return false
   if (kind === 'answered') return true
   if (mayWait(next) || command.acrossShards !== undefined) return false
-  if (kind === 'read') return caller.reads === caller.server.store.reads && !caller.isNoTouch && readsOnlyKeys(next)
+  if (kind === 'read') return caller.reads === caller.server.store.reads && namesKeys(command)
   if (kind === 'serve')
     return command.name === 'PUBLISH' && channelRefusal(command.name, next.args, caller) === undefined
   return kind === 'write' || command.isFast
 }
 
-function readsOnlyKeys(request: AdmittedRequest): boolean {
-  const { keys, keysIn, flags, needsStoredState } = request.command
-  return (keys ?? keysIn) !== undefined && !flags.includes('script') && !isHeavy(request) && !needsStoredState
-}
+const namesKeys = ({ keys, keysIn, needsStoredState }: ResolvedCommand): boolean =>
+  (keys ?? keysIn) !== undefined && !needsStoredState
+
+/** `mixes` for a request that joins only to share a wait. It leaves out the reads that are often long. */
+export const sharesWait = (first: AdmittedRequest, next: AdmittedRequest, caller: Caller): boolean =>
+  mixes(first, next, caller) &&
+  (next.kind !== 'read' || !(caller.isNoTouch || isHeavy(next) || next.command.flags.includes('script')))
+
+/** The only reply to a mixed group if the store has refused it, and it begins with an atomic section. */
+export const refusalOfSection = (error: Reply): Reply => Object.assign({ isOfSection: true }, error)
+
+export const isRefusalOfSection = (reply: Reply | undefined): reply is Extract<Reply, { kind: 'error' }> =>
+  reply?.kind === 'error' && 'isOfSection' in reply
+
+/** A transaction that others follow counts too, because only a mixed group can take them to the leader together. */
+export const isMixed = (group: readonly AdmittedRequest[]): boolean =>
+  group.some(isJoined) || (group.length > 1 && group[0]?.transaction !== undefined)
 
 /** The request as a part of a mixed group. A message is published in the order of the commits, as that of a script is. */
 export function asWrite(request: AdmittedRequest): AdmittedRequest {

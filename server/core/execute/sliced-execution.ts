@@ -36,6 +36,8 @@ import { rehearsalOn, rehearse, standInFor } from './rehearsal.ts'
 export interface Output {
   /** If false, reads of long values have to go through `lookUp`. */
   readonly hasRoom: boolean
+  /** Whether the requests belong to a pipeline that is longer than a chunk of input. */
+  readonly isInLongPipeline: boolean
   /** Whether a read may wait until the turn has served its other connections. */
   readonly mayGather: boolean
   /** A read barrier or a commit has ended on this member, and began after the requests had arrived. They need no further barrier. */

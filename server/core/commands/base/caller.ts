@@ -335,10 +335,13 @@ export interface Forwarding {
   isNeededFor(caller: Caller): boolean
   /** Returns one reply for each request, in order. Never rejects. */
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]>
-  /** Whether another member leads, and executes mixed groups (execute/mixed-groups.ts). */
+  /** False if the leader is known not to execute mixed groups (execute/mixed-groups.ts). */
   readonly takesMixedGroups: boolean
-  /** Returns the replies to the first requests, which may be none. The others have not run. Never rejects. */
-  forwardMixed(requests: readonly ForwardedRequest[], caller: Caller): Promise<readonly Reply[]>
+  /**
+   * Returns the replies to the first requests, which may be none. The others have not run. If the first reply is a refusal,
+   * none has. With `isAtomic` it waits for a leader, as `forward` does. Never rejects.
+   */
+  forwardMixed(requests: readonly ForwardedRequest[], caller: Caller, isAtomic: boolean): Promise<readonly Reply[]>
   /** Executes a write that may block, at whichever member leads. Never rejects. */
   wait(request: ObservedRequest, caller: Caller): Promise<Reply>
   /** Executes a command that has `acrossShards`, in a sharded cluster. Never rejects. */

@@ -3,7 +3,7 @@
 // A key is remembered when its request is admitted, so no change after the read can be missed. If the key changes before
 // the reply is written, its invalidation waits until then. Otherwise the client would cache the reply for ever.
 
-import { textOf } from '../../../../lib/internal/base.ts'
+import { noop, textOf } from '../../../../lib/internal/base.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
@@ -108,8 +108,13 @@ export class Tracker implements Tracked {
       // If puts were merged, the change of another client could be taken for one of these.
       workspace.logEachWrite()
       const key = textOf(write.key)
-      this.#ownChanges.set(key, (this.#ownChanges.get(key) ?? 0) + 1)
+      this.#countOwn(key, 1)
+      workspace.afterWrite(noop, () => this.#countOwn(key, -1))
     }
+  }
+
+  #countOwn(key: string, change: number): void {
+    this.#ownChanges.set(key, Math.max(0, (this.#ownChanges.get(key) ?? 0) + change))
   }
 
   /** Has to be called when all admitted requests have their replies. */

@@ -61,6 +61,9 @@ test('bursts and the requests between them are answered in order', async () => {
   const requests = [set('a', '1'), set('b', long), set('a', '2'), get('a'), get('b'), get('none'), get('a')]
   const answers = ['+OK', '+OK', '+OK', '$1\r\n2', `$100000\r\n${long}`, '$-1', '$1\r\n2']
   expect(await peer.ask(requests)).toEqual(answers.map((answer) => `${answer}\r\n`))
+  // Requests that read and write the same key leave the fast path.
+  Object.assign(calls, { reads: 0, puts: 0 })
+  expect(await peer.ask([set('c', '1'), get('a'), set('c', '2')])).toEqual(['+OK\r\n', '$1\r\n2\r\n', '+OK\r\n'])
   expect(calls.reads).toBeGreaterThan(0)
   expect(calls.puts).toBeGreaterThan(0)
   const transaction = [requestOf('MULTI'), set('a', '3'), get('a'), requestOf('EXEC'), get('a')]
@@ -124,7 +127,7 @@ test('each request of a refused burst gets its own reply', async () => {
     throw new Error('unreadable')
   }
   const peer = await peerOf(store)
-  const replies = await peer.ask([set('a', '1'), set('b', '2'), get('a')])
+  const replies = await peer.ask([set('a', '1'), set('b', '2'), get('c')])
   expect(replies).toHaveLength(3)
   expect(replies.slice(0, 2).every((reply) => reply.startsWith('-'))).toBe(true)
   expect(replies[2]).toBe('$-1\r\n')

@@ -100,7 +100,7 @@ test.each(['a single server', 'the leader'])('the reads behind the last write do
   const { client, waits } = await (place === 'the leader' ? counted(1) : single())
   using runs = vi.spyOn(Job.prototype, 'run')
   const before = waits()
-  await askLines(client, 'INCR n', 'GET n', 'INCR n', ...Array(5).fill('GET n'), 'PING')
+  await askLines(client, 'INCR n', 'GET n', 'INCR n', ...Array(5).fill('GET other'), 'PING')
   await askLines(client, 'INCR n', 'HGETALL h', 'HGETALL h')
   const writes = (runs.mock.contexts as Job[]).filter(({ first }) => first.kind === 'write')
   expect(writes.map(({ requests }) => requests.length)).toEqual([3, 1])

@@ -28,7 +28,7 @@ export const turnMutants: readonly Mutant[] = [
   mutant(
     'does not roll back a failed request',
     'execute/attempt.ts',
-    'execution.rollback(this.#savepoint)',
+    'execution.rollback(saved.savepoint)',
     'execution.open.rollBack(false)'
   ),
   mutant(
@@ -40,7 +40,7 @@ export const turnMutants: readonly Mutant[] = [
   mutant(
     'counts the lookups of repeated requests twice',
     'execute/attempt.ts',
-    '    execution.hits = execution.misses = 0\n',
+    '    execution.hits = saved.hits\n    execution.misses = saved.misses\n',
     ''
   ),
   mutant(
@@ -73,6 +73,24 @@ export const turnMutants: readonly Mutant[] = [
     'execute/transaction.ts',
     'publishes = true',
     'publishes = false'
+  ),
+  mutant(
+    'has no atomic sections',
+    'execute/atomic-sections.ts',
+    'if (!readsAndWrites(items, caller)) return',
+    'return'
+  ),
+  mutant(
+    'divides an atomic section at a cold key',
+    'execute/attempt.ts',
+    'start > 0 || isShortMiss(obstacle) ? start : failed',
+    'failed'
+  ),
+  mutant(
+    'ends a job within an atomic section after its share of the work',
+    'execute/attempt.ts',
+    ' && this.#mayEnd(run)',
+    ''
   ),
   mutant(
     'uses up a cursor in a discarded attempt',

@@ -118,6 +118,7 @@ export class Pipelines {
     if (chance(random, 25)) return this.#run(subject, this.#requests.template(subject, kind), 2 + random.below(8))
     if (chance(random, 15)) return this.#onOneMember(subject)
     if (chance(random, 8)) return this.#recreation(subject)
+    if (chance(random, 20)) return this.#section(subject)
     return [this.#single(subject, kind)]
   }
 
@@ -145,6 +146,16 @@ export class Pipelines {
     return Array.from({ length: 3 + this.#random.below(4) }, () =>
       this.#requests.from(this.#random.pick(templatesOf[subject.type][this.#kind()]), same)
     )
+  }
+
+  /** Reads and writes one key, with requests for other keys between, which may be cold. */
+  #section(subject: Subject): Phrase {
+    const random = this.#random
+    const other = (): Subject => ({ type: subject.type, key: random.pick(keysOf(subject.type)) })
+    const between = Array.from({ length: random.below(3) }, () => this.#single(other(), this.#kind()))
+    const pair = [this.#requests.any(subject, 'reads'), this.#requests.any(subject, 'writes')]
+    const [first, last] = chance(random, 50) ? pair : pair.reverse()
+    return [first as Words, ...between, last as Words]
   }
 
   /** Changes a key, removes it in one of several ways, and creates it again. */

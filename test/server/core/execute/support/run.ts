@@ -3,6 +3,7 @@
 //   plan.ts, pipelines.ts    draw the features, and the pipelines of each round
 //   together.ts, trace.ts    send them to the first server, and record when it runs what
 //   order.ts                 derives the order that it took
+//   sections.ts              checks that no client has come between requests that read and write one key
 //   alone.ts, waiting.ts     run each request alone on the second server, the *reference*, and compare the replies
 //   messages.ts, state.ts    compare the messages of the round, and at the end the data and the counters
 //
@@ -19,6 +20,7 @@ import { compareMonitors, compareNotifications, Invalidations } from './messages
 import { orderOf, type Step } from './order.ts'
 import { Pipelines } from './pipelines.ts'
 import { type Plan, planOf } from './plan.ts'
+import { checkSections } from './sections.ts'
 import { countersOf, dataOf } from './state.ts'
 import { type Answered, runTogether } from './together.ts'
 import { Trace } from './trace.ts'
@@ -113,6 +115,9 @@ class Comparison {
       for (const host of this.#hosts) await host.beginRound(round)
       const answered = await runTogether(together, trace, round, this.rounds)
       const steps = orderOf(answered, trace, plan)
+      const pairs = checkSections(answered, steps, trace)
+      this.#count('pairs of requests in an atomic section', pairs)
+      this.#count('such pairs with cold keys', round.coldPercent > 0 ? pairs : 0)
       await replay.run(steps, trace.lateTick)
       hasDiscarded ||= replay.hasDiscarded
       compareNotifications(together, alone)

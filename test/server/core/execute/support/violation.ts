@@ -2,6 +2,7 @@
 export type Promised =
   | 'a request takes effect once, in the order of its connection'
   | 'a closed connection is not overtaken'
+  | 'a short pipeline is atomic'
   | 'the replies are equal'
   | 'waiters are served first, in their order'
   | 'the messages are equal'

@@ -1,0 +1,182 @@
+// The requests of a short pipeline that read and write the same key run without another client between them.
+import { describe, expect, test, vi } from 'vitest'
+import { withResolvers } from '../../../../lib/base/resolvers.ts'
+import { RespCodec } from '../../../../server/base/protocol/resp.ts'
+import { ClusterMember } from '../../../../server/cluster/member/member.ts'
+import { defaultLimits } from '../../../../server/core/connection/limits.ts'
+import { AtomicSections } from '../../../../server/core/execute/atomic-sections.ts'
+import { Job } from '../../../../server/core/execute/job.ts'
+import { StoreError } from '../../../../server/core/store/store.ts'
+import type { Server } from '../../../../server/start/server.ts'
+import { scratch } from '../../../support/directory.ts'
+import { ServedMembers } from '../../cluster/support/served-members.ts'
+import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
+import { atEnd, databaseStore, served } from '../../support/served.ts'
+import { turns } from '../../support/turns.ts'
+import { Client, encode, isNil, type Value } from './support/client.ts'
+import { ColdKeys } from './support/cold-keys.ts'
+import { commandsOfTest } from './support/commands.ts'
+
+const commands = commandsOfTest(false)
+const times = <Item>(length: number, make: (i: number) => Item): Item[] => Array.from({ length }, (_, i) => make(i))
+
+/** The requests of all such clients arrive in the same turn. Those of a line have a comma between them. */
+function clientAt(server: Server) {
+  const client = new Client(server)
+  atEnd(() => client.close())
+  return (line: string): Promise<Value[]> => client.ask(...line.split(', ').map((request) => request.split(' ')))
+}
+
+async function single(durability: 'os' | 'interval' | 'sync') {
+  const store = await databaseStore(scratch(), { durability })
+  const server = await served({ store, commands })
+  return { servers: [server, server, server], cold: new ColdKeys(store) }
+}
+
+async function cluster(...ids: number[]) {
+  const { group } = await startCluster(() => ({ forwardsWrites: 'auto', commands }))
+  return { group, servers: ids.map((id) => group.server(id)), cold: new ColdKeys(group.members.store(1) as never) }
+}
+
+const places = {
+  'a server with the durability os': () => single('os'),
+  'a server with the durability interval': () => single('interval'),
+  'a server with the durability sync': () => single('sync'),
+  'the leader': () => cluster(1, 1, 1),
+  'all members': () => cluster(1, 2, 3)
+}
+
+/** Each pipeline takes the token, and has the reply at this position only if it was the first. */
+const takings: readonly (readonly [setUp: string, pipeline: string, position: number, reply: Value])[] = [
+  ['SET k v', 'GET k, DEL k', 0, '$v'],
+  ['SET k v', 'GET a, GET k, GET b, PING, PUBLISH news 1, INCR c, SET k used', 1, '$v'],
+  ['SET k v', 'MGET a k, MULTI, DEL k, EXEC', 0, ['*', '_$', '$v']],
+  ['SET k 0', 'MULTI, INCR k, EXEC, GET k', 3, '$1'],
+  ['SET k 0', 'MULTI, GET k, EXEC, DEL k', 2, ['*', '$0']],
+  ['SET k 0', 'INCR k, APPEND a 1, INCRBY k 0', 2, ':1'],
+  ['SET k 0', 'INCR k, TEST.WORK_RO a 1500 1500 STRLEN, GET k', 2, '$1'],
+  ['SET k v', 'SELECT 0, EXISTS k, UNLINK k', 1, ':1'],
+  ['RPUSH k 2 1', 'SORT_RO k, LTRIM k 2 -1', 0, ['*', '$1', '$2']],
+  ['SET k v', 'EVAL_RO return(redis.call("get",KEYS[1])) 1 k, DEL k', 0, '$v'],
+  ['SET k v', 'CLIENT TRACKING ON NOLOOP, GET k, SET k w, GET b, DEL k, CLIENT TRACKING OFF', 1, '$v'],
+  ['SETRANGE k 199999 v', 'GET k, STRLEN k, DEL k', 1, ':200000']
+]
+
+describe.each(Object.entries(places))('at %s', (_, start) => {
+  test.each([0, 50, 100])(
+    'one of several clients takes a token, while %i percent of the keys are cold',
+    async (percent) => {
+      const { servers, cold } = await start()
+      const clients = servers.map(clientAt)
+      const control = clientAt(servers[0] as Server)
+      for (const [salt, [setUp, pipeline, position, reply]] of takings.entries()) {
+        await control(`DEL k a b, ${setUp}`)
+        cold.cool(percent, salt)
+        const all = await Promise.all(clients.map((ask) => ask(pipeline)))
+        const winners = all.filter((replies) => JSON.stringify(replies[position]) === JSON.stringify(reply))
+        expect(winners.length, pipeline).toBe(1)
+      }
+    }
+  )
+
+  test('a client reads back its own plain SETs', async () => {
+    const clients = (await start()).servers.map(clientAt)
+    const keys = times(100, (i) => `k${i}`)
+    const pipelineOf = (value: number) => [
+      ...keys.map((key) => `SET ${key} ${value}`),
+      ...keys.map((key) => `GET ${key}`)
+    ]
+    const all = await Promise.all(clients.map((ask, i) => ask(pipelineOf(i).join(', '))))
+    expect(all.map((replies) => [...new Set(replies)])).toEqual(times(3, (i) => ['+OK', `$${i}`]))
+  })
+
+  test('other clients are served while a section waits for the disk, and it sees their writes', async () => {
+    const { servers, cold } = await start()
+    const [taker, other] = [clientAt(servers[2] as Server), clientAt(servers[0] as Server)]
+    const { promise, resolve } = withResolvers()
+    await other('SET k old')
+    cold.cool(100)
+    await other('EXISTS k')
+    cold.stall = promise
+    const taken = taker('GET k, GET cold, DEL k')
+    await expect.poll(() => cold.fetches).toBeGreaterThan(0)
+    expect([await other('SET k new'), await other('GET k')]).toEqual([['+OK'], ['$new']])
+    resolve()
+    expect(await taken).toEqual(['$new', '_$', ':1'])
+  })
+
+  test('a long request or a failure divides its section, and all requests get their replies', async () => {
+    const ask = clientAt((await start()).servers[2] as Server)
+    const long = 'TEST.WORK_RO k 6000 0 GET'
+    const replies = await ask(`SET k 1, ${long}, INCR k, TEST.FAIL_RO k 7 GET, GET k, TEST.FAIL k 8 INCR, GET k`)
+    expect(replies).toEqual(['+OK', '$1', ':2', '-ERR failure 7', '$2', '-ERR failure 8', '$2'])
+    expect(await ask(`${long}, DEL k`)).toEqual(['$2', ':1'])
+  })
+})
+
+test.each([1, 2])(
+  'after a refusal, member %i answers the reads of a section and runs none of its writes',
+  async (id) => {
+    const ask = clientAt((await cluster(id)).servers[0] as Server)
+    await ask('SET k v')
+    using refusing = vi.spyOn(ClusterMember.prototype, 'decide')
+    refusing.mockRejectedValueOnce(new StoreError('BUSY', 'The store is busy.'))
+    const busy = '-BUSY The store is busy.'
+    expect(await ask('GET k, DEL k, EXISTS k, INCR n')).toEqual(['$v', busy, ':1', ':1'])
+  }
+)
+
+test('sections stay whole during handovers and elections', async () => {
+  const group = await ServedMembers.start(1)
+  const clients = [2, 3].map((id) => clientAt(group.server(id)))
+  for (let round = 0; round < 12; round++) {
+    await group.members.elected()
+    await clients[0]?.('SET k v')
+    const leader = group.members.leader?.id as number
+    const handover = group.view(leader).transferLeadership(String((leader % 3) + 1))
+    await turns(2 * round)
+    const all = await Promise.all(clients.map((ask) => ask('GET k, DEL k')))
+    expect(all.toSorted((one, other) => Number(isNil(one[0])) - Number(isNil(other[0])))).toEqual([
+      ['$v', ':1'],
+      ['_$', ':0']
+    ])
+    await handover
+  }
+})
+
+test('a section that arrives while no leader is known waits for one as a whole', async () => {
+  const { group, servers } = await cluster(2, 3)
+  const clients = servers.map(clientAt)
+  await clients[0]?.('SET k v')
+  await group.members.quiet()
+  await group.members.loseLeader()
+  const taken = Promise.all(clients.map((ask) => ask('GET k, DEL k')))
+  await turns(20)
+  await lead(group, 3)
+  expect((await taken).flat().toSorted()).toEqual(['$v', ':0', ':1', '_$'])
+})
+
+test('a long pipeline of one key takes its turns in short sections', async () => {
+  const ask = clientAt((await single('interval')).servers[0] as Server)
+  using runs = vi.spyOn(Job.prototype, 'run')
+  const replies = await ask(times(3_000, () => 'INCR n, GET n').join(', '))
+  expect(replies).toEqual(times(3_000, (i) => [`:${i + 1}`, `$${i + 1}`]).flat())
+  expect(Math.max(...(runs.mock.contexts as Job[]).map(({ requests }) => requests.length))).toBe(64)
+})
+
+test.each([
+  ['GET a, GET k, INCR u, DEL k, GET u, SET b 1, SET b 2', false, '0 1 1 1 1 5 6'],
+  ['GET k, GET k, SET j 1, GET i', false, '0 1 2 3'],
+  ['INCR a, INCR a, INCR b, MGET c b', false, '0 0 2 2'],
+  ['MULTI, GET k, SET k 1, EXEC, GET j', false, '0 1 2 3 4'],
+  ['GET k, MULTI, DEL k, INCR j, EXEC, PING', false, '0 0 0 0 0 5'],
+  ['GET k, DEL, VARVE.ONCE 1 1 1 DEL k', false, '0 1 2'],
+  [`GET k, ${'PING, '.repeat(16)}DEL k`, false, times(18, () => 0).join(' ')],
+  [`GET k, ${'PING, '.repeat(16)}DEL k`, true, times(18, (i) => i).join(' ')]
+])('the sections of %s, in a long pipeline: %s', async (line, isLong, starts) => {
+  const { caller } = new Client(await served())
+  const requests = line.split(', ').map((request) => encode(request.split(' ')))
+  const decoded = new RespCodec(defaultLimits, { findsBursts: true }).push(Buffer.from(requests.join('')))
+  const sections = AtomicSections.of(decoded, caller, isLong)
+  expect(requests.map((_, i) => sections.startOf(i)).join(' ')).toBe(starts)
+})
