@@ -3,13 +3,14 @@
 //   even hash u32 · member          →  value
 //   odd hash u32 · SHA-256(member)  →  length of the member u32 · member · value        for a long member
 //
-// The hash depends on the id of the collection. It spreads the members evenly, and is the cursor of a scan, which is
-// therefore valid on every member of a cluster and after a restart.
+// The hash depends on the id of the collection. It spreads the members evenly, and gives the cursor of a scan
+// (member-cursors.ts), which is therefore valid on every member of a cluster and after a restart.
 import { createHash } from 'node:crypto'
 import { isCorruption } from '../../base/errors.ts'
 import { keySlabs, SlabBuffer } from '../../base/slab-buffer.ts'
 import type { Entries, PageRange, Pair } from '../../base/source.ts'
 import { int32At, uint32At, writeUint32 } from './items.ts'
+import { bucketWidth, cursorAt, hashAt } from './member-cursors.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
 import {
@@ -203,16 +204,19 @@ export class Members {
     }
   }
 
-  /** About `count` members from the cursor on. Members with the same hash come together. */
+  /** About `count` members from the cursor on. The members of a bucket come together. */
   scan(cursor: number, count: number): Scanned<Pair> {
-    if (cursor >= hashCount) return { elements: [], cursor: 0 }
+    const from = hashAt(cursor)
+    if (from >= hashCount) return { elements: [], cursor: 0 }
     const limits = { entriesMax: count + 1, bytesMax: pageBytesMax }
-    const { entries, rest } = this.#store.pageSubEntries(this.range(cursor, hashCount), limits)
+    const { entries, rest } = this.#store.pageSubEntries(this.range(from, hashCount), limits)
     if (rest === undefined) return { elements: pairsOf(entries), cursor: 0 }
     const last = uint32At(rest.gte as Uint8Array, subEntryPrefixBytes)
-    const before = entries.slice(0, entries.findLastIndex(([key]) => uint32At(key, subEntryPrefixBytes) < last) + 1)
-    if (before.length > 0) return { elements: pairsOf(before), cursor: last }
-    return { elements: pairsOf(this.#all(this.range(last, last + 1))), cursor: (last + 1) % hashCount }
+    const start = last - (last % bucketWidth)
+    const before = entries.slice(0, entries.findLastIndex(([key]) => uint32At(key, subEntryPrefixBytes) < start) + 1)
+    if (before.length > 0) return { elements: pairsOf(before), cursor: cursorAt(start) }
+    const end = start + bucketWidth
+    return { elements: pairsOf(this.#all(this.range(Math.max(from, start), end))), cursor: cursorAt(end % hashCount) }
   }
 
   #stored(key: Buffer, wantsValue: boolean): Buffer | undefined {
