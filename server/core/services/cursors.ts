@@ -1,22 +1,21 @@
-// CursorTable: the positions of unfinished SCANs. A cursor is an arbitrary decimal number, and the table maps it to the
+// CursorTable: the positions of SCANs. A cursor is an arbitrary number (cursor-numbers.ts), and the table maps it to the
 // key where the scan continues. It works on all connections of its user, because clients with a pool change between them.
 //
-// 1. The table is bounded. When it is full, a connection that holds over a tenth of it loses its least recently used
-//    cursor for each new one. For other connections, the user with the largest share loses one.
-// 2. A *step* is one SCAN, or all consecutive ones of a script. It removes the cursors before the one that it began with, so
-//    a scan holds at most three. It does so only when its request cannot be repeated. A rollback removes its own cursors.
-// 3. Cursors start at a random number, so a cursor from an earlier process is unknown instead of matching another scan.
-// 4. Cursors stay below 2^53, because some clients store them as doubles.
-// 5. A cursor is unknown once the slots of the shard have changed, because its scan would miss keys.
-// 6. Redis refuses no cursor, so programs store them. A cursor of another process *restarts* its scan at the first key. The
-//    high bits of a cursor count the restarts, which are limited: behind a load balancer, a scan would otherwise never end.
-// 7. Any other unknown cursor is refused, but only for `refusalMs`, so that a stored one does not fail for good.
-
-/** A connection and its user. */
-export interface CursorOwner {
-  readonly id: number
-  readonly user: string
-}
+// 1. Each cursor is in one of three bounded pools:
+//    - A *latest* cursor is the one at which a scan goes on. Only another latest one displaces it.
+//    - A *spare* cursor uses the room that the latest ones leave, and otherwise becomes an earlier one. It is the cursor
+//      that a scan has used last, which a client sends again after a lost reply, or the result of such a repeated use.
+//    - An *earlier* cursor serves to go back some pages. These have a limit of their own, and one for each scan.
+//    So after 0 → a → b → c, the cursor c is latest, b is spare and a is earlier. A second use of a returns a spare one.
+// 2. A *step* is one SCAN, or all consecutive ones of a script. A rollback removes the cursor that the step has returned,
+//    and restores the one that it began with, because the request may be repeated.
+// 3. A cursor is unknown once the slots of the shard have changed, because its scan would miss keys.
+// 4. Redis refuses no cursor, so programs store them. A cursor of another process *restarts* its scan at the first key. A
+//    cursor counts the restarts, which are limited: behind a load balancer, a scan would otherwise never end.
+// 5. Any other unknown cursor is refused, but only for `refusalMs`, so that a stored one does not fail for good.
+import { noop } from '../../../lib/internal/base.ts'
+import { CursorNumbers, restartsMax, restartsOf } from './cursor-numbers.ts'
+import { type CursorOwner, CursorPool } from './cursor-pool.ts'
 
 /** The attempt in which a SCAN runs. */
 export interface CursorAttempt {
@@ -25,128 +24,157 @@ export interface CursorAttempt {
   readonly workspace: { afterWrite(written: () => void, undone: () => void): void }
 }
 
-const finalAttempt: CursorAttempt = { scriptRun: 0, workspace: { afterWrite: (written) => written() } }
+const finalAttempt: CursorAttempt = { scriptRun: 0, workspace: { afterWrite: noop } }
+
+type Pool = CursorPool<Position>
+
+interface Scan {
+  /** The cursor that its last step began with. */
+  used: string | undefined
+  /** The least recently used first. */
+  earlier: Set<Position> | undefined
+}
 
 interface Step {
+  readonly scan: Scan
   readonly scriptRun: number
-  /** The cursor that it began with. */
-  readonly from: string | undefined
-  /** The last two cursors that it has made. */
-  readonly made: string[]
+  /** The pool for the cursor that it returns. */
+  readonly pool: Pool
+  returned: string | undefined
 }
 
 interface Position extends CursorOwner {
   readonly cursor: string
-  /** The key at which the scan continues, as latin1 text, which keeps no shared buffer in memory. */
   readonly next: string
+  /** The step that has made it. */
   readonly step: Step
   /** @see Ownership.stamp */
   readonly stamp: string | undefined
+  pool: Pool | undefined
+  isUsed: boolean
 }
 
-/** The positions of a user or a connection, the least recently used first. */
-interface Share {
-  readonly positions: Set<Position>
-  weight: number
-}
-
-/** A cursor counts once, and once more for each KiB of its key. */
-const weightOf = ({ next }: Position): number => 1 + (next.length >> 10)
-
-/** A cursor is a serial number below this one, plus this one for each restart. */
-const restartUnit = 2 ** 49
-const restartsMax = 8
+const earlierMax = 10_000
+const earlierOfScanMax = 1_000
 const refusalMs = 60_000
 const refusalsMax = 1_000
 
-/** Returns 0 for a number that no table has made. */
-function restartsOf(cursor: string): number {
-  const restarts = Math.floor(Number(cursor) / restartUnit)
-  return restarts > 0 && restarts <= restartsMax ? restarts : 0
-}
-
 export class CursorTable {
+  readonly #numbers: CursorNumbers
   readonly #positions = new Map<string, Position>()
-  readonly #users = new Map<string, Share>()
-  readonly #connections = new Map<number, Share>()
-  readonly #weightMax: number
+  readonly #latest: Pool
+  readonly #spare: Pool
+  readonly #earlier: Pool = new CursorPool(earlierMax)
   /** When each cursor was first refused, the oldest first. */
   readonly #refusals = new Map<string, number>()
-  readonly #first: number
-  #weight = 0
-  #last: number
   #wasFull = false
 
   /** `random` returns a number from 0 to below 1. */
   constructor(random: () => number, { cursorsMax }: { readonly cursorsMax: number }) {
-    this.#weightMax = cursorsMax
-    this.#last = 1 + Math.floor(random() * 2 ** 48)
-    this.#first = this.#last + 1
-  }
-
-  /** Whether a cursor was ever removed for lack of room. */
-  get wasFull(): boolean {
-    return this.#wasFull
+    this.#numbers = new CursorNumbers(random)
+    this.#latest = new CursorPool(cursorsMax)
+    this.#spare = new CursorPool(cursorsMax)
   }
 
   /** The key at which the scan continues; undefined if the user has no such cursor. */
   find({ user }: CursorOwner, cursor: string, stamp?: string): Buffer | undefined {
     const position = this.#known(user, cursor, stamp)
     if (position === undefined) return undefined
-    this.#remove(position)
-    this.#insert(position)
+    this.#move(position, position.pool)
     return Buffer.from(position.next, 'latin1')
   }
 
-  /** Whether the scan of a cursor that `find` does not know begins again. Otherwise the cursor has to be refused. */
-  admitRestart(cursor: string, nowMs: number): boolean {
-    const serial = Number(cursor) % restartUnit
-    const isOwn = serial >= this.#first && serial <= this.#last
-    return (!isOwn && restartsOf(cursor) < restartsMax) || this.admitOutdated(cursor, nowMs)
-  }
-
-  /** `admitRestart` for a cursor that is refused at first. */
-  admitOutdated(cursor: string, nowMs: number): boolean {
+  /** The error for a cursor that `find` does not know; undefined if its scan begins again. */
+  refusalOf(cursor: string, nowMs: number): string | undefined {
+    const isOwn = this.#positions.has(cursor) || this.#numbers.isRecent(cursor)
+    if (!isOwn && restartsOf(cursor) < restartsMax) return undefined
     const sinceMs = this.#refusals.get(cursor) ?? nowMs
     this.#refusals.set(cursor, sinceMs)
     if (this.#refusals.size > refusalsMax) this.#refusals.delete(this.#refusals.keys().next().value as string)
-    return nowMs - sinceMs >= refusalMs
+    if (nowMs - sinceMs >= refusalMs) return undefined
+    return `unknown cursor, start again from 0${this.#wasFull ? ', or raise limits.cursors' : ''}`
   }
 
-  /** Creates a cursor for a scan that continues at `next`. `before` is the cursor of the current request, unless that is 0. */
+  /**
+   * Returns the cursor of a scan that continues at `next`, or 0 if it has no `next`. `before` is the cursor of the
+   * current request, unless that is 0.
+   */
   add(
-    { id, user }: CursorOwner,
-    next: Buffer,
+    owner: CursorOwner,
+    next: Buffer | undefined,
     before: string | undefined,
     stamp?: string,
     attempt = finalAttempt
   ): string {
-    const from = this.#known(user, before, stamp)?.cursor
-    const restarts = before === undefined ? 0 : (restartsOf(before) + Number(from === undefined)) % (restartsMax + 1)
-    const cursor = String(restarts * restartUnit + ++this.#last)
-    const step = this.#stepFrom(from, attempt)
-    if (step.made.push(cursor) > 2) this.#forget([step.made.shift()])
-    this.#insert({ id, user, cursor, next: next.toString('latin1'), step, stamp })
-    this.#wasFull ||= this.#weight > this.#weightMax
-    while (this.#weight > this.#weightMax)
-      this.#remove(this.#shareToShrink(id).positions.values().next().value as Position)
-    return cursor
+    const { id, user } = owner
+    const from = this.#known(user, before, stamp)
+    if (from === undefined && next === undefined) return '0'
+    const isInRun = attempt.scriptRun !== 0 && from?.step.scriptRun === attempt.scriptRun
+    const step = isInRun && !from.isUsed ? from.step : this.#newStep(from, isInRun, attempt)
+    if (from !== undefined) this.#use(from, !isInRun, next === undefined)
+    if (next !== undefined) {
+      const restarts = before === undefined ? 0 : (restartsOf(before) + Number(from === undefined)) % (restartsMax + 1)
+      const cursor = this.#numbers.next(restarts, this.#positions)
+      step.returned = cursor
+      const text = next.toString('latin1')
+      this.#move({ id, user, cursor, next: text, step, stamp, pool: undefined, isUsed: false }, step.pool)
+    }
+    this.#shrink(owner)
+    return next === undefined ? '0' : (step.returned as string)
   }
 
-  #stepFrom(from: string | undefined, { scriptRun, workspace }: CursorAttempt): Step {
-    const last = this.#at(from)?.step
-    if (scriptRun !== 0 && last?.scriptRun === scriptRun && last.made.at(-1) === from) return last
-    const step: Step = { scriptRun, from, made: [] }
-    const outdated = last === undefined ? [] : [last.from, ...last.made.slice(0, last.made.indexOf(from as string))]
-    workspace.afterWrite(
-      () => this.#forget(outdated),
-      () => this.#forget(step.made)
-    )
+  /** `isInRun`: the same run of a script has made `from`, so a repetition does not need it. */
+  #newStep(from: Position | undefined, isInRun: boolean, { scriptRun, workspace }: CursorAttempt): Step {
+    const scan = from?.step.scan ?? { used: undefined, earlier: undefined }
+    const isFirstUse = from?.isUsed !== true
+    const step: Step = { scan, scriptRun, pool: isFirstUse ? this.#latest : this.#spare, returned: undefined }
+    const restored = isInRun ? undefined : from
+    workspace.afterWrite(noop, () => {
+      const returned = this.#at(step.returned)
+      if (returned !== undefined) this.#move(returned, undefined)
+      if (restored !== undefined) this.#restore(restored, isFirstUse)
+    })
     return step
   }
 
-  #forget(cursors: readonly (string | undefined)[]): void {
-    for (const position of cursors.map((cursor) => this.#at(cursor))) if (position !== undefined) this.#remove(position)
+  #use(from: Position, beginsStep: boolean, endsScan: boolean): void {
+    const { scan } = from.step
+    const used = this.#at(scan.used)
+    from.isUsed = true
+    if ((beginsStep || endsScan) && used?.pool === this.#spare) this.#move(used, this.#earlier)
+    if (beginsStep) scan.used = from.cursor
+    this.#move(from, beginsStep && !endsScan ? this.#spare : this.#earlier)
+  }
+
+  /** The position returns even if the step has displaced it, as a script with very many SCANs does. */
+  #restore(position: Position, isUnused: boolean): void {
+    if (isUnused) position.isUsed = false
+    this.#move(position, position.isUsed ? this.#spare : position.step.pool)
+    this.#shrink(position)
+  }
+
+  #shrink(owner: CursorOwner): void {
+    const [latest, spare, earlier] = [this.#latest, this.#spare, this.#earlier]
+    while (spare.weight > 0 && latest.weight + spare.weight > latest.weightMax)
+      this.#move(spare.victimFor(owner), earlier)
+    this.#wasFull ||= latest.weight > latest.weightMax
+    for (const pool of [latest, earlier])
+      while (pool.weight > pool.weightMax) this.#move(pool.victimFor(owner), undefined)
+  }
+
+  /** Makes the position the most recently used one of the pool. Without a pool, it leaves the table. */
+  #move(position: Position, pool: Pool | undefined): void {
+    const { scan } = position.step
+    position.pool?.delete(position)
+    scan.earlier?.delete(position)
+    position.pool = pool
+    pool?.add(position)
+    if (pool === undefined) this.#positions.delete(position.cursor)
+    else this.#positions.set(position.cursor, position)
+    if (pool !== this.#earlier) return
+    scan.earlier ??= new Set()
+    if (scan.earlier.add(position).size > earlierOfScanMax)
+      this.#move(scan.earlier.values().next().value as Position, undefined)
   }
 
   #known(user: string, cursor: string | undefined, stamp: string | undefined): Position | undefined {
@@ -157,38 +185,4 @@ export class CursorTable {
   #at(cursor: string | undefined): Position | undefined {
     return cursor === undefined ? undefined : this.#positions.get(cursor)
   }
-
-  #shareToShrink(connection: number): Share {
-    const own = this.#connections.get(connection)
-    if (own !== undefined && own.weight > this.#weightMax / 10) return own
-    return [...this.#users.values()].reduce((largest, share) => (share.weight > largest.weight ? share : largest))
-  }
-
-  #insert(position: Position): void {
-    this.#positions.set(position.cursor, position)
-    this.#weight += weightOf(position)
-    addTo(this.#users, position.user, position)
-    addTo(this.#connections, position.id, position)
-  }
-
-  #remove(position: Position): void {
-    this.#positions.delete(position.cursor)
-    this.#weight -= weightOf(position)
-    removeFrom(this.#users, position.user, position)
-    removeFrom(this.#connections, position.id, position)
-  }
-}
-
-function addTo<Owner>(shares: Map<Owner, Share>, owner: Owner, position: Position): void {
-  const share = shares.get(owner) ?? { positions: new Set(), weight: 0 }
-  share.positions.add(position)
-  share.weight += weightOf(position)
-  shares.set(owner, share)
-}
-
-function removeFrom<Owner>(shares: Map<Owner, Share>, owner: Owner, position: Position): void {
-  const share = shares.get(owner) as Share
-  share.positions.delete(position)
-  share.weight -= weightOf(position)
-  if (share.weight === 0) shares.delete(owner)
 }

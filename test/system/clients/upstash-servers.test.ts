@@ -68,6 +68,7 @@ test('any member serves all shards, while slots move and leaders change', async 
   do {
     const page: [string, string[]] = await redis.scan(cursor, { count: 7 })
     cursor = page[0]
+    expect(Number(cursor)).toBeLessThan(2 ** 31)
     found.push(...page[1])
   } while (cursor !== '0')
   expect(found.sort()).toEqual(keys)

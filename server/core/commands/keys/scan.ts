@@ -43,8 +43,10 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
   const { cursors } = caller.server
   const before = cursor === '0' ? undefined : cursor
   const next = before === undefined ? undefined : cursors.find(caller, before, ownership?.stamp)
-  if (before !== undefined && next === undefined && !cursors.admitRestart(before, caller.server.monotonicMs()))
-    return errorReply(`unknown cursor, start again from 0${cursors.wasFull ? ', or raise limits.cursors' : ''}`)
+  if (before !== undefined && next === undefined) {
+    const refusal = cursors.refusalOf(before, caller.server.monotonicMs())
+    if (refusal !== undefined) return errorReply(refusal)
+  }
   const { gte, lt } = rangeOfPrefix(glob?.prefix ?? noBytes)
   const from = next !== undefined && (gte === undefined || Buffer.compare(next, gte) > 0) ? next : gte
   const range = { ...(from === undefined ? {} : { gte: from }), ...(lt === undefined ? {} : { lt }) }
@@ -53,7 +55,7 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
   // The cursor is made last, when no read of the disk can repeat the command.
   const replyOf = (found: Reply[]): Reply => {
     const last = keys.length > count ? keys[count - 1] : undefined
-    const on = last === undefined ? '0' : cursors.add(caller, keyAfter(last), before, ownership?.stamp, db)
+    const on = cursors.add(caller, last && keyAfter(last), before, ownership?.stamp, db)
     return arrayReply([textValue(on), arrayReply(found)])
   }
   const examined = keys.slice(0, count)

@@ -2,6 +2,8 @@
 import { createHash } from 'node:crypto'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMap } from '../../../base/topology/shards/map.ts'
+import { cursorOf } from '../../../core/commands/base/scan-options.ts'
+import type { CursorTable } from '../../../core/services/cursors.ts'
 import type { Words } from '../request.ts'
 import { isError } from '../runner.ts'
 
@@ -9,18 +11,19 @@ export interface AllShards {
   readonly map: ShardMap
   askShard(id: string, words: Words): Promise<ReplyValue>
   random(): number
-  /** Whether a cursor of an earlier map has been refused for long enough that its scan begins again. */
-  admitOutdated(cursor: string): boolean
+  readonly cursors: CursorTable
+  readonly user: string
+  monotonicMs(): number
 }
 
 type Spread = (words: Words, shards: AllShards) => Promise<ReplyValue>
 
 const ownersIn = ({ ranges }: ShardMap): string[] => [...new Set(ranges.map(({ shardId }) => shardId))]
 
-/** A hash of the slots and their epochs, as six digits. It changes when a slot moves. */
+/** A hash of the slots and their epochs. It changes when a slot moves. */
 const stampOf = ({ ranges }: ShardMap): string => {
   const text = ranges.map(({ first, epoch }) => [first, epoch]).join()
-  return String(100_000 + (createHash('sha256').update(text).digest().readUInt32LE() % 900_000))
+  return createHash('sha256').update(text).digest().toString('base64', 0, 9)
 }
 
 /** Sends a command to each shard in turn, and merges the replies. It fails if slots have moved meanwhile. */
@@ -38,21 +41,32 @@ const merged =
     return new ReplyError('TRYAGAIN slots have moved while the command ran on one shard after the other')
   }
 
-/** A cursor consists of the stamp of the map, the index of a shard in five digits, and the cursor of that shard. */
+/** In place of a key, this member's table holds the index of a shard and the cursor of that shard, as in `2 4711`. */
 const scan: Spread = async (words, shards) => {
-  const owners = ownersIn(shards.map)
-  const stamp = stampOf(shards.map)
-  const cursorOf = (index: number, own: string): string => `${stamp}${String(index).padStart(5, '0')}${own}`
-  const given = (words[1] as Buffer).toString('latin1', 0, 64)
-  const begins = given === '0' || (!given.startsWith(stamp) && /^\d+$/.test(given) && shards.admitOutdated(given))
-  const cursor = begins ? cursorOf(0, '0') : given
-  const index = Number(cursor.slice(6, 11))
+  const { map, cursors, user } = shards
+  const [owners, stamp] = [ownersIn(map), stampOf(map)]
+  // The requests of a user count as one connection.
+  const owner = { id: user, user }
+  const text = (words[1] as Buffer).toString('latin1', 0, 64)
+  // The cursor of an earlier release may have more than 64 bits.
+  const given = /^[1-9]\d*$/.test(text) ? text : cursorOf(words[1] as Buffer)
+  if (given === undefined) return new ReplyError('ERR invalid cursor')
+  const before = given === '0' ? undefined : given
+  const place = before === undefined ? undefined : cursors.find(owner, before, stamp)
+  if (before !== undefined && place === undefined) {
+    const refusal = cursors.refusalOf(before, shards.monotonicMs())
+    if (refusal !== undefined) return new ReplyError(`ERR ${refusal}`)
+  }
+  const [at = '0', from = '0'] = place?.toString().split(' ') ?? []
+  const index = Number(at)
   const id = owners[index]
-  if (id === undefined || !cursor.startsWith(stamp)) return new ReplyError('ERR unknown cursor, start again from 0')
-  const reply = await shards.askShard(id, words.with(1, Buffer.from(cursor.slice(11))))
+  if (id === undefined) return new ReplyError('CLUSTERDOWN no shard owns slots')
+  const reply = await shards.askShard(id, words.with(1, Buffer.from(from)))
   if (!Array.isArray(reply)) return reply
   const own = String(reply[0])
-  return [own !== '0' ? cursorOf(index, own) : index + 1 < owners.length ? cursorOf(index + 1, '0') : '0', reply[1]]
+  const nextIndex = own === '0' ? index + 1 : index
+  const next = nextIndex < owners.length ? Buffer.from(`${nextIndex} ${own}`) : undefined
+  return [cursors.add(owner, next, before, stamp), reply[1]]
 }
 
 const same = merged(([first]) => first)

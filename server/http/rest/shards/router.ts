@@ -13,6 +13,7 @@ import type { ShardMap } from '../../../base/topology/shards/map.ts'
 import { RouteTable } from '../../../base/topology/shards/route-table.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import type { ServerView } from '../../../core/commands/base/caller.ts'
+import type { CursorTable } from '../../../core/services/cursors.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
 import { commandOf, onlyReads } from '../commands.ts'
 import { unitsOfItem } from '../limits.ts'
@@ -119,8 +120,16 @@ export class ShardRouter implements Runner, AllShards {
     return this.#retrying(() => this.#on(id, (ask) => askOne(ask, words)))
   }
 
-  admitOutdated(cursor: string): boolean {
-    return this.#server.cursors.admitOutdated(cursor, this.#server.monotonicMs())
+  get cursors(): CursorTable {
+    return this.#server.cursors
+  }
+
+  get user(): string {
+    return this.#borrower.credentials?.user ?? 'default'
+  }
+
+  monotonicMs(): number {
+    return this.#server.monotonicMs()
   }
 
   async #route(commands: readonly Words[]): Promise<Routed[]> {

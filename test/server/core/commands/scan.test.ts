@@ -123,7 +123,7 @@ function changeProcess(random: number): void {
   Object.assign(caller.server, { cursors: new CursorTable(() => random, { cursorsMax: 100 }) })
 }
 
-test.each(['17', '-1', '12345678901234567', '18446744073709551615'])(
+test.each(['17', '-1', '2147483647', '235807255757474', '4739406883127970', '18446744073709551615'])(
   'the foreign cursor %s begins a scan',
   async (cursor) => {
     const [next, found] = itemsOf(await ask('SCAN', cursor, 'MATCH', 'user:*', 'COUNT', '1'))
@@ -144,7 +144,7 @@ test('a scan begins again in eight other processes, and is then refused for a mi
   for (let round = 0; round < 2; round++) {
     for (let restarts = 0; restarts <= 8; restarts++) {
       expect([await step(), await step()]).toEqual([[keyOf(0)], [keyOf(1)]])
-      expect(Number(cursor)).toBeLessThan(Number.MAX_SAFE_INTEGER)
+      expect(Number(cursor)).toBeLessThan(2 ** 31)
       changeProcess(0.99 - restarts / 100)
     }
     for (const passingMs of [59_999, 1]) {
@@ -173,31 +173,6 @@ test('a scan continues at its position while other keys are added and removed', 
   const [, found] = itemsOf(await ask('SCAN', textOf(cursor), 'COUNT', '3'))
   expect(textsOf(found)).toEqual(['key:00000x', keyOf(2), keyOf(3)])
   await store.write([del('a'), del('key:00000x'), { ...put(keyOf(1)), value: Buffer.from(`of ${keyOf(1)}`) }])
-})
-
-test('the cursor table is bounded, and a scan keeps two cursors', () => {
-  const table = new CursorTable(() => 0.5, { cursorsMax: 10_000 })
-  const key = Buffer.from('key')
-  const owner = { id: 1, user: 'default' }
-  const cursors: string[] = []
-  const add = (next: Buffer, before?: string): string => {
-    const added = table.add(owner, next, before)
-    cursors.push(added)
-    return added
-  }
-  const countKnown = () => cursors.filter((each) => table.find(owner, each) !== undefined).length
-  let cursor = add(key)
-  for (let step = 0; step < 100; step++) cursor = add(key, cursor)
-  expect(countKnown()).toBe(2)
-  const used = add(Buffer.from('used'))
-  const idle = add(Buffer.from('idle'))
-  for (let other = 0; other < 9_997; other++) add(key)
-  expect(table.find(owner, used)?.toString()).toBe('used')
-  for (let other = 0; other < 100; other++) add(key)
-  expect(countKnown()).toBe(10_000)
-  expect(table.find(owner, used)?.toString()).toBe('used')
-  expect(table.find(owner, idle)).toBe(undefined)
-  expect(Number(used)).toBeLessThan(Number.MAX_SAFE_INTEGER)
 })
 
 test('KEYS reads only the keys with the literal prefix of its pattern', async () => {

@@ -77,7 +77,7 @@ export const turnMutants: readonly Mutant[] = [
   mutant(
     'uses up a cursor in a discarded attempt',
     'services/cursors.ts',
-    '() => this.#forget(step.made)',
-    '() => this.#forget([from])'
+    'this.#restore(restored, isFirstUse)',
+    'this.#move(restored, undefined)'
   )
 ]
