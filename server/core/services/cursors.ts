@@ -154,7 +154,9 @@ export class CursorTable {
   }
 
   #shrink(owner: CursorOwner): void {
-    const [latest, spare, earlier] = [this.#latest, this.#spare, this.#earlier]
+    const latest = this.#latest
+    const spare = this.#spare
+    const earlier = this.#earlier
     while (spare.weight > 0 && latest.weight + spare.weight > latest.weightMax)
       this.#move(spare.victimFor(owner), earlier)
     this.#wasFull ||= latest.weight > latest.weightMax

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMap } from '../../../base/topology/shards/map.ts'
+import type { ServerView } from '../../../core/commands/base/caller.ts'
 import { cursorOf } from '../../../core/commands/base/scan-options.ts'
-import type { CursorTable } from '../../../core/services/cursors.ts'
 import type { Words } from '../request.ts'
 import { isError } from '../runner.ts'
 
@@ -11,7 +11,7 @@ export interface AllShards {
   readonly map: ShardMap
   askShard(id: string, words: Words): Promise<ReplyValue>
   random(): number
-  readonly cursors: CursorTable
+  readonly cursors: ServerView['cursors']
   readonly user: string
   monotonicMs(): number
 }
@@ -44,7 +44,8 @@ const merged =
 /** In place of a key, this member's table holds the index of a shard and the cursor of that shard, as in `2 4711`. */
 const scan: Spread = async (words, shards) => {
   const { map, cursors, user } = shards
-  const [owners, stamp] = [ownersIn(map), stampOf(map)]
+  const owners = ownersIn(map)
+  const stamp = stampOf(map)
   // The requests of a user count as one connection.
   const owner = { id: user, user }
   const text = (words[1] as Buffer).toString('latin1', 0, 64)

@@ -13,7 +13,6 @@ import type { ShardMap } from '../../../base/topology/shards/map.ts'
 import { RouteTable } from '../../../base/topology/shards/route-table.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import type { ServerView } from '../../../core/commands/base/caller.ts'
-import type { CursorTable } from '../../../core/services/cursors.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
 import { commandOf, onlyReads } from '../commands.ts'
 import { unitsOfItem } from '../limits.ts'
@@ -120,7 +119,7 @@ export class ShardRouter implements Runner, AllShards {
     return this.#retrying(() => this.#on(id, (ask) => askOne(ask, words)))
   }
 
-  get cursors(): CursorTable {
+  get cursors(): ServerView['cursors'] {
     return this.#server.cursors
   }
 
