@@ -119,8 +119,16 @@ export class ShardRouter implements Runner, AllShards {
     return this.#retrying(() => this.#on(id, (ask) => askOne(ask, words)))
   }
 
-  admitOutdated(cursor: string): boolean {
-    return this.#server.cursors.admitOutdated(cursor, this.#server.monotonicMs())
+  get cursors(): ServerView['cursors'] {
+    return this.#server.cursors
+  }
+
+  get user(): string {
+    return this.#borrower.credentials?.user ?? 'default'
+  }
+
+  monotonicMs(): number {
+    return this.#server.monotonicMs()
   }
 
   async #route(commands: readonly Words[]): Promise<Routed[]> {
