@@ -2,6 +2,9 @@
 import { SlabBuffer } from '../../../lib/internal/base.ts'
 import type { Reply } from './reply.ts'
 
+/** Between its first arguments and the others, a part of a request lacks a multiple of this number, so keys keep their step. */
+export const partArgumentsUnit = 6
+
 export type Decoded =
   | {
       readonly kind: 'request'
@@ -12,6 +15,8 @@ export type Decoded =
       readonly args: readonly Buffer[]
       /** @see CommandRequest */
       readonly clientName?: string | undefined
+      /** Set if it is only a part of a long request. @see RespCodec.copy */
+      readonly part?: 'inner' | 'last'
     }
   /** Consecutive requests `GET key` or `SET key value` that are not decoded one by one: items `from` to `count` - 1. */
   | {

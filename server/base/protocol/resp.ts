@@ -9,7 +9,7 @@
 // 2. Every byte is examined once and copied a bounded number of times.
 // 3. Malformed input gets an error reply and ends the connection, because nothing after it can be decoded reliably.
 
-import { SlabBuffer } from '../../../lib/internal/base.ts'
+import { keyBytesMax, SlabBuffer } from '../../../lib/internal/base.ts'
 import { encodeInChunks, splitReplies } from './chunks.ts'
 import { decodeInline, inlineTooBig } from './inline.ts'
 import { carriageReturn, lineFeed } from './line-ends.ts'
@@ -20,6 +20,7 @@ import {
   type Codec,
   type Decoded,
   ownCopies,
+  partArgumentsUnit,
   type RequestLimits,
   requestSetting,
   spells,
@@ -38,7 +39,20 @@ const argumentBytes = 96
 /** The longest name that is kept for error messages; no command has a longer one. */
 const nameBytesMax = 128
 
+/** A copy of a decoder divides a request when its arguments take so much memory. */
+const partBytes = 2 ** 20
+/** Each part begins with so many words of the request, which identify its command. */
+const partHeadWords = 16
+const lineBreak = Buffer.from('\r\n')
+
 const noneDecoded: Decoded[] = []
+
+interface Skimming {
+  /** The bytes that a long argument still lacks, with its line break. */
+  skippedBytes: number
+  /** A part of the unfinished request has been returned. */
+  isDivided: boolean
+}
 
 export class RespCodec implements Codec {
   readonly name = 'resp'
@@ -66,6 +80,8 @@ export class RespCodec implements Codec {
   #inline: LineSplitter | undefined
   /** The result of the running `push`. */
   #decoded = noneDecoded
+  /** Only a copy has it. */
+  #skimming: Skimming | undefined
 
   readonly #findsBursts: boolean
 
@@ -105,24 +121,58 @@ export class RespCodec implements Codec {
   push(chunk: Buffer): Decoded[] {
     const decoded: Decoded[] = []
     this.#decoded = decoded
-    if (!this.#isBroken) this.#read(chunk)
+    if (!this.#isBroken) {
+      if (this.#skimming === undefined) this.#read(chunk)
+      else this.#skim(chunk, this.#skimming)
+    }
     this.#decoded = noneDecoded
     return decoded
   }
 
-  /** A decoder in the same state, which goes on independently. */
+  /**
+   * A decoder in the same state, which goes on independently. It serves to find the keys of requests, with little memory.
+   * So an argument that is too long for a key may become empty, and a request with many arguments comes in parts.
+   * For example, `DEL a … z` may become `DEL a … o p … u` and `DEL a … o v … z`.
+   */
   copy(): RespCodec {
     const copy = new RespCodec(this.limits, { findsBursts: this.#findsBursts })
-    copy.#held = Buffer.allocUnsafeSlow(this.#heldBytes)
-    copy.#heldBytes = this.#held.copy(copy.#held, 0, 0, this.#heldBytes)
+    const isSkipped = this.#bulk > keyBytesMax
+    copy.#skimming = { skippedBytes: isSkipped ? this.missingBytes : 0, isDivided: false }
+    copy.#held = Buffer.allocUnsafeSlow(isSkipped ? 0 : this.#heldBytes)
+    copy.#heldBytes = this.#held.copy(copy.#held, 0, 0, copy.#held.length)
     copy.#missing = this.#missing
     copy.#args = [...this.#args]
     copy.#argsBytes = this.#argsBytes
     copy.#firstInChunk = this.#firstInChunk
-    copy.#bulk = this.#bulk
+    copy.#bulk = isSkipped ? 0 : this.#bulk
     copy.#isBroken = this.#isBroken
     copy.#inline = this.#inline?.copy()
     return copy
+  }
+
+  #skim(chunk: Buffer, state: Skimming): void {
+    const decoded = this.#decoded
+    const skipped = Math.min(state.skippedBytes, chunk.length)
+    state.skippedBytes -= skipped
+    if (skipped > 0 && state.skippedBytes === 0) this.#read(lineBreak)
+    if (skipped < chunk.length && !this.#isBroken) this.#read(chunk.subarray(skipped))
+    const [first] = decoded
+    if (state.isDivided && first?.kind === 'request') decoded[0] = { ...first, part: 'last' }
+    state.isDivided &&= first === undefined
+    if (this.#bulk > keyBytesMax) {
+      state.skippedBytes = this.missingBytes
+      this.#bulk = this.#heldBytes = 0
+    }
+    const args = this.#args
+    if (this.#argsBytes + argumentBytes * args.length < partBytes || this.#isBroken) return
+    const count = Math.floor((args.length - partHeadWords) / partArgumentsUnit) * partArgumentsUnit
+    this.#argsBytes = 0
+    if (count <= 0) return
+    const name = upperCaseOf((args[0] as Buffer).toString('latin1', 0, nameBytesMax))
+    decoded.push({ kind: 'request', name, args: args.slice(1, partHeadWords + count), part: 'inner' })
+    args.splice(partHeadWords, count)
+    this.#firstInChunk = args.length
+    state.isDivided = true
   }
 
   #read(chunk: Buffer): void {
