@@ -1,8 +1,9 @@
 // Finds the keys that requests use, for the order around a close (write-order.ts). A channel counts as a key, so that
 // messages keep their order too.
 
+import { keyBytesMax } from '../../../lib/internal/base.ts'
 import { type Arguments, acceptsCount, keysOf, mayWrite, wordOf } from '../../base/protocol/description.ts'
-import type { Decoded } from '../../base/protocol/request.ts'
+import { type Decoded, partArgumentsUnit } from '../../base/protocol/request.ts'
 import { type Burst, fieldOf, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { type AdmittedRequest, type Command, isPublication } from '../commands/base/command.ts'
@@ -13,7 +14,9 @@ import {
   claimsMax,
   everyKey,
   everyWrite,
+  type Needed,
   type Needs,
+  type Room,
   type Scan,
   someKey
 } from '../services/closed-connections.ts'
@@ -36,8 +39,8 @@ interface Call {
   readonly args: Arguments
 }
 
-/** The number of a transaction's requests that one step examines. */
-const stepRequests = 256
+/** The number of requests and keys that one step examines. */
+const stepItems = 256
 
 const textOf = (key: Uint8Array): string => (key as Buffer).toString('latin1')
 
@@ -62,7 +65,7 @@ const unpacked = (request: AdmittedRequest): readonly AdmittedRequest[] =>
 
 /** Undefined if the requests use no data. */
 export function needsOf(group: readonly AdmittedRequest[] | Burst, caller: Caller): Needs | undefined {
-  const keys: Claimed[] = [everyKey]
+  const keys: Needed[] = [everyKey]
   if ('spans' in group) {
     if (group.name === 'SET') keys.push(everyWrite)
     for (let item = group.from; item < group.count; item++) keys.push(textOf(fieldOf(group, item, 0)))
@@ -111,38 +114,54 @@ function writeOf(request: Unanswered, caller: Caller): Call | undefined {
   return call.command.onlyReads?.(call.args, caller) === true ? undefined : call
 }
 
-function claimsOf(write: Call, room: number): Claimed[] {
-  const named = namedBy(write)
-  if (named.length > room) return [someKey, everyKey]
-  return [someKey, ...named.map(textOf), ...(usesUnnamed(write, named) ? ([everyKey] as const) : [])]
+/** The keys of a part of a long request. If only the whole request shows which they are, each argument counts as one. */
+function namedByPart(part: Call): readonly Uint8Array[] {
+  const { keys, keysIn } = part.command
+  const isRegular = keys === undefined || (keys.last >= -1 && partArgumentsUnit % keys.step === 0)
+  return keysIn === undefined && isRegular ? namedBy(part) : part.args.filter(({ length }) => length <= keyBytesMax)
 }
+
+const partOf = (request: Unanswered) => ('part' in request ? request.part : undefined)
 
 function singlesOf(request: Unanswered): readonly Unanswered[] {
   if (request.kind === 'burst') return requestsOf(request)
   return 'command' in request ? unpacked(request) : [request]
 }
 
-/** What running requests claim. With `isNamedOnly`, the other keys that a script may write are left out. */
-export function claimedBy(running: readonly Unanswered[], caller: Caller, isNamedOnly: boolean): Set<Claimed> {
-  const claimed = new Set<Claimed>()
-  for (const request of running.flatMap(singlesOf)) {
-    const write = writeOf(request, caller)
-    for (const key of write ? claimsOf(write, claimsMax.each) : []) claimed.add(key)
+/**
+ * What running requests claim, or undefined if that is too much to list. With `isNamedOnly`, the other keys that a script may
+ * write are left out.
+ */
+export function claimedBy(running: readonly Unanswered[], caller: Caller, isNamedOnly: boolean): Needed[] | undefined {
+  const requests = running.flatMap(singlesOf)
+  if (requests.length > claimsMax.each) return undefined
+  const writes = requests.flatMap((request) => writeOf(request, caller) ?? [])
+  const keys: Needed[] = []
+  for (const write of writes) {
+    const named = namedBy(write)
+    if (keys.length + named.length > claimsMax.each) return undefined
+    for (const key of named) keys.push(textOf(key))
   }
-  if (isNamedOnly) claimed.delete(everyKey)
-  else if (claimed.size > 0) claimed.add(everyKey).add(everyWrite)
-  if (claimed.size === 1) claimed.delete(someKey)
-  return claimed
+  if (isNamedOnly) return keys.length === 0 ? [] : [...keys, someKey]
+  return writes.length === 0 ? [] : [...keys, someKey, everyKey, everyWrite]
 }
+
+/** A blocking pop that does not run loses nothing, and each worker that stops leaves some. */
+const countsIfDropped = ({ command, args }: Call): boolean =>
+  mayWrite(command) && command.blocking?.timeoutOf(args) === undefined
 
 /** The number of writes in each chunk. Those that a transaction has queued count with its EXEC. */
 export function* writeCountsOf({ queued = [], chunks }: Remaining, caller: Caller): Generator<number> {
-  let pending = queued.filter(({ command }) => mayWrite(command)).length
+  const counts = (request: Unanswered): boolean => {
+    const write = writeOf(request, caller)
+    return write !== undefined && partOf(request) !== 'inner' && countsIfDropped(write)
+  }
+  let pending = queued.filter(countsIfDropped).length
   for (const chunk of chunks) {
     let count = 0
     for (const request of chunk ?? []) {
       if (request.kind === 'burst') count += request.name === 'SET' ? request.count - request.from : 0
-      else count += singlesOf(request).filter((one) => writeOf(one, caller) !== undefined).length
+      else count += singlesOf(request).filter(counts).length
       if ('name' in request && request.name === 'EXEC') {
         count += pending
         pending = 0
@@ -152,17 +171,17 @@ export function* writeCountsOf({ queued = [], chunks }: Remaining, caller: Calle
   }
 }
 
-/** Finds the last write of each key. It claims about `room` keys at most. */
+/** Finds the last write of each key. */
 export class WriteScanner {
   readonly #positions = new Map<Claimed, number>()
   readonly #caller: Caller
-  readonly #room: number
+  readonly #room: Room
   /** The keys of the open transaction. */
   #queued: Set<Claimed> | undefined
   #position = 0
   #units = 0
 
-  constructor(caller: Caller, room: number) {
+  constructor(caller: Caller, room: Room) {
     this.#caller = caller
     this.#room = room
   }
@@ -170,53 +189,88 @@ export class WriteScanner {
   *scan({ answered, queued, chunks }: Remaining): Scan {
     this.#position = answered
     this.#queued = queued && new Set()
-    for (const [i, request] of queued?.entries() ?? []) {
-      this.#examine(request)
-      if ((i + 1) % stepRequests === 0) yield this.#takeUnits()
-    }
+    if (queued !== undefined) yield* this.#examineAll(queued, false)
     for (const chunk of chunks) {
-      for (const request of chunk ?? []) this.#next(request)
-      if (chunk === undefined) {
+      if (chunk !== undefined) yield* this.#examineAll(chunk, true)
+      else {
         this.#position = Number.MAX_SAFE_INTEGER
-        this.#claim([someKey, everyKey])
+        this.#claim(someKey)
+        this.#claim(everyKey)
       }
       yield this.#takeUnits()
     }
     return this.#positions
   }
 
-  #next(request: Unanswered): void {
-    if (request.kind !== 'burst') {
-      this.#position++
-      for (const one of singlesOf(request)) this.#examine(one)
-      if ('transaction' in request) this.#queued = undefined
-    } else if (request.name === 'GET') this.#position += request.count - request.from
-    else for (const one of requestsOf(request)) this.#next(one)
+  /** Without `advances`, the requests belong to a transaction at the present position. */
+  *#examineAll(requests: readonly Unanswered[], advances: boolean): Generator<number> {
+    for (const request of requests) {
+      if (request.kind === 'burst') {
+        this.#examineBurst(request)
+        continue
+      }
+      if (advances) this.#position++
+      if ('transaction' in request && request.transaction !== undefined) {
+        yield* this.#examineAll(request.transaction.requests, false)
+        this.#queued = undefined
+        continue
+      }
+      for (const key of this.#examine(('original' in request && request.original) || request)) {
+        this.#claimKey(key)
+        if (this.#units >= stepItems) yield this.#takeUnits()
+      }
+      if (this.#units >= stepItems) yield this.#takeUnits()
+      // All parts of a request have its position.
+      if (partOf(request) === 'inner') this.#position--
+    }
   }
 
-  /** A write in a transaction also counts at its own position, because MULTI may be refused. */
-  #examine(request: Unanswered): void {
+  #examineBurst(burst: Burst): void {
+    if (burst.name === 'GET') {
+      this.#position += burst.count - burst.from
+      return
+    }
+    for (let item = burst.from; item < burst.count; item++) {
+      this.#position++
+      this.#claimKey(fieldOf(burst, item, 0))
+    }
+    this.#claim(someKey)
+  }
+
+  /**
+   * Returns the keys that a write names, and makes the other claims of the request. A write in a transaction also counts at
+   * its own position, because MULTI may be refused.
+   */
+  #examine(request: Unanswered): readonly Uint8Array[] {
     this.#units++
     const write = writeOf(request, this.#caller)
-    const name = 'name' in request && request.name
-    if (write !== undefined) this.#claim(claimsOf(write, this.#room - this.#positions.size))
-    else if (name === 'MULTI') this.#queued ??= new Set()
-    else if (name === 'EXEC') {
-      const queued = this.#queued
-      this.#queued = undefined
-      this.#claim(queued ?? [])
+    if (write !== undefined) {
+      const named = partOf(request) === undefined ? namedBy(write) : namedByPart(write)
+      this.#claim(someKey)
+      if (usesUnnamed(write, named)) this.#claim(everyKey)
+      return named
     }
+    const name = 'name' in request && request.name
+    if (name === 'MULTI') this.#queued ??= new Set()
+    else if (name === 'EXEC') {
+      const queued = this.#queued ?? new Set()
+      this.#queued = undefined
+      for (const key of queued) this.#claim(key)
+      this.#units += queued.size
+    }
+    return []
   }
 
-  #claim(keys: Iterable<Claimed>): void {
-    for (const wanted of keys) {
-      const key = wanted === everyKey && !this.#caller.isAuthenticated ? everyWrite : wanted
-      // This keeps the map in the order of the positions.
-      this.#positions.delete(key)
-      this.#positions.set(key, this.#position)
-      this.#queued?.add(key)
-      this.#units++
-    }
+  #claimKey(key: Uint8Array): void {
+    const { keyCount, filters } = this.#room
+    this.#claim(this.#positions.size < keyCount ? textOf(key) : (filters.add(key) ?? everyKey))
+    this.#units += 1 + (key.length >>> 8)
+  }
+
+  #claim(wanted: Claimed): void {
+    const key = wanted === everyKey && !this.#caller.isAuthenticated ? everyWrite : wanted
+    this.#positions.set(key, this.#position)
+    this.#queued?.add(key)
   }
 
   #takeUnits(): number {

@@ -4,7 +4,14 @@
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
-import { type ClosedConnection, type ClosedConnections, claimsMax, type Scan } from '../services/closed-connections.ts'
+import {
+  type ClosedConnection,
+  type ClosedConnections,
+  claimsMax,
+  everyKey,
+  everyWrite,
+  type Scan
+} from '../services/closed-connections.ts'
 import { type Phase, phases } from '../services/key-claims.ts'
 import { claimedBy, needsOf, type Remaining, type Unanswered, WriteScanner, writeCountsOf } from './used-keys.ts'
 
@@ -141,12 +148,19 @@ export class WriteOrder {
     if (this.#stalled !== undefined) this.#all.remove(this.#stalled)
   }
 
-  #waitFor(group: readonly AdmittedRequest[] | Burst): Promise<undefined> | undefined {
+  #delayOf(group: readonly AdmittedRequest[] | Burst, own: ClosedConnection | undefined): Promise<void> | undefined {
     const { caller } = this.#connection
-    const own = this.#stalled ?? this.#closed
-    const needs = own !== undefined && this.#all.isOverloaded ? undefined : needsOf(group, caller)
+    if (own !== undefined && this.#all.isOverloaded) return undefined
+    // All requests for keys wait for a long scan, so the closed connections leave the event loop to it.
+    if (this.#closed !== undefined && this.#all.scanning !== undefined) return this.#all.scanning
+    const needs = needsOf(group, caller)
     if (needs === undefined || (!needs.writes && readsAtOnce(caller))) return undefined
-    const delay = this.#all.delay(needs, Math.min(this.#decoded.last, (own?.number ?? Infinity) - 1))
+    return this.#all.delay(needs, Math.min(this.#decoded.last, (own?.number ?? Infinity) - 1))
+  }
+
+  #waitFor(group: readonly AdmittedRequest[] | Burst): Promise<undefined> | undefined {
+    const own = this.#stalled ?? this.#closed
+    const delay = this.#delayOf(group, own)
     if (delay === undefined) return undefined
     if (own !== undefined) own.isWaiting = own.hasWaited = true
     return new Promise<void>((resolve, reject) => {
@@ -177,8 +191,9 @@ export class WriteOrder {
     // A script may run for any time. `checkConnected` keeps it from writing later, but not on another member.
     const isNamedOnly = this.#isOverdue && !caller.forwardsWrites
     const isBusy = isNamedOnly && caller.server.scripts.isBusy
-    const kept = isBusy ? [] : [...running, ...queued.slice(0, claimsMax.each)]
-    this.#closed?.releaseAll(claimedBy(kept, caller, isNamedOnly))
+    const kept = isBusy ? [] : claimedBy([...running, ...queued.slice(0, claimsMax.each + 1)], caller, isNamedOnly)
+    if (kept !== undefined) this.#closed?.releaseAll(kept)
+    else if (isNamedOnly) this.#closed?.releaseIf((key) => key === everyKey || key === everyWrite)
   }
 }
 

@@ -9,11 +9,14 @@
 // 4. Some connections need a sync before the next can follow, as those whose writes a follower forwards. If they close
 //    faster than that, closed connections stop waiting for each other, because their backlog would lock all clients out.
 // 5. A write that waits too long ends the closed connection. A read stops waiting instead (connection/write-order.ts).
+// 6. Memory is bounded. Beyond a number of keys, a connection puts the further ones into filters, and claims each filter like
+//    a key (key-filters.ts). A request for a key in a filter waits until the last write of that filter.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { sliceUnits } from '../../../lib/internal/base.ts'
 import type { Store } from '../store/store.ts'
 import { allPhases, type Claim, KeyClaims, type Phase, phases } from './key-claims.ts'
+import { FilterBuilder, hashesOf, KeyFilter } from './key-filters.ts'
 import type { Statistics } from './statistics/statistics.ts'
 
 /** Every write claims it. Requests that may use keys that they do not name, such as SCAN, wait for it. */
@@ -23,27 +26,34 @@ export const everyKey: unique symbol = Symbol('every key')
 /** It replaces `everyKey` before a login, so that a client without a password cannot delay all reads. Only writes wait for it. */
 export const everyWrite: unique symbol = Symbol('every write')
 
-/** A key or a channel as latin1 text, without regard to the database. */
-export type Claimed = string | typeof someKey | typeof everyKey | typeof everyWrite
+/** A string is a key or a channel as latin1 text, without regard to the database. */
+export type Needed = string | typeof someKey | typeof everyKey | typeof everyWrite
+export type Claimed = Needed | KeyFilter
 
 /** What has to happen to earlier writes before some requests may run. */
 export interface Needs {
-  readonly keys: readonly Claimed[]
+  readonly keys: readonly Needed[]
   readonly phase: Phase
   readonly writes: boolean
 }
 
 /**
- * Finds the position of a connection's last write of each key, in ascending order. Positions count its requests from 1.
+ * Finds the position of a connection's last write of each key. Positions count its requests from 1.
  * It yields the work of each step, in units of about a microsecond.
  */
 export type Scan = Generator<number, ReadonlyMap<Claimed, number>>
+
+/** What one scan may claim: so many single keys, and filters for the others. */
+export interface Room {
+  readonly keyCount: number
+  readonly filters: FilterBuilder
+}
 
 export type ClosedEvent =
   | { readonly event: 'writes-dropped'; readonly writes: number; readonly client: string }
   | { readonly event: 'closed-backlog'; readonly connections: number }
 
-/** Beyond these numbers of keys, a connection claims `everyKey`. */
+/** Beyond these numbers of keys, a connection claims filters. */
 export const claimsMax = { each: 4_000, total: 100_000 } as const
 /** A shorter backlog always keeps its order. */
 const backlogMin = 16
@@ -61,7 +71,19 @@ interface OwnClaim extends Claim {
 interface Table {
   readonly byKey: Map<Claimed, KeyClaims>
   count: number
+  /** Each filter, with the number of connections that keep it in memory. */
+  readonly filters: Map<KeyFilter, number>
 }
+
+function filtersWith(key: Needed, filters: readonly KeyFilter[]): KeyFilter[] {
+  if (typeof key !== 'string') return []
+  const hashes = hashesOf(Buffer.from(key, 'latin1'))
+  return filters.filter((filter) => filter.has(hashes))
+}
+
+/** The keys, and the filters that have any of them. */
+const withFilters = (keys: readonly Needed[], filters: readonly KeyFilter[]): readonly Claimed[] =>
+  filters.length === 0 ? keys : [...keys, ...keys.flatMap((key) => filtersWith(key, filters))]
 
 export class ClosedConnection {
   /** Its place in the order of the closes, from 1. */
@@ -74,7 +96,9 @@ export class ClosedConnection {
   hasWaited = false
   readonly #table: Table
   #positions: ReadonlyMap<Claimed, number> | undefined
+  /** In the order of their positions. */
   #claims: OwnClaim[] = []
+  #filters: KeyFilter[] = []
   /** For each phase, the number of requests and the number of claims that have reached it. */
   readonly #requests: [number, number, number] = [0, 0, 0]
   readonly #released: [number, number, number] = [0, 0, 0]
@@ -89,15 +113,19 @@ export class ClosedConnection {
     return this.#claims.some((claim) => this.#table.byKey.get(claim.key)?.isAwaited(claim, phase))
   }
 
-  /** Whether a write of the key has no place yet. */
-  willWrite(key: Claimed): boolean {
-    return (this.#positions?.get(key) ?? 0) > this.#requests[phases.placed]
+  /** Whether a write of one of the keys has no place yet. */
+  willWrite(keys: readonly Needed[]): boolean {
+    const placed = this.#requests[phases.placed]
+    return withFilters(keys, this.#filters).some((key) => (this.#positions?.get(key) ?? 0) > placed)
   }
 
   claim(positions: ReadonlyMap<Claimed, number>): void {
-    const { byKey } = this.#table
+    const { byKey, filters } = this.#table
     this.#positions = positions
     this.#claims = Array.from(positions, ([key, position]) => ({ number: this.number, reached: -1, key, position }))
+    this.#claims.sort((one, other) => one.position - other.position)
+    this.#filters = [...positions.keys()].filter((key) => key instanceof KeyFilter)
+    for (const filter of this.#filters) filters.set(filter, (filters.get(filter) ?? 0) + 1)
     this.#table.count += positions.size
     for (const claim of this.#claims) {
       const claims = byKey.get(claim.key) ?? new KeyClaims()
@@ -116,14 +144,32 @@ export class ClosedConnection {
 
   letReadsPass(keys: 'all' | 'unnamed'): void {
     for (const claim of this.#claims) {
-      if (keys === 'unnamed' && typeof claim.key === 'string') continue
+      if (keys === 'unnamed' && typeof claim.key !== 'symbol') continue
       claim.letsReadsPass = true
       this.#table.byKey.get(claim.key)?.advance()
     }
   }
 
-  releaseAll(except?: ReadonlySet<Claimed>): void {
-    for (const claim of this.#claims) if (except?.has(claim.key) !== true) this.#release(claim, phases.answered)
+  releaseAll(except: readonly Needed[] = []): void {
+    const kept = new Set(withFilters(except, this.#filters))
+    this.releaseIf((key) => !kept.has(key))
+  }
+
+  releaseIf(isReleased: (key: Claimed) => boolean): void {
+    for (const claim of this.#claims) if (isReleased(claim.key)) this.#release(claim, phases.answered)
+  }
+
+  /** It has no request left. Idempotent. */
+  end(): void {
+    this.releaseAll()
+    const { filters } = this.#table
+    for (const filter of this.#filters.splice(0)) {
+      const count = (filters.get(filter) as number) - 1
+      if (count === 0) filters.delete(filter)
+      else filters.set(filter, count)
+    }
+    this.#positions = undefined
+    this.#claims = []
   }
 
   #release(claim: OwnClaim, phase: Phase): void {
@@ -149,7 +195,7 @@ export class ClosedConnections {
   onEvent: ((event: ClosedEvent) => void) | undefined
   readonly #store: Pick<Store, 'hurry'>
   readonly #statistics: Statistics
-  readonly #table: Table = { byKey: new Map(), count: 0 }
+  readonly #table: Table = { byKey: new Map(), count: 0, filters: new Map() }
   readonly #all = new Set<ClosedConnection>()
   /** A scan begins only when another request needs its result. */
   readonly #unscanned = new Set<ClosedConnection>()
@@ -167,9 +213,15 @@ export class ClosedConnections {
     this.#statistics = statistics
   }
 
-  /** The number of keys that the next scan may claim. */
-  get room(): number {
-    return Math.min(claimsMax.each, claimsMax.total - this.#table.count)
+  /** The room for the next scan. */
+  get room(): Room {
+    const { count, filters } = this.#table
+    return { keyCount: Math.min(claimsMax.each, claimsMax.total - count), filters: new FilterBuilder(filters.keys()) }
+  }
+
+  /** Set while requests wait for a scan that takes several turns. */
+  get scanning(): Promise<void> | undefined {
+    return this.#scanning
   }
 
   add(scan: Scan): ClosedConnection {
@@ -193,7 +245,7 @@ export class ClosedConnections {
     for (const set of [this.#all, this.#unscanned, this.#stalled]) set.delete(closed)
     this.isEmpty = this.#all.size === 0
     if (closed.hasWaited) this.#recent.drained++
-    closed.releaseAll()
+    closed.end()
   }
 
   /** Undefined if no connection up to the number `last` delays the requests. Otherwise they have to ask again afterwards. */
@@ -203,7 +255,7 @@ export class ClosedConnections {
       if (this.#scanning === undefined && !this.#scanSlice(last)) this.#scanning = this.#scanLater(last)
       if (this.#scanning !== undefined) return this.#scanning
     }
-    for (const key of keys) {
+    for (const key of withFilters(keys, [...this.#table.filters.keys()])) {
       const reached = this.#table.byKey.get(key)?.whenReached(phase, last)
       if (reached !== undefined) return reached.then(this.#store.hurry?.())
     }
@@ -283,11 +335,11 @@ export class ClosedConnections {
     }
   }
 
-  #overtake(keys: readonly Claimed[], last: number): void {
+  #overtake(keys: readonly Needed[], last: number): void {
     for (const closed of this.#stalled) {
       if (closed.number > last) continue
-      closed.isOvertaken = keys.some((key) => closed.willWrite(key))
-      if (closed.isOvertaken || !closed.willWrite(someKey)) this.#stalled.delete(closed)
+      closed.isOvertaken = closed.willWrite(keys)
+      if (closed.isOvertaken || !closed.willWrite([someKey])) this.#stalled.delete(closed)
     }
   }
 }
