@@ -14,8 +14,8 @@ import { Requests } from './requests.ts'
 import { TextInput } from './text-input.ts'
 
 const star = 0x2a
-/** `peek` ends at a longer request, because it would need its memory a second time. */
-const peekedRequestBytesMax = 4 * 2 ** 20
+/** `peek` ends at a longer line of text, because it would need its memory a second time. */
+const peekedLineBytesMax = 4 * 2 ** 20
 /** The size of a chunk while the decoded requests of all clients fill their share of the heap. */
 const smallChunkBytes = 2 ** 10
 /** The approximate heap of a request without its arguments. */
@@ -198,11 +198,11 @@ export class RequestReader {
 
   /**
    * The requests that `next` will return, chunk by chunk and as of this call. It takes none. If it ends early, as after
-   * about `bytesMax`, its last item is undefined.
+   * about `bytesMax`, its last item is undefined. Long requests are shortened or divided (RespCodec.copy).
    */
   peek(bytesMax: number): Iterable<readonly Decoded[] | undefined> {
     if (!this.hasUndecoded) return []
-    if (this.decoder.heldBytes > peekedRequestBytesMax) return [undefined]
+    if (this.#holdsLongLine) return [undefined]
     const copy = new RequestReader(this.#caller, this.#holder, this.#limits, uncounted)
     copy.codec = this.codec
     copy.#inbox = this.#inbox.copy(bytesMax)
@@ -214,8 +214,12 @@ export class RequestReader {
   }
 
   *#all(isWhole: boolean): Generator<readonly Decoded[] | undefined> {
-    while (this.hasUndecoded && this.decoder.heldBytes <= peekedRequestBytesMax) yield this.next()?.rest as Decoded[]
+    while (this.hasUndecoded && !this.#holdsLongLine) yield this.next()?.rest as Decoded[]
     if (this.hasUndecoded || !isWhole) yield undefined
+  }
+
+  get #holdsLongLine(): boolean {
+    return this.decoder.heldBytes > peekedLineBytesMax && this.#resp.heldArguments === 0
   }
 
   /** A copy reads ahead, so it assumes that a login succeeds. */
