@@ -317,7 +317,10 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
         return new Job([{ ...first, reply: error.reply }], caller).run()
       const failed = this.#failedBy(error)
       if (error instanceof Disconnected) {
-        const writes = (first.transaction?.requests ?? failed).filter(({ kind }) => kind === 'write')
+        // A blocking pop that does not run loses nothing.
+        const writes = (first.transaction?.requests ?? failed).filter(
+          ({ kind, command, args }) => kind === 'write' && command.blocking?.timeoutOf(args) === undefined
+        )
         caller.server.activity.closedConnections.dropped(writes.length, caller.link.address)
       }
       return failed.map((request) => errorReplyTo(request, error, caller))
