@@ -199,6 +199,24 @@ test.each([
   expect(reads[0]?.isServed).toBe(true)
 })
 
+test.each(['a leader', 'a follower'] as const)('on %s, thousands of keys hold only their own reads', async (site) => {
+  const { disk, send, sendAndClose, pass, drain } = await start(site, 'writes')
+  disk.isStalled = true
+  await sendAndClose([`MSET ${Array.from({ length: 6_000 }, (_, i) => `row:${i} 1`).join(' ')}`])
+  const reads = [send(['GET row:5999']), send(['GET other'])]
+  await pass(ticksPerSecond)
+  expect(reads.map(({ isServed }) => isServed)).toEqual([false, true])
+  await drain()
+  expect(reads[0]?.isServed).toBe(true)
+})
+
+test.each(['a leader', 'a follower'] as const)('on %s, blocking pops are no dropped writes', async (site) => {
+  const { server, sendAndClose, drain } = await start(site, 'writes')
+  await sendAndClose(['BLPOP jobs 0', 'BRPOPLPUSH jobs active 0', 'INCR count', 'BZPOPMIN ranked 0'])
+  await drain()
+  expect(server.view.statistics.counts.writesDropped).toBe(1)
+})
+
 type Started = Awaited<ReturnType<typeof start>>
 
 const becomeShard = ({ server, prepare }: Started) =>

@@ -13,13 +13,18 @@ import { scratch } from '../../../support/directory.ts'
 import { needsReactor, needsUnixSockets, skipUnless } from '../../../support/skip.ts'
 import { connectTo } from '../../support/ask.ts'
 import { makeCertificates } from '../../support/certificates.ts'
-import { respOf, socketTo } from '../../support/raw-client.ts'
+import { socketTo } from '../../support/raw-client.ts'
 import { atEnd, databaseStore, FakeClock, served } from '../../support/served.ts'
 import { turns } from '../../support/turns.ts'
 
-const encoded = (...lines: string[]): Buffer => Buffer.concat(lines.map((line) => respOf(...line.split(' '))))
+function requestOf(line: string): string {
+  const words = line.split(' ')
+  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
+}
 
-/** A server whose UNLINK and TOUCH wait for the disk until `read` is called, and an old connection to it. */
+const encoded = (...lines: string[]): Buffer => Buffer.from(lines.map(requestOf).join(''))
+
+/** A server whose UNLINK, TOUCH and COLDPOP wait for the disk until `read` is called, and an old connection to it. */
 async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
   const del = commands.get('DEL') as Command
   const disk = { isAsked: false, isRead: false, read: () => {} }
@@ -65,6 +70,7 @@ async function start(transport: 'tcp' | 'unix' | 'tls' = 'tcp') {
   const all = new Map(commands)
     .set('TOUCH', { ...(commands.get('EXISTS') as Command), name: 'TOUCH', run: touch })
     .set('UNLINK', { ...del, name: 'UNLINK', run })
+    .set('COLDPOP', { ...(commands.get('BLPOP') as Command), name: 'COLDPOP', run: touch })
     .set('SLOW', slow)
     .set('STEP', step)
   const socket = transport === 'tcp' ? undefined : { path: join(scratch(), 's') }
@@ -255,6 +261,45 @@ test('dropped writes are counted, and reported once a second', async () => {
   expect(events).toEqual([{ event: 'writes-dropped', writes: 4, client: expect.stringContaining('127.0.0.1:') }])
 })
 
+const pops = [
+  'BLPOP jobs 0',
+  'BRPOP jobs 60',
+  'BRPOPLPUSH jobs active 60',
+  'BLMOVE jobs active LEFT RIGHT 0',
+  'BLMPOP 0 1 jobs LEFT',
+  'BZPOPMIN ranked 0',
+  'BZPOPMAX ranked 0',
+  'BZMPOP 0 1 ranked MIN',
+  'XREADGROUP GROUP workers me BLOCK 0 STREAMS events >'
+]
+
+test.each([
+  ['other pops', pops, 0],
+  ['pops that are not decoded yet', Array.from({ length: 100 }, () => pops).flat(), 0],
+  ['writes', [...pops, 'SET a 1', ...pops, 'LPOP jobs', 'XREADGROUP GROUP workers me STREAMS events >'], 3],
+  ['a transaction', ['MULTI', 'BLPOP jobs 0', 'INCR a', 'EXEC'], 1]
+])('of %s behind a pop that waits, no blocking pop counts as a dropped write', async (_, lines, count) => {
+  const { server, events, clock, old, ask, send, whenServed } = await start()
+  await send(encoded('BLPOP jobs 0', ...lines))
+  await expect.poll(() => ask('INFO clients')).toContain('blocked_clients:1 ')
+  old.destroy()
+  await whenServed()
+  await turns(20)
+  clock.pass(2)
+  expect(server.view.statistics.counts.writesDropped).toBe(count)
+  expect(events).toHaveLength(Math.min(count, 1))
+})
+
+test('a blocking pop that CLIENT KILL finds waiting for the disk is no dropped write', async () => {
+  const { server, disk, id, ask, send, whenServed } = await start()
+  await send(encoded('COLDPOP jobs 0', 'INCR a'))
+  await expect.poll(() => disk.isAsked).toBe(true)
+  await ask('CLIENT', 'KILL', 'ID', id)
+  disk.read()
+  await whenServed()
+  expect(server.view.statistics.counts.writesDropped).toBe(1)
+})
+
 test('a transaction of a closed connection still depends on its watched keys', async () => {
   const { disk, old, ask, send, whenClosed, whenServed } = await start()
   await send(encoded('WATCH watched', 'UNLINK other', 'MULTI', 'SET key old', 'EXEC'))
@@ -436,4 +481,133 @@ test('an unread sorted reply delays no other sort, and its elements count as uns
   expect(await ask('SORT', 'numbers', 'DESC', 'LIMIT', '0', '1')).toBe('*1 $4 9999')
   const link = server.view.clients.get(Number(id))?.link as unknown as { outputBytes: number }
   await expect.poll(() => link.outputBytes).toBeGreaterThan(24_000_000)
+})
+
+const rows = (count: number, textOf: (key: string) => string): string[] =>
+  Array.from({ length: count }, (_, i) => textOf(`row:${i}`))
+const keys = (count: number): string => rows(count, (key) => key).join(' ')
+const pairs = (count: number, value = 'unrelated'): string => rows(count, (key) => `${key} ${value}`).join(' ')
+
+/** The server reads all input of a client that takes no replies. After the reset, the first request waits for the disk. */
+async function killedWith(input: Buffer) {
+  const started = await start()
+  const { disk, old, ask, send } = started
+  await ask('MSET key first unrelated cached')
+  await ask('SETRANGE long 24000000 .')
+  await send(encoded('GET long'))
+  await once(old, 'readable')
+  await send(Buffer.concat([encoded('UNLINK other'), input]))
+  old.resetAndDestroy()
+  await expect.poll(() => disk.isAsked).toBe(true)
+  return started
+}
+
+/** The last write of each changes `key`. */
+const bulkJobs: Record<string, () => Buffer> = {
+  'a pipeline of SETs': () => encoded(...rows(30_000, (key) => `SET ${key} 1`), 'SET key old'),
+  'a pipeline of other writes': () => encoded(...rows(6_000, (key) => `HSET ${key} a 1`), 'DEL key'),
+  'a transaction': () => encoded('MULTI', ...rows(6_000, (key) => `INCR ${key}`), 'DEL key', 'EXEC'),
+  'an MSET': () => encoded(`MSET ${pairs(6_000)} key old`),
+  'the end of a long MSET': () => encoded(`MSET ${pairs(50_001)} key old`),
+  'the middle of a long DEL': () => encoded(`DEL ${keys(25_000)} key ${keys(50_000)}`),
+  'a long request with counted keys': () => encoded(`MSETEX 50001 ${pairs(50_000, '1')} key old`),
+  'a write behind a long request': () => encoded(`RPUSH list ${'unrelated '.repeat(100_000)}.`, 'DEL key'),
+  'a write of a long value': () => encoded(`MSET a ${'.'.repeat(5 * 2 ** 20)} key old`),
+  'a write before an incomplete request': () => encoded('DEL key', `DEL ${keys(100_000)}`).subarray(0, -20)
+}
+
+test.each(Object.entries(bulkJobs))('%s of a killed job delays only the requests for its keys', async (_, inputOf) => {
+  const { server, disk, ask, whenServed } = await killedWith(inputOf())
+  expect([await ask('GET unrelated'), await ask('SET page 1')]).toEqual(['$6 cached', '+OK'])
+  const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
+  const read = (await connectTo(server.address))('GET key')
+  await expect.poll(() => delay.mock.calls.length).toBe(1)
+  const newer = ask('SET key new')
+  await expect.poll(() => delay.mock.calls.length).toBe(2)
+  disk.read()
+  expect(await read).not.toBe('$5 first')
+  await newer
+  await whenServed()
+  expect(await ask('GET key')).toBe('$3 new')
+})
+
+test.each([
+  ['SET key old', 'GET key', 30],
+  ['FLUSHDB', 'GET unrelated', 5],
+  ['EVAL return 0', 'GET unrelated', 5],
+  [`EVAL return 0 ${keys(50_000)}`, 'GET unrelated', 5]
+])('write %# behind thousands of keys holds a read as long as any other', async (write, line, seconds) => {
+  const { server, clock, ask } = await killedWith(encoded(`MSET ${pairs(6_000)}`, write))
+  const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
+  let isAnswered = false
+  const read = ask(line).then(() => (isAnswered = true))
+  await turns(1_000)
+  expect(delay).toHaveBeenCalled()
+  for (let i = 0; i < seconds; i++) {
+    await turns(5)
+    expect(isAnswered).toBe(false)
+    clock.pass(1)
+  }
+  await read
+})
+
+test.each([
+  ['request', () => encoded(`UNLINK ${keys(6_000)} key`)],
+  ['transaction', () => encoded('MULTI', ...rows(6_000, (key) => `UNLINK ${key}`), 'UNLINK key', 'EXEC')]
+])('a running %s with thousands of keys delays only the requests for them', async (_, inputOf) => {
+  const { disk, old, ask, send, whenClosed, whenServed } = await start()
+  await send(inputOf())
+  old.resume()
+  await expect.poll(() => disk.isAsked).toBe(true)
+  old.resetAndDestroy()
+  await whenClosed()
+  expect(await ask('GET unrelated')).toBe('$-1')
+  const newer = ask('SET key new')
+  await turns(20)
+  disk.read()
+  await newer
+  await whenServed()
+  expect(await ask('GET key')).toBe('$3 new')
+})
+
+test('a connection that has kept others waiting for five seconds gives up its thousands of keys', async () => {
+  const { clock, disk, ask, whenServed } = await killedWith(encoded(`MSET ${pairs(6_000)} key old`))
+  let reply: string | undefined
+  void ask('SET key new').then((late) => (reply = late))
+  while (reply === undefined) {
+    clock.pass(1)
+    await turns(5)
+  }
+  disk.read()
+  await whenServed()
+  expect(await ask('GET key')).toBe('$3 new')
+})
+
+test('the writes of a closed connection pause while a read waits for the scan of its input', async () => {
+  const { server, disk, ask } = await killedWith(encoded(...rows(60_000, (key) => `INCR ${key}`)))
+  const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
+  delay.mockImplementationOnce((...args) => {
+    disk.read()
+    return server.view.activity.closedConnections.delay(...args)
+  })
+  expect(await ask('EXISTS unrelated')).toBe(':1')
+  expect(server.view.statistics.counts.commands).toBeLessThan(5_000)
+})
+
+test('closed connections with over 100 000 keys together delay only the requests for those', async () => {
+  const { server, disk, ask } = await start()
+  await ask('SET 39:row:3000 first')
+  const { counts } = server.view.statistics
+  for (let job = 0; job < 40; job++) {
+    const input = encoded(`UNLINK ${rows(3_900, (key) => `${job}:${key}`).join(' ')}`)
+    const total = counts.bytesReceived + input.length
+    socketTo(server.address, true).end(input).resume()
+    await expect.poll(() => counts.bytesReceived, { interval: 1 }).toBe(total)
+  }
+  await expect.poll(() => server.view.activity.closedConnections.arrival.last).toBe(40)
+  expect(await ask('GET unrelated')).toBe('$-1')
+  const read = ask('GET 39:row:3000')
+  await turns(20)
+  disk.read()
+  expect(await read).toBe('$-1')
 })
