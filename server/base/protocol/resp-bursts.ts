@@ -127,6 +127,49 @@ export function requestsOf(burst: Burst): Plain[] {
   return requests
 }
 
+const isPlainSet = (item: Decoded): item is Burst | Plain =>
+  item.kind === 'burst'
+    ? item.name === 'SET'
+    : item.kind === 'request' &&
+      item.name === 'SET' &&
+      item.args.length === 2 &&
+      (item.args[0] as Buffer).length <= keyBytesMax
+
+/**
+ * Lets the SETs of several chunks form one group. If all requests are plain SETs, they become one burst. Otherwise their
+ * bursts become requests, which can join other writes.
+ */
+export function joinedSets(items: Decoded[]): Decoded[] {
+  if (items.length < 2) return items
+  const count = items.reduce((sum, item) => sum + (item.kind === 'burst' ? item.count - item.from : 1), 0)
+  if (count > burstItemsMax || !items.every(isPlainSet))
+    return items.flatMap<Decoded>((item) => (item.kind === 'burst' && item.name === 'SET' ? requestsOf(item) : item))
+  const bursts = items.map((item) => (item.kind === 'burst' ? item : burstOf(item)))
+  const spans = new Uint32Array(4 * count)
+  const parts: Buffer[] = []
+  let filled = 0
+  let bytes = 0
+  for (const { source, spans: own, from, count: end } of bursts) {
+    const start = Math.max(0, (own[4 * from] as number) - headBytes - digitsMax)
+    const part = source.subarray(start, (own[4 * end - 2] as number) + (own[4 * end - 1] as number))
+    for (let at = 4 * from; at < 4 * end; at += 2) {
+      spans[filled++] = bytes + (own[at] as number) - start
+      spans[filled++] = own[at + 1] as number
+    }
+    parts.push(part)
+    bytes += part.length
+  }
+  return [{ kind: 'burst', name: 'SET', source: Buffer.concat(parts), spans, from: 0, count }]
+}
+
+/** A plain SET that began in one chunk and ended in another. Its source has only what `requestsOf` reads. */
+function burstOf({ spelt = 'SET', args }: Plain): Burst {
+  const [key, value] = args as [Buffer, Buffer]
+  const head = Buffer.from(`${spelt}\r\n$${key.length}\r\n`, 'latin1')
+  const spans = Uint32Array.of(head.length, key.length, head.length + key.length, value.length)
+  return { kind: 'burst', name: 'SET', source: Buffer.concat([head, key, value]), spans, from: 0, count: 1 }
+}
+
 /** The name as the client wrote it, if that differs. It stands before the header of the key. */
 function spellingOf({ name, source, spans }: Burst, item: number): string | undefined {
   const at = (name === 'GET' ? 2 : 4) * item

@@ -22,7 +22,7 @@ import { Caller, type Link, type ServerView } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { Answering, type Asking } from './answering.ts'
 import { BatchingDelay } from './batching-delay.ts'
-import type { Limits } from './limits.ts'
+import { joinedBytesMax, type Limits } from './limits.ts'
 import type { Memory } from './memory.ts'
 import { isPaused } from './pausing.ts'
 import { ReplyReservation } from './reply-reservation.ts'
@@ -353,7 +353,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       return
     }
     const hasRequests = this.#reader.undecodedBytes > 0 || this.#requests?.isAtEnd === false
-    const wantsInput = !this.isServing || this.isBlocked || this.#reader.undecodedBytes < aheadBytesMax
+    const wantsInput = !this.isServing || this.isBlocked || this.#readsAhead
     if (this.isBlocked) this.#order.stalled()
     // A request cannot be completed while the server works on an earlier one.
     const isWithinRequest = !hasRequests && !this.isWaiting && (!this.#isServing || this.#writer.waitsForRoom)
@@ -405,12 +405,20 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     }
     this.#reader.push(chunk)
     if (!this.#isServing) this.#beginServing()
-    else if (this.#reader.undecodedBytes >= aheadBytesMax) this.#socket.pause()
+    else if (!this.#readsAhead) this.#socket.pause()
     // Several reads may come before the connection is served.
     if (!isShort && this.#context.memory.lacksInput(this)) {
       this.#isPausedEarly = true
       this.#socket.pause()
     }
+  }
+
+  /** Whether it goes on reading while it is served. Input that has arrived can share the next wait for a commit. */
+  get #readsAhead(): boolean {
+    const { undecodedBytes } = this.#reader
+    if (undecodedBytes < aheadBytesMax) return true
+    const { server, memory } = this.#context
+    return undecodedBytes < joinedBytesMax && server.store.isAlwaysSynced === true && memory.mayJoinChunks
   }
 
   #beginServing(): void {
@@ -458,6 +466,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       if (this.#requests === undefined) return undefined
       this.#order.decoded()
       this.#answering.isConfirmed = false
+      // The next input arrives while these requests wait.
+      if (this.#context.server.store.isAlwaysSynced === true && this.#socket.isPaused()) this.regulate()
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }
   }

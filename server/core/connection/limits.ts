@@ -97,6 +97,9 @@ export const defaultLimits: Limits = {
   pushedBytesMax: 32 * 2 ** 20
 }
 
+/** If writes wait for a sync or a commit, so much input of a connection can share one wait. */
+export const joinedBytesMax: number = 256 * 2 ** 10
+
 /**
  * Unless `handshakeMs` is set, this limits a TLS handshake, and the time to log in while connections are scarce, so that
  * strangers cannot keep all of them.

@@ -66,6 +66,8 @@ export const longRequestBytes: number = 64 * 2 ** 10
 const moderateBytesMax = 256 * 2 ** 10
 /** The replies that may wait for a late client while there is room for its input. */
 const lateBytesMax = 32 * 2 ** 20
+/** Below this total of input, connections may read ahead and decode more than a chunk. It is far below a leader's backlog. */
+const joiningBytesMax = 16 * 2 ** 20
 const stuckTicks = 3
 /** How long a client may pause within its request while other requests wait for the memory. */
 const unfinishedTicksMax = 10
@@ -175,6 +177,11 @@ export class Memory {
   /** Whether the connection should decode what it has read before it reads more. */
   lacksInput(holder: Holder): boolean {
     return !this.#hasInputRoom && this.#overInput !== holder
+  }
+
+  get mayJoinChunks(): boolean {
+    const bytesMax = Math.min(joiningBytesMax, this.#limits.inputBytesTotalMax / 4)
+    return this.inputBytes + this.runningBytes < bytesMax && this.#hasHeapRoom
   }
 
   get #hasRunningRoom(): boolean {

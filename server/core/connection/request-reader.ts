@@ -2,13 +2,16 @@
 // plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
 // memory of their bytes. It reports the memory of undecoded input, unfinished requests and long requests to `Memory`.
 // A transaction that is arriving counts as an unfinished request.
+//
+// If writes wait for a sync or a commit, it joins the chunks that have arrived, so that a long pipeline needs few such waits.
 
 import { heapCosts, noop } from '../../../lib/internal/base.ts'
 import type { Codec, Decoded } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
+import { joinedSets } from '../../base/protocol/resp-bursts.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import { ByteQueue } from './byte-queue.ts'
-import { earlyLimits, type Limits } from './limits.ts'
+import { earlyLimits, joinedBytesMax, type Limits } from './limits.ts'
 import { type Holder, inputBytesMin, longRequestBytes, type Memory } from './memory.ts'
 import { Requests } from './requests.ts'
 import { TextInput } from './text-input.ts'
@@ -24,10 +27,19 @@ const requestHeapBytes = 200
 const heapBytesMin = 32 * 2 ** 10
 /** A transaction that was read for so long stops counting, because its client may keep it open for any time. */
 const transactionTicksMax = 3
+/** The heap of the requests in joined chunks. It keeps their arguments below the number that a follower forwards at once. */
+const joinedHeapBytesMax = 2 ** 20
 
 type InputMemory = Pick<
   Memory,
-  'input' | 'decoded' | 'lacksHeap' | 'mayDecode' | 'mayDecodeClosing' | 'beginRunning' | 'requestArrived'
+  | 'input'
+  | 'decoded'
+  | 'lacksHeap'
+  | 'mayDecode'
+  | 'mayDecodeClosing'
+  | 'beginRunning'
+  | 'requestArrived'
+  | 'mayJoinChunks'
 >
 const uncounted: InputMemory = {
   input: noop,
@@ -36,7 +48,8 @@ const uncounted: InputMemory = {
   mayDecode: () => true,
   mayDecodeClosing: () => true,
   beginRunning: noop,
-  requestArrived: noop
+  requestArrived: noop,
+  mayJoinChunks: false
 }
 
 const heapOf = ({ requests, argumentCount }: Transaction): number =>
@@ -161,13 +174,51 @@ export class RequestReader {
 
   /** Decodes the next chunk of input; undefined if there is none. */
   next(): Requests | undefined {
-    const segment = this.#text && this.#nextSegment(this.#text)
-    if (segment !== undefined) return segment
+    const decoded = (this.#text && this.#nextSegment(this.#text)) ?? this.#nextChunks()
+    return decoded && new Requests(decoded, this.#caller, (this.codec as Codec).name, this.#isInLongPipeline)
+  }
+
+  #nextChunks(): Decoded[] | undefined {
     this.#chunkBytes = this.#chunkHeapBytes = 0
     if (this.#inbox.bytes === 0) {
       if (this.#holder.decodedBytes > 0) this.#account()
       return undefined
     }
+    const { requestCount } = this
+    const heldBytes = this.#unfinishedBytes
+    const sharesWait = !this.#isEarly && !this.#isCopy && this.#caller.server.store.isAlwaysSynced === true
+    const decoded = this.#nextChunk(sharesWait)
+    const isPart = this.#isInLongPipeline || this.#inbox.bytes > 0
+    if (!sharesWait || !isPart || heldBytes + this.#chunkBytes >= joinedBytesMax) return decoded
+    return this.#joinChunks(decoded, this.requestCount - requestCount, heldBytes)
+  }
+
+  /** Adds further chunks to the `count` requests of the first, of which `heldBytes` were decoded earlier. */
+  #joinChunks(first: Decoded[], count: number, heldBytes: number): Decoded[] {
+    const { codec } = this
+    const countMax = this.requestCount - count + this.#limits.batchMax
+    const firstBytes = this.#chunkBytes
+    const chunks = [first]
+    // The next chunk probably has as many requests as the last. One too many would need a wait of its own.
+    for (let last = count; this.requestCount + last <= countMax && this.#mayJoin(heldBytes); ) {
+      const before = this.requestCount
+      chunks.push(this.#nextChunk(true, codec))
+      last = this.requestCount - before
+      this.#isInLongPipeline = true
+    }
+    if (chunks.length > 1) this.#memory.beginRunning(this.#holder, this.#chunkBytes - firstBytes)
+    return joinedSets(chunks.flat())
+  }
+
+  #mayJoin(heldBytes: number): boolean {
+    if (this.#inbox.bytes === 0 || this.#afterText !== undefined || (this.#text?.segments.length ?? 0) > 0) return false
+    if (heldBytes + this.#chunkBytes + this.#announcedBytes - this.#unfinishedBytes >= joinedBytesMax) return false
+    const heapBytes = this.#chunkHeapBytes + this.#unfinishedHeapBytes + this.#queuedHeapBytes
+    return heapBytes < joinedHeapBytesMax && this.#memory.mayJoinChunks
+  }
+
+  /** `sharesWait`: the requests of a chunk share a wait, so it is as long as possible. @see #nextSegment for `only` */
+  #nextChunk(sharesWait: boolean, only?: Codec): Decoded[] {
     const isSmall = this.#inbox.bytes > smallChunkBytes && this.#memory.lacksHeap(this.#holder)
     let { chunkBytesMax } = this.#limits
     if (isSmall) chunkBytesMax = Math.min(chunkBytesMax, smallChunkBytes)
@@ -176,12 +227,11 @@ export class RequestReader {
     if (isLong) chunkBytesMax = Math.max(chunkBytesMax, this.#resp.missingBytes)
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
     const isEarly = this.#isEarly
-    // The requests of one chunk share their wait for a sync.
-    const sharesWait = !isLong && !isEarly && this.#caller.server.store.isAlwaysSynced === true
-    const chunk = sharesWait ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
+    const chunk =
+      sharesWait && !isLong ? this.#inbox.nextJoined(chunkBytesMax) : this.#inbox.next(chunkBytesMax, isEarly)
     const isFull = !isLong && (chunk as Buffer).length === chunkBytesMax
     this.#isInLongPipeline = isFull || (this.#isInLongPipeline && this.#unfinishedBytes > 0)
-    return this.#decode(chunk as Buffer, isEarly)
+    return this.#decode(chunk as Buffer, isEarly, only)
   }
 
   /** Whether there is memory for the rest of its request. All decoded requests have to be answered. */
@@ -231,18 +281,18 @@ export class RequestReader {
     return !this.#caller.isAuthenticated && !this.#isCopy
   }
 
-  #decode(chunk: Buffer, isEarly: boolean): Requests {
+  #decode(chunk: Buffer, isEarly: boolean, only?: Codec): Decoded[] {
     if (this.codec === undefined && chunk[0] !== star) {
       this.#text = new TextInput(this.#limits, chunk)
       this.codec = this.#text.codec
     }
     const { decoder } = this
     decoder.limits = isEarly ? earlyLimits : this.#limits
-    this.#chunkBytes = chunk.length
+    this.#chunkBytes += chunk.length
     const requests =
       this.#text === undefined
-        ? this.#requestsOf(this.#resp.push(chunk), this.#resp)
-        : this.#decodeText(chunk, this.#text)
+        ? this.#counted(this.#resp.push(chunk), this.#resp)
+        : this.#decodeText(chunk, this.#text, only)
     this.#unfinishedBytes = decoder.heldBytes
     if (this.#unfinishedBytes === 0) this.#announcedBytes = this.#unfinishedHeapBytes = 0
     else {
@@ -262,22 +312,24 @@ export class RequestReader {
     if (decoded !== holder.decodedBytes) this.#memory.decoded(holder, decoded)
   }
 
-  #decodeText(chunk: Buffer, text: TextInput): Requests {
+  #decodeText(chunk: Buffer, text: TextInput, only?: Codec): Decoded[] {
     this.#afterText = text.push(chunk)
-    return this.#nextSegment(text) ?? new Requests([], this.#caller, 'line')
+    return this.#nextSegment(text, only) ?? []
   }
 
-  #nextSegment(text: TextInput): Requests | undefined {
+  /** With `only`, it leaves the requests of another protocol to a later call. */
+  #nextSegment(text: TextInput, only?: Codec): Decoded[] | undefined {
+    if (only !== undefined && text.segments[0]?.language !== only.name) return undefined
     const segment = text.segments.shift()
     if (segment !== undefined)
-      return this.#requestsOf(segment.requests, segment.language === 'line' ? text.codec : this.#resp)
+      return this.#counted(segment.requests, segment.language === 'line' ? text.codec : this.#resp)
     const chunk = this.#afterText
     if (chunk === undefined) return undefined
     this.#text = this.#afterText = undefined
     return this.#decode(chunk, this.#isEarly)
   }
 
-  #requestsOf(decoded: Decoded[], codec: Codec): Requests {
+  #counted(decoded: Decoded[], codec: Codec): Decoded[] {
     this.codec = codec
     let count = 0
     let args = 0
@@ -292,6 +344,6 @@ export class RequestReader {
       if (bytes >= inputBytesMin) this.#memory.beginRunning(this.#holder, bytes)
       if (this.#queuedHeapBytes === 0) this.#memory.requestArrived(this.#holder)
     }
-    return new Requests(decoded, this.#caller, codec.name, this.#isInLongPipeline)
+    return decoded
   }
 }
