@@ -516,11 +516,11 @@ export class Server {
       store,
       ...readsOf(store, reads),
       exec,
-      publish: (channel, message, kind) => {
+      publish: (channel, message, kind, publisher) => {
         this.#statistics.counts.messagesPublished++
         notifications.sendEvents()
-        this.#clusterClients?.publish(channel, message, kind)
-        return this.#broker.publish(channel, message, kind)
+        const relay = this.#clusterClients?.relay
+        return relay?.publish(channel, message, kind, publisher) ?? this.#broker.publish(channel, message, kind)
       },
       statistics: this.#statistics,
       slowLog,

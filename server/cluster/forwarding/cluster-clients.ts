@@ -15,8 +15,9 @@ import { listensToSentinels, publishSwitch } from '../../core/commands/cluster/s
 import { isTransferring } from '../../core/commands/cluster/varve-cluster.ts'
 import { endMovedSubscriptions } from '../../core/commands/pubsub/slots.ts'
 import type { ClientConnection } from '../../core/connection/client-connection.ts'
-import type { Broker, ChannelKind } from '../../core/services/pubsub/broker.ts'
+import type { Broker } from '../../core/services/pubsub/broker.ts'
 import { Deliveries } from '../../core/services/pubsub/deliveries.ts'
+import { MessageOrder } from '../../core/services/pubsub/message-order.ts'
 import { Relay } from '../../core/services/pubsub/relay.ts'
 import type { ForwarderContext } from './context.ts'
 import { Forwarder } from './forwarding.ts'
@@ -54,6 +55,7 @@ export class ClusterClients {
   readonly deliveries: Deliveries
   readonly forwarder: Forwarder
   readonly relay: Relay
+  readonly #order: MessageOrder
   readonly ports: ClusterPorts
   readonly watch: LeaderWatch
   readonly hold: SentinelHold
@@ -91,7 +93,18 @@ export class ClusterClients {
       queuedBytesMax: () => this.#queuedBytesMax,
       onLoss: () => this.#disconnectSubscribers()
     })
-    this.relay = new Relay(view, broker, this.deliveries)
+    this.#order = new MessageOrder({
+      ...context,
+      isCutOff: (member) => view.peers.some(({ id, isConnected }) => id === member && !isConnected)
+    })
+    this.relay = new Relay({
+      view,
+      nowMs,
+      order: this.#order,
+      deliveries: this.deliveries,
+      broadcast: (channel, message, place) => context.shards?.publish(channel, message, place),
+      dateMs: () => context.server().nowMs()
+    })
     this.#freshness = new Freshness(context.store.reads, context.onStale)
     this.#conditions = new Conditions(view, () => this.#trouble())
     this.forwarder = new Forwarder(context)
@@ -113,7 +126,7 @@ export class ClusterClients {
 
   /** The server listens. */
   start(clusterPort: number | undefined): void {
-    const { shards, broker } = this.#context
+    const { shards } = this.#context
     this.ports.start(clusterPort)
     this.#conditions.start()
     shards?.start({
@@ -121,7 +134,7 @@ export class ClusterClients {
       assess: this.served.assess,
       counts: this.relay.counts,
       queuedBytesMax: () => this.#queuedBytesMax,
-      deliver: (channel, message) => broker.publish(channel, message),
+      deliver: (channel, message, place) => this.#order.deliver(channel, message, 'channels', place),
       onLoss: () => this.#disconnectSubscribers()
     })
   }
@@ -129,12 +142,6 @@ export class ClusterClients {
   /** The limit for the published messages on their way to one member. */
   get #queuedBytesMax(): number {
     return this.#context.server().limits.outputBytesTotalMax
-  }
-
-  /** Sends the message of a client to the other members. */
-  publish(channel: Buffer, message: Buffer, kind: ChannelKind = 'channels'): void {
-    this.relay.publish(channel, message, kind)
-    if (kind === 'channels') this.#context.shards?.publish(channel, message)
   }
 
   /**
@@ -161,6 +168,7 @@ export class ClusterClients {
     this.forwarder.tick()
     this.ports.announce()
     this.deliveries.tick()
+    this.#order.tick()
     this.#freshness.tick(this.#context.view.quorumSyncMs)
     if (this.#freshness.isStale) this.#tellListeners()
     this.#releaseWaits()
@@ -170,6 +178,7 @@ export class ClusterClients {
   close(): void {
     for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.hold, this.#notices]) part.close()
     this.deliveries.close()
+    this.#order.close()
     this.#conditions.close()
     this.#stopFollowingSlots?.()
   }

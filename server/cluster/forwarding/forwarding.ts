@@ -15,6 +15,7 @@
 // 6. Queries and declarations of indexes go to all shards (shards/).
 
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
+import { messageIdOf } from '../../base/peers/message-ids.ts'
 import { encodePeerMessage } from '../../base/peers/messages.ts'
 import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
@@ -27,6 +28,7 @@ import { dispatch, dispatchAll } from '../../core/execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../../core/execute/errors.ts'
 import { asWrite, isRefusalOfSection, mixes } from '../../core/execute/mixed-groups.ts'
 import { aborted, transact, transactionRequest } from '../../core/execute/transaction.ts'
+import { type Publisher, predecessorAt } from '../../core/services/pubsub/relay.ts'
 import { endAll, isTouched, type Watched } from '../../core/services/watched-keys.ts'
 import { LeaderQueue } from '../../core/store/leader-queue.ts'
 import { leaderWaitMsWith } from '../../core/store/waiting-list.ts'
@@ -59,6 +61,7 @@ interface PendingRequest {
   untilMs: number
   readonly count: number
   readonly isMixed: boolean
+  readonly publisher: Publisher
 }
 
 /** After this time without an answer, the outcome is reported as unknown. */
@@ -130,7 +133,7 @@ export class Forwarder implements Forwarding {
   }
 
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
-    return this.#request({ ...senderOf(caller), requests })
+    return this.#request({ ...senderOf(caller), requests }, caller)
   }
 
   get takesMixedGroups(): boolean {
@@ -147,8 +150,8 @@ export class Forwarder implements Forwarding {
     if (hasManyArguments(requests)) return []
     const payload = { ...senderOf(caller), requests, isMixed: true }
     return isAtomic
-      ? this.#request(payload)
-      : this.#attempt(payload).catch(() => repeated(unknownOutcome, requests.length))
+      ? this.#request(payload, caller)
+      : this.#attempt(payload, caller).catch(() => repeated(unknownOutcome, requests.length))
   }
 
   wait(request: AdmittedRequest, caller: Caller): Promise<Reply> {
@@ -175,13 +178,8 @@ export class Forwarder implements Forwarding {
     const sent = requests.map((request) =>
       request.name === 'AUTH' ? { name: 'AUTH', args: [Buffer.alloc(0)] } : request
     )
-    const [reply] = await this.#request({
-      ...senderOf(caller),
-      requests: sent,
-      watched: seen,
-      ...upTo,
-      publishes: true
-    })
+    const payload = { ...senderOf(caller), requests: sent, watched: seen, ...upTo, publishes: true }
+    const [reply] = await this.#request(payload, caller)
     return reply ?? unknownOutcome
   }
 
@@ -224,11 +222,11 @@ export class Forwarder implements Forwarding {
     this.#wakeSignal.wake()
   }
 
-  async #request(payload: ForwardPayload): Promise<readonly Reply[]> {
+  async #request(payload: ForwardPayload, publisher: Publisher): Promise<readonly Reply[]> {
     const { view, nowMs } = this.#context
     const untilMs = nowMs() + leaderWaitMsWith(view.quorumSyncMs)
     let { epoch } = view
-    let replies = await this.#send(payload)
+    let replies = await this.#send(payload, publisher)
     while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {
       const positions = repeatable(replies)
       if (positions.length === 0 || (payload.isMixed === true && positions[0] !== 0)) break
@@ -237,34 +235,35 @@ export class Forwarder implements Forwarding {
       const { requests, watched } = payload
       const isWhole = watched !== undefined || payload.isMixed === true
       const rest = isWhole ? requests : positions.map((at) => requests[at] as CommandRequest)
-      const again = await this.#send({ ...payload, requests: rest })
+      const again = await this.#send({ ...payload, requests: rest }, publisher)
       replies = isWhole ? again : replaced(replies, positions, again)
     }
     return replies.map((reply) => (isRefused(reply) ? refused : reply))
   }
 
   /** If the queue rejects, nothing was sent. If an attempt fails, it is unknown whether the requests were executed. */
-  async #send(payload: ForwardPayload): Promise<readonly Reply[]> {
+  async #send(payload: ForwardPayload, publisher: Publisher): Promise<readonly Reply[]> {
     const count = replyCountOf(payload)
     if (this.#isClosed) return repeated(refused, count)
     return this.#leaderQueue
-      .run(() => this.#attempt(payload).catch(() => repeated(unknownOutcome, count)))
+      .run(() => this.#attempt(payload, publisher).catch(() => repeated(unknownOutcome, count)))
       .catch(() => repeated(refused, count))
   }
 
-  async #attempt(payload: ForwardPayload): Promise<readonly Reply[]> {
+  async #attempt(payload: ForwardPayload, publisher: Publisher): Promise<readonly Reply[]> {
     const { view, server, nowMs } = this.#context
     const leader = leaderOf(view)
     const count = replyCountOf(payload)
     if (leader === undefined) return repeated(refused, count)
-    if (leader.id === view.ownId) return this.#execute(payload)
+    if (leader.id === view.ownId) return this.#execute(payload, publisher)
     const isMixed = payload.isMixed === true
     if (isMixed && !this.takesMixedGroups) return []
     const id = ++this.#lastId
     const isPacked = hasManyArguments(payload.requests) && view.peerMessages?.takesLongMessages(leader.id) === true
     const body = isPacked ? { ...payload, requests: [], packed: await packRequests(payload.requests) } : payload
     if (this.#isClosed) return repeated(refused, count)
-    const message = encodeForwardRequest({ ...body, id, run: server().runId })
+    const follows = predecessorAt(leader.id, publisher, nowMs())
+    const message = encodeForwardRequest({ ...body, follows, id, run: server().runId })
     const bytesMax = messageBytesMaxTo(view, leader.id)
     if (message.length > bytesMax) return isMixed ? [] : repeated(tooLarge(bytesMax), count)
     if (view.peerMessages?.send(leader.id, message, shareBytesFor(server().limits.inputBytesTotalMax)) !== true)
@@ -273,13 +272,15 @@ export class Forwarder implements Forwarding {
       to: leader.id,
       untilMs: nowMs() + answerTimeoutMs + Math.floor(message.length / bytesPerMs),
       count,
-      isMixed
+      isMixed,
+      publisher
     })
   }
 
-  #receive(from: string, { id, run, replies, refusal }: ForwardResponse): void {
+  #receive(from: string, { id, run, replies, refusal, published }: ForwardResponse): void {
     const pending = this.#pending.get(id)
     if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
+    if (published !== undefined) pending.publisher.lastMessage = this.#learnt(published)
     if (replies === 'running') this.#extend(pending)
     else if (pending.isMixed && isRefusalOfSection(refusal)) this.#pending.resolve(id, [refusal])
     else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
@@ -287,6 +288,12 @@ export class Forwarder implements Forwarding {
       const isWhole = pending.isMixed ? replies.length <= pending.count : replies.length === pending.count
       this.#pending.resolve(id, isWhole ? replies : repeated(unknownOutcome, pending.count))
     }
+  }
+
+  /** The last message of a connection, as another member has named it. */
+  #learnt(named: unknown): Publisher['lastMessage'] {
+    const id = messageIdOf(named)
+    return id && { id, atMs: this.#context.nowMs() }
   }
 
   /** Only a member that lost the leadership can tell whether it has executed the requests that it received. */
@@ -316,7 +323,10 @@ export class Forwarder implements Forwarding {
     const isPaused =
       this.#context.server().activity.pause.mode !== undefined &&
       (request.watched !== undefined || !request.requests.every(isKill))
-    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
+    const before = this.#learnt(received.follows)
+    const publisher = { lastMessage: before }
+    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request, publisher)
+    const published = publisher.lastMessage === before ? undefined : publisher.lastMessage?.id
     if (request.language === 'resp' && replies.some(hasLongArray)) {
       const { watched, requests }: ForwardRequest = request
       const isTransaction = (at: number): boolean => (watched ?? requests[at]?.queued) !== undefined
@@ -324,33 +334,31 @@ export class Forwarder implements Forwarding {
     }
     const encode = (some: readonly Reply[]): Buffer => {
       const body = isRefusalOfSection(some[0]) ? { replies: [], refusal: some[0] } : { replies: some.map(plain) }
-      return encodePeerMessage('forwarded', { id, run, ...body } satisfies ForwardResponse)
+      return encodePeerMessage('forwarded', { id, run, published, ...body } satisfies ForwardResponse)
     }
     const message = encode(replies)
     const isTooLong = message.length > messageBytesMaxTo(this.#context.view, from)
     this.#answer(from, isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message)
   }
 
-  async #execute({
-    user,
-    language,
-    version,
-    database = 0,
-    requests,
-    watched,
-    watchedUpTo,
-    publishes,
-    isMixed
-  }: ForwardPayload): Promise<readonly Reply[]> {
+  async #execute(payload: ForwardPayload, publisher: Publisher): Promise<readonly Reply[]> {
     const server = this.#context.server()
-    const caller = Caller.detached(server, server.users.identityOf(user), version, database)
-    if (isMixed === true) return executeMixed(requests, caller)
-    if (watched !== undefined) caller.transaction = newTransaction()
-    const accepted = requests.map((request) => acceptForwarded(request, caller, language))
-    return watched === undefined
-      ? dispatchAll(accepted, caller)
-      : [await executeTransaction(watched, watchedUpTo, publishes === true, caller)]
+    const caller = Caller.detached(server, server.users.identityOf(payload.user), payload.version, payload.database)
+    caller.lastMessage = publisher.lastMessage
+    const replies = await executeAs(caller, payload)
+    publisher.lastMessage = caller.lastMessage
+    return replies
   }
+}
+
+function executeAs(caller: Caller, payload: ForwardPayload): Promise<readonly Reply[]> {
+  const { language, requests, watched, watchedUpTo, publishes, isMixed } = payload
+  if (isMixed === true) return executeMixed(requests, caller)
+  if (watched !== undefined) caller.transaction = newTransaction()
+  const accepted = requests.map((request) => acceptForwarded(request, caller, language))
+  return watched === undefined
+    ? dispatchAll(accepted, caller)
+    : executeTransaction(watched, watchedUpTo, publishes === true, caller).then((reply) => [reply])
 }
 
 const acceptForwarded = ({ name, args, clientName }: CommandRequest, caller: Caller, language: 'line' | 'resp') =>

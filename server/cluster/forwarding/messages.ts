@@ -9,6 +9,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { fieldsOf, isCount, isObject } from '../../../lib/internal/base.ts'
+import type { MessageId } from '../../base/peers/message-ids.ts'
 import {
   decodePeerMessage,
   encodePeerMessage,
@@ -72,6 +73,8 @@ export interface ForwardRequest {
   readonly watchedUpTo?: number | undefined
   /** The leader publishes the messages of the transaction. Members of varve 0.5.0 neither set nor read it, and the sender then does. */
   readonly publishes?: boolean | undefined
+  /** The message that those of the requests have to follow. */
+  readonly follows?: MessageId | undefined
 }
 
 export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>
@@ -84,6 +87,8 @@ export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
   readonly replies: readonly Reply[] | 'refused' | 'running'
   /** @see refusalOfSection. There are no replies then, so members of varve 0.7.0 run the requests one by one. */
   readonly refusal?: Reply | undefined
+  /** The last message that the requests have published. */
+  readonly published?: MessageId | undefined
 }
 
 /** The reply as plain data, which is all that a message can hold. */

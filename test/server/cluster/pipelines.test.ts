@@ -6,6 +6,9 @@ import { runPipelines } from './support/pipelines/run.ts'
 const firstSeed = seedOf('pipelines')
 const seeds = Array.from({ length: seedCountOf('pipelines', { short: 3, long: 300 }) }, (_, i) => firstSeed + i)
 
-test.each(seeds)('pipelines are linearizable, and no write runs twice (seed %i)', async (seed) => {
-  expect((await runPipelines({ seed })).violation).toBeUndefined()
-})
+test.each(seeds)(
+  'pipelines are linearizable and atomic, no write runs twice, and messages keep their order (seed %i)',
+  async (seed) => {
+    expect((await runPipelines({ seed })).violation).toBeUndefined()
+  }
+)

@@ -1,4 +1,5 @@
 // ShardsView: the sharded cluster as one member sees it. The members of unsharded clusters have it too, without a map.
+import type { MessagePlace } from '../../peers/message-ids.ts'
 import type { ClusterPorts } from '../cluster-ports.ts'
 import type { Assessment } from '../health/assessment.ts'
 import type { ShardCalls } from './calls.ts'
@@ -73,7 +74,7 @@ export interface ShardClients {
   /** Above this many bytes that a member has not confirmed, messages for its subscribers are dropped. */
   queuedBytesMax(): number
   /** Hands a message from another shard to the subscribers of this member. */
-  deliver(channel: Buffer, message: Buffer): void
+  deliver(channel: Buffer, message: Buffer, place: MessagePlace): void
   /** Such a message was lost. */
   onLoss(): void
 }
@@ -82,5 +83,5 @@ export interface ShardClients {
 export interface ServedShards extends ShardsView {
   start(clients: ShardClients): void
   /** Sends a message to all members of the other shards. */
-  publish(channel: Buffer, message: Buffer): void
+  publish(channel: Buffer, message: Buffer, place?: MessagePlace): void
 }

@@ -4,13 +4,16 @@
 // 1. A batch is never repeated, and one that arrives after a later one is dropped.
 // 2. Batches are numbered, so a receiver notices a gap. A member that may have missed one is told the number once a
 //    second until it answers, with the age of the loss: its subscribers have missed nothing from before its start.
+// 3. A batch has the numbers of its first and last message. A message that follows one of another member begins a batch, which names
+//    that one (base/peers/message-ids.ts).
 //
-//   request  { name: 'publish', member, run: incarnation, after, lostAgoMs }
+//   request  { name: 'publish', member, run: incarnation, after, lostAgoMs, first, last, follows }
 //            with the bytes (channel bytes · message bytes)*
 
 import { randomBytes } from 'node:crypto'
 import { fieldsOf, withinMs } from '../../../../lib/internal/base.ts'
 import { countOf } from '../../../base/peers/calls.ts'
+import { type MessageId, type MessagePlace, placeOf } from '../../../base/peers/message-ids.ts'
 import type { ShardClients } from '../../../base/topology/shards/view.ts'
 import { ByteReader, ByteWriter } from '../../transport/bytes.ts'
 import type { CallMessage } from '../../transport/shards/call-frames.ts'
@@ -23,6 +26,15 @@ interface Loss {
   readonly lostMs: number
   /** Until then the member is not dialled. */
   readonly retryMs: number
+}
+
+interface Batch {
+  readonly writer: ByteWriter
+  readonly follows: MessageId | undefined
+  readonly first: number | undefined
+  last: number | undefined
+  count: number
+  bytes: number
 }
 
 const batchBytesMax = 2 ** 16
@@ -39,7 +51,7 @@ export class Broadcast {
   /** Both have the ids of members as keys. */
   readonly #losses = new Map<unknown, Loss>()
   readonly #received = new Map<unknown, { readonly incarnation: unknown; readonly batches: number }>()
-  #batch: { readonly writer: ByteWriter; count: number; bytes: number } | undefined
+  #batch: Batch | undefined
   #batches = 0
   #lastSent: Promise<unknown> | undefined
 
@@ -51,11 +63,20 @@ export class Broadcast {
     this.#startedMs = context.clock.monotonicMs()
   }
 
-  publish(channel: Buffer, message: Buffer): void {
+  publish(channel: Buffer, message: Buffer, place?: MessagePlace): void {
     if ((this.#live.map?.shards.length ?? 0) < 2) return
+    if (place?.follows !== undefined) this.#flush()
     if (this.#batch === undefined) setImmediate(() => this.#flush())
-    this.#batch ??= { writer: new ByteWriter(), count: 0, bytes: 0 }
+    this.#batch ??= {
+      writer: new ByteWriter(),
+      follows: place?.follows,
+      first: place?.number,
+      last: undefined,
+      count: 0,
+      bytes: 0
+    }
     const batch = this.#batch
+    batch.last = place?.number
     batch.count++
     batch.bytes += channel.length + message.length + 2
     const isFull = batch.bytes >= batchBytesMax
@@ -66,7 +87,7 @@ export class Broadcast {
 
   /** Throws if the request is invalid. */
   receive({ head, bytes }: CallMessage): void {
-    const { member, run: incarnation, after, lostAgoMs } = fieldsOf(head)
+    const { member, run: incarnation, after, lostAgoMs, first, last, follows } = fieldsOf(head)
     const known = this.#received.get(member)
     const expected = known === undefined ? undefined : known.incarnation === incarnation ? known.batches : 0
     const batches = countOf(after)
@@ -75,7 +96,12 @@ export class Broadcast {
     const ageMs = this.#context.clock.monotonicMs() - this.#startedMs
     if (expected === undefined ? Number(lostAgoMs) < ageMs : batches > expected) this.#clients.onLoss()
     if (!Buffer.isBuffer(bytes)) return
-    for (const reader = new ByteReader(bytes); reader.left > 0; ) this.#clients.deliver(reader.bytes(), reader.bytes())
+    for (let reader = new ByteReader(bytes), isFirst = true; reader.left > 0; isFirst = false) {
+      const [channel, message] = [reader.bytes(), reader.bytes()]
+      const number = isFirst ? first : reader.left === 0 ? last : undefined
+      const place = placeOf(String(member), number, isFirst ? follows : undefined)
+      this.#clients.deliver(channel, message, place)
+    }
   }
 
   /** Has to be called about once a second. */
@@ -103,11 +129,11 @@ export class Broadcast {
 
   #flush(): void {
     if (this.#batch === undefined) return
-    const { writer, count } = this.#batch
+    const { writer, count, first, last, follows } = this.#batch
     const bytes = Buffer.concat(writer.finish())
     this.#batch = undefined
     const sent = this.#recipients().map(async (recipient) => {
-      const outcome = (await this.#send(recipient, bytes)) ? 'relayed' : 'dropped'
+      const outcome = (await this.#send(recipient, bytes, { first, last, follows })) ? 'relayed' : 'dropped'
       this.#clients.counts[outcome] += count
     })
     this.#lastSent = Promise.all(sent)
@@ -115,7 +141,11 @@ export class Broadcast {
   }
 
   /** Resolves with whether the member has confirmed the request. */
-  async #send(recipient: Recipient, bytes?: Buffer): Promise<boolean> {
+  async #send(
+    recipient: Recipient,
+    bytes?: Buffer,
+    place?: Pick<Batch, 'first' | 'last' | 'follows'>
+  ): Promise<boolean> {
     const { clock, view } = this.#context
     const { id } = recipient.member
     const nowMs = clock.monotonicMs()
@@ -123,7 +153,14 @@ export class Broadcast {
     let retryMs = loss?.retryMs ?? nowMs
     if (nowMs >= retryMs) {
       const lostAgoMs = loss && Math.round(nowMs - loss.lostMs)
-      const head = { name: 'publish', member: view.ownId, run: this.#incarnation, after: this.#batches, lostAgoMs }
+      const head = {
+        name: 'publish',
+        member: view.ownId,
+        run: this.#incarnation,
+        after: this.#batches,
+        lostAgoMs,
+        ...place
+      }
       try {
         await this.#connections.call(recipient, { head, bytes }, { queuedBytesMax: this.#clients.queuedBytesMax() })
         if (this.#losses.get(id) === loss) this.#losses.delete(id)

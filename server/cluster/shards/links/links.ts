@@ -1,6 +1,7 @@
 // Links: connects a member with the other shards of its cluster. On an unsharded member it only waits for a record.
 
 import { fieldsOf, putFlags } from '../../../../lib/internal/base.ts'
+import type { MessagePlace } from '../../../base/peers/message-ids.ts'
 import type { Assessment } from '../../../base/topology/health/assessment.ts'
 import type { KnownHealth } from '../../../base/topology/shards/health.ts'
 import type { Shard, ShardMap, ShardMember } from '../../../base/topology/shards/map.ts'
@@ -126,8 +127,8 @@ export class Links implements ShardLinks {
     return this.#announcer.health.known
   }
 
-  publish(channel: Buffer, message: Buffer): void {
-    this.#broadcast?.publish(channel, message)
+  publish(channel: Buffer, message: Buffer, place?: MessagePlace): void {
+    this.#broadcast?.publish(channel, message, place)
   }
 
   found(name: string, isDryRun = false): Promise<void> {

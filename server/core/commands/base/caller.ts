@@ -19,6 +19,7 @@ import type { CursorTable } from '../../services/cursors.ts'
 import type { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import type { ObservedClient, ObservedRequest, Observers } from '../../services/observers.ts'
 import type { Broker, ChannelKind, RelayCounts, Subscriber } from '../../services/pubsub/broker.ts'
+import type { Publisher } from '../../services/pubsub/relay.ts'
 import type { SlowLog } from '../../services/slow-log.ts'
 import type { Statistics } from '../../services/statistics/statistics.ts'
 import type { TrackingTable } from '../../services/tracking/table.ts'
@@ -92,7 +93,7 @@ export interface Transaction {
 
 export const newTransaction = (): Transaction => ({ requests: [], bytes: 0, argumentCount: 0, isBroken: false })
 
-export class Caller implements Subscriber, ObservedClient {
+export class Caller implements Subscriber, Publisher, ObservedClient {
   readonly id: number
   readonly server: ServerView
   readonly link: Link
@@ -103,6 +104,7 @@ export class Caller implements Subscriber, ObservedClient {
   readonly shardChannels = new Map<string, Buffer>()
   subscriptionCount = 0
   lastCommand: CommandDescription | undefined
+  lastMessage: Publisher['lastMessage']
   /** Set by SELECT. */
   database = 0
   /** Set by CLIENT REPLY: the number of next replies that are not sent. */
@@ -292,7 +294,7 @@ export interface ServerView {
   /** Executes a transaction (execute/transaction.ts). */
   exec(transaction: Transaction, caller: Caller): Promise<Reply>
   /** Publishes to the subscribers of all members of the cluster. Returns the number of receivers on this server. */
-  publish(channel: Buffer, message: Buffer, kind?: ChannelKind): number
+  publish(channel: Buffer, message: Buffer, kind: ChannelKind, publisher: Publisher): number
   readonly statistics: Statistics
   readonly slowLog: SlowLog
   readonly limits: ServedLimits

@@ -128,13 +128,13 @@ const publication = (name: string, kind: ChannelKind): Command => ({
   usage: 'channel message',
   serve: (caller, args) =>
     channelRefusal(name, args, caller) ??
-    integerReply(caller.server.publish(argument(args, 0), argument(args, 1), kind)),
+    integerReply(caller.server.publish(argument(args, 0), argument(args, 1), kind, caller)),
   inScript: (db, args) => {
     if (channelRefusal(name, args, db.caller) !== undefined) return notLocal
     const { server } = db.caller
     const channel = argument(args, 0)
     const message = argument(args, 1)
-    db.inCommitOrder(() => server.publish(channel, message, kind), channel.length + message.length)
+    db.inCommitOrder(() => server.publish(channel, message, kind, db.caller), channel.length + message.length)
     return integerReply(server.broker.receiverCount(channel, kind, db.collections))
   }
 })

@@ -1,45 +1,88 @@
 // Relay: sends published messages to all other members of the cluster, each of which delivers them to its own
-// subscribers. Delivery stays at most once: a member that is unreachable or has a full queue does not get the message.
-// It learns of the loss from `Deliveries`.
+// subscribers (message-order.ts). Delivery stays at most once: a member that is unreachable or has a full queue does not get
+// the message. It learns of the loss from `Deliveries`.
 
 import { fieldsOf } from '../../../../lib/internal/base.ts'
+import { type MessageId, type MessagePlace, placeOf } from '../../../base/peers/message-ids.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import { type ClusterView, othersOf } from '../../../base/topology/view.ts'
-import type { Broker, ChannelKind, RelayCounts } from './broker.ts'
+import type { ChannelKind, RelayCounts } from './broker.ts'
 import type { Deliveries } from './deliveries.ts'
+import { holdMsMax, type MessageOrder } from './message-order.ts'
+
+/** A connection, or the caller that stands for it on the leader. */
+export interface Publisher {
+  /** With the time at which this member has learnt of it, by its monotonic clock. */
+  lastMessage: { readonly id: MessageId; readonly atMs: number } | undefined
+}
+
+/** The message that the publisher's next one has to follow, if that leaves from this member. An old one has arrived or is lost. */
+export const predecessorAt = (member: string, { lastMessage }: Publisher, nowMs: number): MessageId | undefined =>
+  lastMessage !== undefined && lastMessage.id.member !== member && nowMs - lastMessage.atMs < holdMsMax
+    ? lastMessage.id
+    : undefined
+
+export interface RelayContext {
+  readonly view: ClusterView
+  readonly order: MessageOrder
+  readonly deliveries: Deliveries
+  /** Sends a message to the members of other shards. */
+  readonly broadcast: (channel: Buffer, message: Buffer, place: MessagePlace) => void
+  readonly dateMs: () => number
+  /** A monotonic clock. */
+  readonly nowMs: () => number
+}
 
 export class Relay {
   readonly counts: RelayCounts = { relayed: 0, dropped: 0 }
-  readonly #view: ClusterView
-  readonly #deliveries: Deliveries
-  readonly #unsubscribe: () => void
+  readonly #context: RelayContext
+  readonly #unsubscribe: (() => void) | undefined
+  /** The numbers begin at the date in microseconds, so that they are above those of an earlier process. */
+  #number: number | undefined
 
-  constructor(view: ClusterView, broker: Pick<Broker, 'publish'>, deliveries: Deliveries) {
-    this.#view = view
-    this.#deliveries = deliveries
-    const stop = view.peerMessages?.on('published', fieldsOf, (from, { channel, shardChannel, message }) => {
+  constructor(context: RelayContext) {
+    const { view, order, deliveries } = context
+    this.#context = context
+    this.#unsubscribe = view.peerMessages?.on('published', fieldsOf, (from, body) => {
+      const { channel, shardChannel, message, number, follows } = body
       deliveries.received(from)
       if (!Buffer.isBuffer(message)) return
-      if (Buffer.isBuffer(channel)) broker.publish(channel, message)
-      else if (Buffer.isBuffer(shardChannel)) broker.publish(shardChannel, message, 'shardChannels')
+      const place = placeOf(from, number, follows)
+      if (Buffer.isBuffer(channel)) order.deliver(channel, message, 'channels', place)
+      else if (Buffer.isBuffer(shardChannel)) order.deliver(shardChannel, message, 'shardChannels', place)
     })
-    this.#unsubscribe = stop ?? (() => {})
   }
 
-  publish(channel: Buffer, message: Buffer, kind: ChannelKind = 'channels'): void {
-    const { peerMessages } = this.#view
-    const others = othersOf(this.#view)
-    if (peerMessages === undefined || others.length === 0) return
+  /** Returns the number of subscriptions of this member that get the message. */
+  publish(channel: Buffer, message: Buffer, kind: ChannelKind, publisher: Publisher): number {
+    const { view, order, broadcast, dateMs, nowMs } = this.#context
+    const member = view.ownId
+    const number = (this.#number ?? Math.floor(1_000 * dateMs())) + 1
+    const atMs = nowMs()
+    const follows = predecessorAt(member, publisher, atMs)
+    const place = { member, number, follows }
+    this.#number = number
+    publisher.lastMessage = { id: kind === 'channels' ? { member, number } : { member, number, isOfShard: true }, atMs }
     // The name of the field differs, so that a version without shard channels drops their messages.
-    const body = kind === 'channels' ? { channel, message } : { shardChannel: channel, message }
-    const encoded = encodePeerMessage('published', body)
-    for (const { id } of others) {
-      if (this.#deliveries.send(id, encoded)) this.counts.relayed++
-      else this.counts.dropped++
-    }
+    this.#send(
+      kind === 'channels' ? { channel, message, number, follows } : { shardChannel: channel, message, number, follows }
+    )
+    if (kind === 'channels') broadcast(channel, message, follows?.isOfShard ? { ...place, follows: undefined } : place)
+    return order.deliver(channel, message, kind, place)
   }
 
   close(): void {
-    this.#unsubscribe()
+    this.#unsubscribe?.()
+  }
+
+  #send(body: object): void {
+    const { view, deliveries } = this.#context
+    const others = othersOf(view)
+    if (view.peerMessages === undefined || others.length === 0) return
+    const encoded = encodePeerMessage('published', body)
+    for (const { id } of others) {
+      if (deliveries.send(id, encoded)) this.counts.relayed++
+      else this.counts.dropped++
+    }
   }
 }

@@ -94,7 +94,7 @@ test('a subscriber that stays behind counts only with its unread messages', asyn
   socket.write(respOf('SUBSCRIBE', 'a'))
   while (server.view.broker.channelCount === 0) await turns(1)
   for (let i = 0; i < 300; i++) {
-    server.view.publish(Buffer.from('a'), Buffer.alloc(10_000))
+    server.view.publish(Buffer.from('a'), Buffer.alloc(10_000), 'channels', { lastMessage: undefined })
     if (i > 40) socket.read(10_000)
     await turns(3)
   }

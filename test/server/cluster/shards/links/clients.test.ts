@@ -1,6 +1,7 @@
 // What clients see of several shards: CLUSTER, and pub/sub.
 import { expect, test, vi } from 'vitest'
 import { nodeIdOf } from '../../../../../server/base/topology/node-id.ts'
+import { Broadcast } from '../../../../../server/cluster/shards/links/broadcast.ts'
 import { type Ask, connectTo } from '../../../support/ask.ts'
 import { requestOf } from '../../../support/raw-client.ts'
 import { type ServedMember, ServedShards, until } from '../support/served-shards.ts'
@@ -65,6 +66,25 @@ test('PUBLISH reaches every member once and in order, also during a change of le
   await Promise.all([peer.ask(requests), site.handOver('b')])
   for (const one of subscribers)
     expect((await one.peer.ask([], messages.length)).map((reply) => reply.split('\r\n').at(-2))).toEqual(messages)
+})
+
+test("another shard gets a follower's single message after the earlier one that has left from the leader", async () => {
+  const site = await ServedShards.start({ a: 2, b: 1 })
+  const far = await subscriber(site.member('b'), 'SUBSCRIBE news')
+  const { prototype } = Broadcast
+  const { receive } = prototype
+  const late: (() => void)[] = []
+  using slow = vi.spyOn(prototype, 'receive')
+  slow.mockImplementation(function (this: Broadcast, request) {
+    if (request.bytes === undefined || !String(request.bytes).includes('first')) receive.call(this, request)
+    else late.push(() => receive.call(this, request))
+  })
+  const ask = await connect(site.member('a', 2))
+  await ask('EVAL', 'return redis.call("publish", "news", "first")', 0)
+  await ask('PUBLISH news second')
+  await until(() => late.length === 1 && slow.mock.calls.some(([{ bytes }]) => String(bytes).includes('second')))
+  late[0]?.()
+  expect(`${await far.next()} ${await far.next()}`).toMatch(/first .* second$/)
 })
 
 test('shard channels belong to the owner of their slot, and their subscriptions end when it moves', async () => {

@@ -23,5 +23,35 @@ export const pipelineMutants: readonly Mutant[] = [
     edits: [
       { file: 'server/core/connection/client-connection.ts', find: 'this.#answering.isConfirmed = false', replace: '' }
     ]
+  },
+  {
+    name: 'has no atomic sections',
+    edits: [
+      {
+        file: 'server/core/execute/atomic-sections.ts',
+        find: 'if (!readsAndWrites(items, caller)) return',
+        replace: 'return'
+      }
+    ]
+  },
+  {
+    name: 'does not send an atomic section again to a new leader',
+    edits: [
+      {
+        file: 'server/core/execute/dispatch.ts',
+        find: 'AtomicSections.of(requests, caller, false).includes(0)',
+        replace: 'false'
+      }
+    ]
+  },
+  {
+    name: 'holds no message for its predecessor',
+    edits: [
+      {
+        file: 'server/core/services/pubsub/message-order.ts',
+        find: 'if (id === undefined) return false',
+        replace: 'return false'
+      }
+    ]
   }
 ]

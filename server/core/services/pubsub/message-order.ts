@@ -1,0 +1,153 @@
+// MessageOrder: delivers the published messages of a cluster to this member's subscribers, those of each connection in
+// their order.
+//
+// The messages of a follower's client take two routes. A single PUBLISH leaves from the follower, because it must not need a
+// leader. One in a transaction, a script or a mixed group leaves from the leader, after its commit. The second message of a
+// connection can thus arrive before the first:
+//
+//   SET job running, PUBLISH jobs started      follower ─▶ leader ─▶ slow link ─▶ this member
+//   PUBLISH jobs done                          follower ─────────────────────▶ this member
+//
+// 1. Each member numbers its messages. A message that takes another route than the previous one of its connection names that
+//    one, and is *held* until it is delivered. No publisher waits.
+// 2. The later messages of the same member are held behind it, so the leader's stay in the order of the commits.
+// 3. A message may be lost, so the wait is bounded in time and memory. After a wait in vain, no message waits for that member
+//    until it is heard again.
+
+import type { MessageId, MessagePlace } from '../../../base/peers/message-ids.ts'
+import type { Broker, ChannelKind } from './broker.ts'
+
+export interface OrderContext {
+  readonly broker: Pick<Broker, 'publish' | 'receiverCount'>
+  /** Whether no message can arrive from the member. */
+  readonly isCutOff: (member: string) => boolean
+  /** A monotonic clock. */
+  readonly nowMs: () => number
+  readonly after: (ms: number, call: () => void) => () => void
+}
+
+interface Held extends MessagePlace {
+  readonly channel: Buffer
+  readonly message: Buffer
+  readonly kind: ChannelKind
+  readonly untilMs: number
+}
+
+interface Sender {
+  /** The number of its last message that was delivered. */
+  delivered: number
+  held: Held[]
+  /** A message has waited for it in vain. */
+  isLate: boolean
+  /** The ticks since it was last used. */
+  idleTicks: number
+}
+
+export const holdMsMax = 5_000
+/** It also bounds the time in which all held messages are delivered. */
+const heldBytesMax = 16 * 2 ** 20
+const bytesOf = ({ channel, message }: Held): number => 2_048 + channel.length + message.length
+/** Members come and go, so each is forgotten after so many ticks without a message. */
+const idleTicksMax = 600
+
+export class MessageOrder {
+  readonly #context: OrderContext
+  readonly #senders = new Map<string, Sender>()
+  #heldBytes = 0
+  #cancelTimer: (() => void) | undefined
+
+  constructor(context: OrderContext) {
+    this.#context = context
+  }
+
+  /** Returns the number of subscriptions that get the message. */
+  deliver(channel: Buffer, message: Buffer, kind: ChannelKind, place: MessagePlace): number {
+    const { broker, nowMs } = this.#context
+    const sender = this.#senderOf(place.member)
+    sender.isLate = false
+    if (sender.held.length === 0 && !this.#awaits(place.follows)) {
+      const count = broker.publish(channel, message, kind)
+      sender.delivered = place.number ?? sender.delivered
+      if (this.#heldBytes > 0) this.#release()
+      return count
+    }
+    const copies = { channel: Buffer.from(channel), message: Buffer.from(message) }
+    const held = { ...place, ...copies, kind, untilMs: nowMs() + holdMsMax }
+    sender.held.push(held)
+    this.#heldBytes += bytesOf(held)
+    if (sender.held.length === 1 || this.#heldBytes > heldBytesMax) this.#release()
+    return broker.receiverCount(channel, kind)
+  }
+
+  /** Has to be called about once a second. */
+  tick(): void {
+    if (this.#heldBytes > 0) this.#release()
+    for (const [member, sender] of this.#senders) if (++sender.idleTicks > idleTicksMax) this.#senders.delete(member)
+  }
+
+  close(): void {
+    this.#cancelTimer?.()
+  }
+
+  #senderOf(member: string): Sender {
+    let sender = this.#senders.get(member)
+    if (sender === undefined) {
+      sender = { delivered: 0, held: [], isLate: false, idleTicks: 0 }
+      this.#senders.set(member, sender)
+    }
+    sender.idleTicks = 0
+    return sender
+  }
+
+  #awaits(id: MessageId | undefined): boolean {
+    if (id === undefined) return false
+    const { delivered, held, isLate } = this.#senderOf(id.member)
+    // The messages of one member arrive in their order, so a later one shows that the awaited one is lost.
+    if (delivered >= id.number || (held[0]?.number ?? 0) > id.number) return false
+    return held.length > 0 || !(isLate || this.#context.isCutOff(id.member))
+  }
+
+  /** Delivers the held messages that wait for no other, or have waited too long. */
+  #release(): void {
+    const { nowMs, after } = this.#context
+    for (let hasMoved = true; hasMoved; ) {
+      hasMoved = false
+      for (const sender of this.#senders.values()) hasMoved = this.#releaseFrom(sender) || hasMoved
+      hasMoved ||= this.#giveUpOldest()
+    }
+    this.#cancelTimer?.()
+    const oldest = this.#oldest()?.held[0]
+    this.#cancelTimer = oldest && after(oldest.untilMs - nowMs(), () => this.#release())
+  }
+
+  #releaseFrom(sender: Sender, countMin = 0): boolean {
+    let count = 0
+    for (const held of sender.held) {
+      if (count >= countMin && this.#awaits(held.follows)) break
+      this.#context.broker.publish(held.channel, held.message, held.kind)
+      this.#heldBytes -= bytesOf(held)
+      sender.delivered = held.number ?? sender.delivered
+      count++
+    }
+    if (count > 0) sender.held = sender.held.slice(count)
+    return count > 0
+  }
+
+  /** Returns false if the oldest message can wait further. */
+  #giveUpOldest(): boolean {
+    const sender = this.#oldest()
+    const first = sender?.held[0]
+    if (sender === undefined || first === undefined) return false
+    if (first.untilMs > this.#context.nowMs() && this.#heldBytes <= heldBytesMax) return false
+    if (first.follows !== undefined) this.#senderOf(first.follows.member).isLate = true
+    return this.#releaseFrom(sender, 1)
+  }
+
+  /** The sender of the message that has been held longest. */
+  #oldest(): Sender | undefined {
+    let oldest: Sender | undefined
+    for (const sender of this.#senders.values())
+      if ((sender.held[0]?.untilMs ?? Infinity) < (oldest?.held[0]?.untilMs ?? Infinity)) oldest = sender
+    return oldest
+  }
+}
