@@ -42,7 +42,7 @@ export interface Identity {
 
 export type Login =
   | { readonly identity: Identity }
-  | { readonly fault: 'wrong' | 'open' }
+  | { readonly fault: 'wrong' }
   | { readonly fault: 'throttled'; readonly waitMs: number }
 
 export interface UsersOptions {
@@ -227,7 +227,7 @@ export class Users {
 
   /** Checks a name and a password. The result does not tell which of them was wrong. `address` has no port. */
   async login(name: string, password: Buffer, address: string): Promise<Login> {
-    if (this.isOpen) return name === defaultUser ? { identity: this.#guest } : { fault: 'open' }
+    if (this.isOpen) return name === defaultUser ? { identity: this.#guest } : { fault: 'wrong' }
     const digest = this.#logins.digestOf(name, password)
     // After a restart, all clients of a pool may log in at the same time. They share one attempt.
     const running = this.#attempts.get(digest)
@@ -424,10 +424,6 @@ export function loginFault(login: Exclude<Login, { readonly identity: Identity }
   switch (login.fault) {
     case 'wrong':
       return errorReply('invalid username-password pair or user is disabled.', 'WRONGPASS')
-    case 'open':
-      return errorReply(
-        'there are no users, so nobody has to log in; auth.password of the configuration makes the first'
-      )
     case 'throttled':
       return errorReply(`too many logins failed, try again in ${Math.ceil(login.waitMs / 1_000)} s`, 'BUSY')
   }

@@ -286,6 +286,15 @@ test('a server without users is open until the first user is created', async () 
   ])
 })
 
+test('a server without users refuses the login of an unknown user as Redis does, and goes on serving', async () => {
+  await expectReplies(await clientOf(await served()), [
+    ['AUTH ada x', wrong],
+    ['HELLO 3 AUTH ada x SETNAME mine', wrong],
+    ['CLIENT GETNAME', '$-1\r\n'],
+    ['ACL WHOAMI', bulk('default')]
+  ])
+})
+
 test('no reply contains a password', async () => {
   const { server } = await start({ ada: '~* &* +@admin' })
   const client = await as(server, 'default', 'secret')

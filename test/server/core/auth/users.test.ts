@@ -12,7 +12,7 @@ describe('users', () => {
     const users = new Users()
     expect(users.guest.access).toBe(fullAccess)
     expect(await users.login('default', bytes('any'), '')).toEqual({ identity: users.guest })
-    expect(await users.login('ada', bytes('any'), '')).toEqual({ fault: 'open' })
+    expect(await users.login('ada', bytes('any'), '')).toEqual({ fault: 'wrong' })
   })
 
   test('the first user must be an admin', async () => {
