@@ -1,6 +1,6 @@
 // Reads the records of hashes, lists, sets, sorted sets and streams, as an export writes them (`jsonPart`).
 import { type AnyElement, elementAt, fieldExpiryMax, fieldOf, formOf } from '../../../lib/internal/collections.ts'
-import { isRedisType, type RedisType } from '../../base/protocol/type-names.ts'
+import { type RedisType, redisTypes } from '../../base/protocol/type-names.ts'
 import { type Part, scoreOf } from '../../cli/connection/collections.ts'
 import { printable } from '../../cli/connection/range.ts'
 import { badLine } from '../../cli/terminal/exit.ts'
@@ -12,13 +12,25 @@ type Fields = Readonly<Record<string, unknown>>
 
 export const collectionFields = ['type', 'size', 'offset', 'elements']
 
+/** Undefined unless the field `type` names a type of collection, in small or capital letters. */
+function typeOf({ type }: Fields): RedisType | undefined {
+  return typeof type === 'string' ? redisTypes.find((name) => name === type.toLowerCase()) : undefined
+}
+
 /** With --key or --value, and with a value, these fields are the user's own. */
 export const isCollectionRecord = (fields: Fields, { key, value }: Mapping): boolean =>
   key === undefined &&
   value === undefined &&
-  isRedisType(fields['type']) &&
+  typeOf(fields) !== undefined &&
   Array.isArray(fields['elements']) &&
   !('value' in fields || 'valueBase64' in fields)
+
+/** What a record without a value lacks to be a collection. Undefined if it does not look like one. */
+export function collectionFault(fields: Fields): string | undefined {
+  const type = typeOf(fields)
+  if (type !== undefined) return `a ${type} needs an array "elements"`
+  return 'elements' in fields ? `"elements" need a "type" that is one of: ${redisTypes.join(', ')}` : undefined
+}
 
 const forms: Readonly<Record<RedisType, string>> = {
   hash: '["field", "value"] or ["field", "value", expiresAt]',
@@ -30,7 +42,7 @@ const forms: Readonly<Record<RedisType, string>> = {
 
 /** REQUIRES: `isCollectionRecord`. */
 export function partOf(json: ExactJson, fields: Fields, line: number, reading: Reading): Part {
-  const type = fields['type'] as RedisType
+  const type = typeOf(fields) as RedisType
   const given = fields['elements'] as readonly unknown[]
   const refuse = (what: string): never => {
     throw badLine(reading.file, line, what)

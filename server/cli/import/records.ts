@@ -1,7 +1,7 @@
 // Turns records with named fields, such as the objects of JSON lines, into entries.
 
 import { badLine } from '../../cli/terminal/exit.ts'
-import { collectionFields, isCollectionRecord, partOf } from './collections.ts'
+import { collectionFault, collectionFields, isCollectionRecord, partOf } from './collections.ts'
 import { bytesOf, type FileEntry, type Reading } from './entry.ts'
 import type { ExactJson } from './exact-json.ts'
 import { type ExpiryField, expiryFieldOf, expiryOf } from './expiry.ts'
@@ -62,7 +62,8 @@ function storedValueOf(
     return json.textOf(value)
   }
   if (reading.key === undefined || reading.value !== undefined) {
-    throw badLine(reading.file, line, `the object needs a "${name}"`)
+    const fault = reading.value === undefined ? collectionFault(fields) : undefined
+    throw badLine(reading.file, line, fault ?? `the object needs a "${name}"`)
   }
   report.assume('Each value is the whole object as JSON.')
   return json.textOf(fields)

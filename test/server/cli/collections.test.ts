@@ -149,6 +149,18 @@ test.each([
   expect(stdout).toBe(`{"key":"${format}:k","type":"zset","elements":[["${long}",-0]]}\n`)
 })
 
+test.each([
+  ['jsonl', '{"key":"k","type":"SET","elements":["a"]}'],
+  ['json', '{\n"key":"k","type":"Set","elements":["a"]}'],
+  ['yaml', '- key: k\n  type: SET\n  elements: [a]']
+])('the type of a collection in %s may have capital letters', async (format, text) => {
+  const place = `--db 8 --prefix capital-${format}:`
+  expect(await varve(`import - --format ${format} ${place}`, text)).toMatchObject({ code: 0 })
+  expect((await varve(`export - ${place}`)).stdout).toBe(
+    `{"key":"capital-${format}:k","type":"set","elements":["a"]}\n`
+  )
+})
+
 test('a collection that has expired removes its key, and a record with a value stays a string', async () => {
   const lines = `{"key":"k","value":"old"}
 {"key":"k","type":"list","size":2,"offset":0,"expiresAt":1600000000000,"elements":["a"]}

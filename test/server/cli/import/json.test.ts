@@ -26,6 +26,11 @@ describe('JSON lines', () => {
     ['{"id":7,"value":"1"}\n', /^file:1: the object needs a text "key", or --key with .* another field: id\.$/],
     ['{"key":null,"value":"1"}\n', /^file:1: the object needs a text "key"\.$/],
     ['\n\n{"key":"a"}\n', /^file:3: the object needs a "value"\.$/],
+    ['{"key":"a","type":"string"}\n', /^file:1: the object needs a "value"\.$/],
+    ['{"key":"a","type":"sortedSet","elements":[]}\n', /^file:1: "elements" need a "type" .*: hash, list, set, zset/],
+    ['{"key":"a","elements":["x"]}\n', /^file:1: "elements" need a "type"/],
+    ['{"key":"a","type":"SET","members":["x"]}\n', /^file:1: a set needs an array "elements"\.$/],
+    ['{"key":"a","type":"hash","elements":{"f":"v"}}\n', /^file:1: a hash needs an array "elements"\.$/],
     ['{"key":"a","valueBase64":"é"}\n', /^file:1: "valueBase64" is not base64\.$/]
   ])('refuse %j', async (text, said) => {
     expect((await read('jsonl', text)).fault).toMatch(said)
