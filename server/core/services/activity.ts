@@ -10,6 +10,7 @@ import { ImportGuard } from './import-guard.ts'
 import { IndexBuilds } from './index-builds.ts'
 import { KeyUsage } from './key-usage.ts'
 import { LongStrings } from './long-strings.ts'
+import { Microseconds } from './microseconds.ts'
 import { Monitors } from './monitors.ts'
 import { Expiries } from './notifications/expiries.ts'
 import { Notifications } from './notifications/notifications.ts'
@@ -28,6 +29,7 @@ export class Activity {
   readonly usage: KeyUsage
   readonly crossSlots: CrossSlots
   readonly longStrings: LongStrings = new LongStrings()
+  readonly microseconds: Microseconds = new Microseconds()
   readonly expiries: Expiries
   readonly notifications: Notifications
   readonly fieldExpiry: FieldExpiry

@@ -57,10 +57,8 @@ export const time: Command = {
   group: 'server',
   summary: "The server's time: seconds since 1970, and the microseconds of the second that runs.",
   ...alsoInScripts(({ server }) => {
-    const ms = server.cluster?.view.time?.clientMs() ?? server.nowMs()
-    const seconds = Math.floor(ms / 1_000)
-    const micros = Math.floor((ms - seconds * 1_000) * 1_000)
-    return arrayReply([textValue(String(seconds)), textValue(String(micros))])
+    const micros = server.activity.microseconds.next(server.cluster?.view.time?.clientMs() ?? server.nowMs())
+    return arrayReply([textValue(String(Math.floor(micros / 1e6))), textValue(String(micros % 1e6))])
   })
 }
 
