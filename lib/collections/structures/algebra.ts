@@ -3,7 +3,7 @@
 import type { Steps } from '../../base/source.ts'
 import { inMemoryMax, ScoreArray } from './score-array.ts'
 import type { Scored } from './scores.ts'
-import type { StoredSet } from './set.ts'
+import { compareIntegers, StoredSet } from './set.ts'
 import { isBefore, StoredSortedSet } from './sorted-set.ts'
 import { announce, type CollectionStore, drain, mapped, type Reader } from './store.ts'
 
@@ -185,8 +185,18 @@ function* merged(operands: readonly Operand[], aggregate: Aggregate): Steps<Read
     store.spend(1)
     return !held.isFull
   })
-  return held.isFull ? undefined : held.reader()
+  if (held.isFull) return undefined
+  if (held.size > ascendingSizeMax || !operands.every(hasOnlyIntegers)) return held.reader()
+  store.spend(held.size)
+  const members = Array.from({ length: held.size }, (_, i) => held.memberAt(i))
+  const indexes = Int32Array.from(members.keys())
+  return held.reader(indexes.sort((a, b) => compareIntegers(members[a] as Buffer, members[b] as Buffer)))
 }
+
+/** By default, Redis returns a union of up to this many integers in ascending order. */
+const ascendingSizeMax = 512
+
+const hasOnlyIntegers = ({ collection }: Operand): boolean => collection instanceof StoredSet && collection.isCompact
 
 function chained(operands: readonly Operand[], read: (operand: Operand, i: number) => Reader<Scored>): Reader<Scored> {
   let index = 0

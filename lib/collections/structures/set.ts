@@ -76,6 +76,9 @@ export class StoredSet extends Table<Buffer> {
   }
 }
 
+/** The order of a compact set, for two different members. */
+export const compareIntegers = (a: Buffer, b: Buffer): number => (isBelow(a, 0, a.length, b) ? -1 : 1)
+
 /** Compares two different integers in their decimal form. */
 function isBelow(bytes: Buffer, start: number, end: number, other: Uint8Array): boolean {
   const isNegative = bytes[start] === minus

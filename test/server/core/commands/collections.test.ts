@@ -53,6 +53,18 @@ test('a long score is refused', async () => {
     expect(await ask('ZADD z', score, 'm')).toBe('-ERR value is not a valid float')
 })
 
+test('a union of small sets of integers is ascending, as in Redis', async () => {
+  const ask = await start()
+  await ask('SADD a 30 2 100 -5 9223372036854775807')
+  await ask('SADD b 100 -70 7 9223372036854775806')
+  const ascending = ['-70', '-5', '2', '7', '30', '100', '9223372036854775806', '9223372036854775807']
+  for (const line of ['SUNION a b', 'SUNION b none a']) expect(await valuesOf(ask, line), line).toEqual(ascending)
+  const numbers = Array.from({ length: 512 }, (_, i) => String(i))
+  await ask('SADD low', ...numbers.slice(0, 400))
+  await ask('SADD high', ...numbers.slice(200))
+  expect(await valuesOf(ask, 'SUNION high low')).toEqual(numbers)
+})
+
 test('replies of more than 1 MiB are complete, and the next reply follows them', async () => {
   const ask = await start()
   const members = numbered(300, 4_000)
