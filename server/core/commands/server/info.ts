@@ -266,12 +266,11 @@ const sized = (name: string, bytes: number): Fields => [
   [`${name}_human`, human(bytes)]
 ]
 
-const human = (bytes: number): string =>
-  bytes < 2 ** 20
-    ? `${(bytes / 2 ** 10).toFixed(2)}K`
-    : bytes < 2 ** 30
-      ? `${(bytes / 2 ** 20).toFixed(2)}M`
-      : `${(bytes / 2 ** 30).toFixed(2)}G`
+function human(bytes: number): string {
+  const units = [...'KMGTP']
+  const power = 1 + units.findLastIndex((_, i) => bytes >= 1_024 ** (i + 1))
+  return power === 0 ? `${bytes}B` : `${(bytes / 1_024 ** power).toFixed(2)}${units[power - 1]}`
+}
 
 /** varve's write-ahead log corresponds to the append-only file of Redis. */
 function persistence(view: ServerView): Fields {

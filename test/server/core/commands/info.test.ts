@@ -24,6 +24,21 @@ test('the reads of several connections in one turn, and those of the line protoc
   expect(await fieldsOf(ask)).toMatchObject({ keyspace_hits: '16', keyspace_misses: '9' })
 })
 
+test('sizes for people have the units of Redis', async () => {
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
+  for (const [bytes, text] of [
+    [0, '0B'],
+    [1_023, '1023B'],
+    [1_024, '1.00K'],
+    [1.5 * 2 ** 20, '1.50M'],
+    [2 ** 40 - 1, '1024.00G'],
+    [2 ** 41, '2.00T']
+  ] as const) {
+    await ask('CONFIG SET maxmemory', bytes)
+    expect(await fieldsOf(ask)).toMatchObject({ maxmemory_human: text })
+  }
+})
+
 /** The engine keeps the time of the machine, so the keys are far from their end there. */
 async function withClock() {
   const clock = new FakeClock()
