@@ -112,6 +112,8 @@ async function start(machine: Machine) {
 
   /** The disk goes on only when nothing else can. So the counts do not depend on when a socket or thread answers. */
   async function cold(lines: readonly Line[]) {
+    // A block that is still in memory from the last command would not be read ahead, and would be missed once it is displaced.
+    await ask([['EXISTS', ...times(200, (i) => `link:${2 * i}`)]])
     native.memoryDropPageCache(machine.fs, 2)
     const before = waits()
     let others = 0
