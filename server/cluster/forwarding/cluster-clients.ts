@@ -91,7 +91,9 @@ export class ClusterClients {
       view,
       incarnation: randomUUID(),
       queuedBytesMax: () => this.#queuedBytesMax,
-      onLoss: () => this.#disconnectSubscribers()
+      onLoss: () => this.#disconnectSubscribers(),
+      lastNumber: () => this.relay.lastNumber,
+      onNumber: (member, number) => this.#order.passed(member, number)
     })
     this.#order = new MessageOrder({
       ...context,
@@ -135,6 +137,7 @@ export class ClusterClients {
       counts: this.relay.counts,
       queuedBytesMax: () => this.#queuedBytesMax,
       deliver: (channel, message, place) => this.#order.deliver(channel, message, 'channels', place),
+      passed: (member, number) => this.#order.passed(member, number),
       onLoss: () => this.#disconnectSubscribers()
     })
   }

@@ -33,6 +33,7 @@ import { endAll, isTouched, type Watched } from '../../core/services/watched-key
 import { LeaderQueue } from '../../core/store/leader-queue.ts'
 import { leaderWaitMsWith } from '../../core/store/waiting-list.ts'
 import type { ForwarderContext } from './context.ts'
+import { LongReplies, type LongReplyShare } from './long-replies.ts'
 import {
   encodeForwardRequest,
   encodeLongArrays,
@@ -85,6 +86,7 @@ export class Forwarder implements Forwarding {
   readonly #leaderQueue: LeaderQueue
   readonly #waits: ClusterWaits
   readonly #parts: ServedParts
+  readonly #longReplies = new LongReplies()
   readonly #receivedParts: ReceivedTotal = { bytes: 0 }
   /** These calls have no timers, which would cost time for each write. `tick` checks their deadlines. */
   readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
@@ -112,9 +114,13 @@ export class Forwarder implements Forwarding {
     this.#parts = new ServedParts(context)
     this.#stops = [
       view.peerMessages?.on('forward', parseForwardRequest, (from, request) => {
-        const end = (): void => void this.#executing.delete(request)
+        const share = this.#longReplies.shareOf(() => view.peerMessages?.isTransferring(from) === true)
+        const end = (): void => {
+          this.#executing.delete(request)
+          share.release()
+        }
         this.#executing.set(request, from)
-        this.#respond(from, request).then(end, end)
+        this.#respond(from, request, share).then(end, end)
       }),
       view.peerMessages?.on('forwarded', parseForwardResponse, (from, response) => this.#receive(from, response)),
       view.onChange(() => this.#leaderChanged())
@@ -316,7 +322,7 @@ export class Forwarder implements Forwarding {
     }
   }
 
-  async #respond(from: string, received: ForwardRequest): Promise<void> {
+  async #respond(from: string, received: ForwardRequest, share: LongReplyShare): Promise<void> {
     const { id, run, packed } = received
     const request = packed === undefined ? received : { ...received, requests: await unpackRequests(packed) }
     // During CLIENT PAUSE the other member gets a refusal, and repeats the request for a while.
@@ -325,7 +331,7 @@ export class Forwarder implements Forwarding {
       (request.watched !== undefined || !request.requests.every(isKill))
     const before = this.#learnt(received.follows)
     const publisher = { lastMessage: before }
-    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request, publisher)
+    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request, publisher, share)
     const published = publisher.lastMessage === before ? undefined : publisher.lastMessage?.id
     if (request.language === 'resp' && replies.some(hasLongArray)) {
       const { watched, requests }: ForwardRequest = request
@@ -341,10 +347,11 @@ export class Forwarder implements Forwarding {
     this.#answer(from, isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message)
   }
 
-  async #execute(payload: ForwardPayload, publisher: Publisher): Promise<readonly Reply[]> {
+  async #execute(payload: ForwardPayload, publisher: Publisher, share?: LongReplyShare): Promise<readonly Reply[]> {
     const server = this.#context.server()
     const caller = Caller.detached(server, server.users.identityOf(payload.user), payload.version, payload.database)
     caller.lastMessage = publisher.lastMessage
+    caller.link.admitsLongReply = share?.admit
     const replies = await executeAs(caller, payload)
     publisher.lastMessage = caller.lastMessage
     return replies

@@ -279,7 +279,7 @@ export class Answering implements Output, Asker {
   get #sharing(): Sharing {
     if (this.#hasMixingFailed) return 'failed'
     const { reads, server, tracking } = this.#caller
-    // The leader would answer the reads of a follower's client, although they are tracked on the follower.
+    // The job of a tracking client runs alone and saves after each request, so its reads join only an atomic section.
     if (!this.#isSynced || tracking !== undefined) return 'nothing'
     return !this.isConfirmed && server.store.cluster !== undefined && reads === server.store.reads
       ? 'barrier'

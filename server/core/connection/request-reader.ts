@@ -193,7 +193,7 @@ export class RequestReader {
     return this.#joinChunks(decoded, this.requestCount - requestCount, heldBytes)
   }
 
-  /** Adds further chunks to the `count` requests of the first, of which `heldBytes` were decoded earlier. */
+  /** Adds further chunks to the first, which has `count` requests. Its first request began with `heldBytes` in earlier chunks. */
   #joinChunks(first: Decoded[], count: number, heldBytes: number): Decoded[] {
     const { codec } = this
     const countMax = this.requestCount - count + this.#limits.batchMax
@@ -217,7 +217,10 @@ export class RequestReader {
     return heapBytes < joinedHeapBytesMax && this.#memory.mayJoinChunks
   }
 
-  /** `sharesWait`: the requests of a chunk share a wait, so it is as long as possible. @see #nextSegment for `only` */
+  /**
+   * With `sharesWait`, the chunk is made of several short reads. With `only`, the requests of any other protocol are left to a
+   * later call.
+   */
   #nextChunk(sharesWait: boolean, only?: Codec): Decoded[] {
     const isSmall = this.#inbox.bytes > smallChunkBytes && this.#memory.lacksHeap(this.#holder)
     let { chunkBytesMax } = this.#limits

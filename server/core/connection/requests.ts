@@ -32,8 +32,11 @@ import {
 const joinedBurstMax = 16
 
 /**
- * Why a group may be mixed besides its atomic sections: to share the wait for a commit, or also that for a read barrier.
- * `failed`: the last mixed group has got no reply, or has ended before a read.
+ * Which wait the requests outside of atomic sections share by joining a mixed group.
+ * - `nothing`: none, because writes do not wait.
+ * - `commit`: that of the writes before them.
+ * - `barrier`: that of later writes too, because a read would otherwise wait for a barrier of its own.
+ * - `failed`: none, because the last mixed group has got no reply, or has ended before a read.
  */
 export type Sharing = 'nothing' | 'commit' | 'barrier' | 'failed'
 
@@ -47,7 +50,7 @@ export class Requests {
   #isOwn = false
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
   #ahead: AdmittedRequest[] = []
-  /** The number of requests that are taken. Once the sections are known, it counts from their first request. */
+  /** The position of the next request within `#sections`. It has no meaning until `#sectionsFrom` has set both. */
   #position = 0
   #sections: AtomicSections | undefined
   /** The requests before this position could not run together with their section. */

@@ -168,7 +168,10 @@ class Attempt {
     this.#count(run)
   }
 
-  /** Whether a job that has done its share of the work ends. An atomic section may take all the work of a short attempt. */
+  /**
+   * Whether a job that has done its share of the work ends. Within an atomic section it goes on, up to the limit of a short
+   * attempt. It then throws `tooLong`, which moves the section into the next job, unless the section began this one.
+   */
   #mayEnd(run: JobRun): boolean {
     const { length } = run.replies
     const start = length === run.requestsMax ? length : this.#startOfSection(run, length)

@@ -92,7 +92,9 @@ export class JobRun {
    * follower they need not come from the leader.
    */
   get #isBetterAlone(): boolean {
-    return this.#replyBytes > streamedBytesMin || this.job.sections?.includes(this.replies.length) !== true
+    const { sections, caller } = this.job
+    if (this.#replyBytes > streamedBytesMin || sections?.includes(this.replies.length) !== true) return true
+    return caller.link.admitsLongReply?.(this.#replyBytes) === false
   }
 
   #reserve(isRepeatable: boolean): void {

@@ -346,7 +346,10 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     }
   }
 
-  /** Each write has to get its own MOVED, which names its slot. */
+  /**
+   * The reply that stands for the whole first section, if the store has refused it (mixed-groups.ts). MOVED cannot do that,
+   * because it names the slot of one request.
+   */
   #refusalOfSection(error: unknown): Reply | undefined {
     const isRefused = error !== this.#thrown && (this.#begun === 0 || writtenNothing(error))
     if (!isRefused || error instanceof Disconnected || !this.#isInSection || !isMixed(this.requests)) return undefined

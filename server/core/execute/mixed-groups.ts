@@ -12,13 +12,18 @@
 
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { type AdmittedRequest, isHeavy, isJoined, type ResolvedCommand } from '../commands/base/command.ts'
-import { resolve } from '../commands/base/resolved.ts'
+import {
+  type AdmittedRequest,
+  isHeavy,
+  isJoined,
+  isPublication,
+  type ResolvedCommand
+} from '../commands/base/command.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
-import { publish } from '../commands/pubsub/subscribe.ts'
 import { mayWait } from './waiting.ts'
 
-let publishInJob: ResolvedCommand | undefined
+/** The forms in which jobs run PUBLISH, SPUBLISH and TIME, which are those for scripts. */
+const inJobs = new WeakMap<ResolvedCommand, ResolvedCommand>()
 
 export const mayMix = (caller: Caller): boolean =>
   caller.link.language === 'resp' && (!caller.forwardsWrites || caller.server.forwarding?.takesMixedGroups === true)
@@ -37,8 +42,8 @@ export function mixes(first: AdmittedRequest, next: AdmittedRequest, caller: Cal
   if (kind === 'answered') return true
   if (mayWait(next) || command.acrossShards !== undefined) return false
   if (kind === 'read') return caller.reads === caller.server.store.reads && namesKeys(command)
-  if (kind === 'serve')
-    return command.name === 'PUBLISH' && channelRefusal(command.name, next.args, caller) === undefined
+  if (kind === 'serve' && isPublication(command)) return channelRefusal(command.name, next.args, caller) === undefined
+  if (kind === 'serve') return command.name === 'TIME'
   return kind === 'write' || command.isFast
 }
 
@@ -46,11 +51,17 @@ const namesKeys = ({ keys, keysIn, needsStoredState }: ResolvedCommand): boolean
   (keys ?? keysIn) !== undefined && !needsStoredState
 
 /** `mixes` for a request that joins only to share a wait. It leaves out the reads that are often long. */
-export const sharesWait = (first: AdmittedRequest, next: AdmittedRequest, caller: Caller): boolean =>
-  mixes(first, next, caller) &&
-  (next.kind !== 'read' || !(caller.isNoTouch || isHeavy(next) || next.command.flags.includes('script')))
+export function sharesWait(first: AdmittedRequest, next: AdmittedRequest, caller: Caller): boolean {
+  const { kind, command } = next
+  if (!mixes(first, next, caller)) return false
+  if (kind === 'serve') return command.name === 'PUBLISH'
+  return kind !== 'read' || !(caller.isNoTouch || isHeavy(next) || command.flags.includes('script'))
+}
 
-/** The only reply to a mixed group if the store has refused it, and it begins with an atomic section. */
+/**
+ * The only reply to a mixed group if the store has refused it, and it begins with an atomic section. The mark is a plain field,
+ * so it also reaches a follower in a peer message.
+ */
 export const refusalOfSection = (error: Reply): Reply => Object.assign({ isOfSection: true }, error)
 
 export const isRefusalOfSection = (reply: Reply | undefined): reply is Extract<Reply, { kind: 'error' }> =>
@@ -64,8 +75,10 @@ export const isMixed = (group: readonly AdmittedRequest[]): boolean =>
 export function asWrite(request: AdmittedRequest): AdmittedRequest {
   if (request.kind === 'write') return request
   if (request.kind !== 'serve') return { ...request, kind: 'write', original: request }
-  publishInJob ??= { ...resolve(publish), run: publish.inScript as NonNullable<ResolvedCommand['run']> }
-  return { ...request, command: publishInJob, kind: 'write', original: request }
+  const served = request.command
+  const command = inJobs.get(served) ?? { ...served, run: served.runInScript as NonNullable<ResolvedCommand['run']> }
+  inJobs.set(served, command)
+  return { ...request, command, kind: 'write', original: request }
 }
 
 /** Whether a follower sends this request of a mixed group to the leader. */

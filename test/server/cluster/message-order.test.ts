@@ -73,6 +73,17 @@ test('a single message needs no leader, and waits for no member that is cut off'
   expect(await received(1)).toBe('done')
 })
 
+test('a message that was sent while a member was down holds others there for a second at most', async () => {
+  const { group, clock, send, received } = await start(0)
+  group.cutMessages.add('2 3')
+  await send('PUBLISH jobs lost')
+  group.cutMessages.clear()
+  await send('SET job 1', 'PUBLISH jobs next')
+  await turns(10)
+  clock.pass(1)
+  expect(await received(1)).toBe('next')
+})
+
 function orderOf() {
   const clock = new FakeClock()
   const texts: string[] = []
@@ -117,6 +128,15 @@ test('after a wait in vain, no message waits for that member until it is heard a
   arrive('a3')
   arrive('b4', 'a4')
   expect(delivered()).toBe('a3')
+})
+
+test('many held messages are delivered over several turns', () => {
+  const { clock, arrive, delivered } = orderOf()
+  for (let number = 1; number <= 300; number++) arrive(`b${number}`, 'a1')
+  arrive('a1')
+  expect(delivered()).toMatch(/^a1 b1 .* b256$/)
+  clock.pass(1)
+  expect(delivered()).toMatch(/^b257 .* b300$/)
 })
 
 test('the held messages take at most 16 MiB', () => {

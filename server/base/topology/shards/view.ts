@@ -75,6 +75,8 @@ export interface ShardClients {
   queuedBytesMax(): number
   /** Hands a message from another shard to the subscribers of this member. */
   deliver(channel: Buffer, message: Buffer, place: MessagePlace): void
+  /** The messages of that member up to this number have arrived or are lost. */
+  passed?(member: string, number: number): void
   /** Such a message was lost. */
   onLoss(): void
 }

@@ -53,6 +53,8 @@ export class Broadcast {
   readonly #received = new Map<unknown, { readonly incarnation: unknown; readonly batches: number }>()
   #batch: Batch | undefined
   #batches = 0
+  /** The number of the last message of these batches. */
+  #lastNumber: number | undefined
   #lastSent: Promise<unknown> | undefined
 
   constructor(context: LinksContext, live: LiveMap, connections: ShardConnections, clients: ShardClients) {
@@ -95,6 +97,7 @@ export class Broadcast {
     this.#received.set(member, { incarnation, batches: batches + Number(bytes !== undefined) })
     const ageMs = this.#context.clock.monotonicMs() - this.#startedMs
     if (expected === undefined ? Number(lostAgoMs) < ageMs : batches > expected) this.#clients.onLoss()
+    if (bytes === undefined && typeof last === 'number') this.#clients.passed?.(String(member), last)
     if (!Buffer.isBuffer(bytes)) return
     for (let reader = new ByteReader(bytes), isFirst = true; reader.left > 0; isFirst = false) {
       const [channel, message] = [reader.bytes(), reader.bytes()]
@@ -138,6 +141,7 @@ export class Broadcast {
     })
     this.#lastSent = Promise.all(sent)
     this.#batches++
+    this.#lastNumber = last
   }
 
   /** Resolves with whether the member has confirmed the request. */
@@ -159,6 +163,7 @@ export class Broadcast {
         run: this.#incarnation,
         after: this.#batches,
         lostAgoMs,
+        last: this.#lastNumber,
         ...place
       }
       try {

@@ -66,6 +66,8 @@ export interface Link {
   /** The server sends nothing more, although the client may not have closed its side yet. */
   readonly hasEnded: boolean
   readonly reservation?: Reservation
+  /** Whether the reads of an atomic section may have long replies of this size. Only the client of another member has it. */
+  admitsLongReply?: ((bytes: number) => boolean) | undefined
   /** The next requests that have arrived behind the running ones. They are not taken. */
   upcoming?(countMax: number): readonly CommandRequest[]
   /** The first `count` requests of a job have run in the store's queue. Their batch is not durable yet. */

@@ -5,7 +5,7 @@
 // 2. If the count cannot be sent, the other members pass on that the receiver has lost a message.
 // 3. Members of earlier versions send no counts, so a loss of their messages goes unnoticed.
 //
-// The peer messages of the kind `deliveries` are { run: incarnation, sent }, { tell: member } and { isLost: true }.
+// The peer messages of the kind `deliveries` are { run: incarnation, sent, number }, { tell: member } and { isLost: true }.
 
 import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
@@ -19,6 +19,9 @@ export interface DeliveriesContext {
   readonly queuedBytesMax: () => number
   /** A message for the subscribers of this member was lost. */
   readonly onLoss: () => void
+  /** The number of this member's last published message, which travels with the counts (message-order.ts). */
+  readonly lastNumber: () => number | undefined
+  readonly onNumber: (from: string, number: number) => void
 }
 
 interface Outgoing {
@@ -64,7 +67,7 @@ export class Deliveries {
 
   /** Has to be called about once a second. */
   tick(): void {
-    const { view, incarnation } = this.#context
+    const { view, incarnation, lastNumber } = this.#context
     const others = othersOf(view).map(({ id }) => id)
     for (const counts of [this.#outgoing, this.#incoming])
       for (const id of counts.keys()) if (!others.includes(id)) counts.delete(id)
@@ -72,7 +75,7 @@ export class Deliveries {
       const outgoing = this.#outgoingTo(id)
       const { sent, sentAtTick } = outgoing
       outgoing.sentAtTick = sent
-      if (this.#tell(id, { run: incarnation, sent }) || sent === sentAtTick) continue
+      if (this.#tell(id, { run: incarnation, sent, number: lastNumber() }) || sent === sentAtTick) continue
       for (const other of others) if (other !== id) this.#tell(other, { tell: id })
     }
   }
@@ -95,7 +98,8 @@ export class Deliveries {
     return this.#context.view.peerMessages?.send(to, message) === true
   }
 
-  #receive(from: string, { run: incarnation, sent, tell, isLost }: Fields): void {
+  #receive(from: string, { run: incarnation, sent, number, tell, isLost }: Fields): void {
+    if (typeof number === 'number') this.#context.onNumber(from, number)
     if (typeof incarnation === 'string' && typeof sent === 'number') this.#compare(from, incarnation, sent)
     else if (typeof tell === 'string') this.#tell(tell, { isLost: true })
     else if (isLost === true) this.#context.onLoss()

@@ -11,8 +11,9 @@
 // 1. Each member numbers its messages. A message that takes another route than the previous one of its connection names that
 //    one, and is *held* until it is delivered. No publisher waits.
 // 2. The later messages of the same member are held behind it, so the leader's stay in the order of the commits.
-// 3. A message may be lost, so the wait is bounded in time and memory. After a wait in vain, no message waits for that member
-//    until it is heard again.
+// 3. The messages of one member arrive in their order, and it tells its last number once a second. A higher number shows
+//    that the awaited message is lost, as it is if this member was down.
+// 4. The wait is also bounded in time and memory. After a wait in vain, no message waits for that member until it is heard again.
 
 import type { MessageId, MessagePlace } from '../../../base/peers/message-ids.ts'
 import type { Broker, ChannelKind } from './broker.ts'
@@ -34,8 +35,8 @@ interface Held extends MessagePlace {
 }
 
 interface Sender {
-  /** The number of its last message that was delivered. */
-  delivered: number
+  /** Its messages up to this number have arrived or are lost. */
+  arrived: number
   held: Held[]
   /** A message has waited for it in vain. */
   isLate: boolean
@@ -44,9 +45,10 @@ interface Sender {
 }
 
 export const holdMsMax = 5_000
-/** It also bounds the time in which all held messages are delivered. */
 const heldBytesMax = 16 * 2 ** 20
-const bytesOf = ({ channel, message }: Held): number => 2_048 + channel.length + message.length
+const bytesOf = ({ channel, message }: Held): number => 512 + channel.length + message.length
+/** So many held messages are delivered in one turn. */
+const releasedMax = 256
 /** Members come and go, so each is forgotten after so many ticks without a message. */
 const idleTicksMax = 600
 
@@ -65,9 +67,9 @@ export class MessageOrder {
     const { broker, nowMs } = this.#context
     const sender = this.#senderOf(place.member)
     sender.isLate = false
+    sender.arrived = place.number ?? sender.arrived
     if (sender.held.length === 0 && !this.#awaits(place.follows)) {
       const count = broker.publish(channel, message, kind)
-      sender.delivered = place.number ?? sender.delivered
       if (this.#heldBytes > 0) this.#release()
       return count
     }
@@ -77,6 +79,12 @@ export class MessageOrder {
     this.#heldBytes += bytesOf(held)
     if (sender.held.length === 1 || this.#heldBytes > heldBytesMax) this.#release()
     return broker.receiverCount(channel, kind)
+  }
+
+  /** The member has told the number of its last message, behind all that it has sent. */
+  passed(member: string, number: number): void {
+    Object.assign(this.#senderOf(member), { arrived: number, isLate: false })
+    if (this.#heldBytes > 0) this.#release()
   }
 
   /** Has to be called about once a second. */
@@ -92,7 +100,7 @@ export class MessageOrder {
   #senderOf(member: string): Sender {
     let sender = this.#senders.get(member)
     if (sender === undefined) {
-      sender = { delivered: 0, held: [], isLate: false, idleTicks: 0 }
+      sender = { arrived: 0, held: [], isLate: false, idleTicks: 0 }
       this.#senders.set(member, sender)
     }
     sender.idleTicks = 0
@@ -101,46 +109,46 @@ export class MessageOrder {
 
   #awaits(id: MessageId | undefined): boolean {
     if (id === undefined) return false
-    const { delivered, held, isLate } = this.#senderOf(id.member)
-    // The messages of one member arrive in their order, so a later one shows that the awaited one is lost.
-    if (delivered >= id.number || (held[0]?.number ?? 0) > id.number) return false
-    return held.length > 0 || !(isLate || this.#context.isCutOff(id.member))
+    const { arrived, held, isLate } = this.#senderOf(id.member)
+    if (held.length > 0) return (held[0]?.number ?? 0) <= id.number
+    return arrived < id.number && !isLate && !this.#context.isCutOff(id.member)
   }
 
   /** Delivers the held messages that wait for no other, or have waited too long. */
   #release(): void {
     const { nowMs, after } = this.#context
-    for (let hasMoved = true; hasMoved; ) {
-      hasMoved = false
-      for (const sender of this.#senders.values()) hasMoved = this.#releaseFrom(sender) || hasMoved
-      hasMoved ||= this.#giveUpOldest()
+    let left = releasedMax
+    for (let before = 0; left > 0 && left !== before; ) {
+      before = left
+      for (const sender of this.#senders.values()) left -= this.#releaseFrom(sender, 0, left)
+      if (left === before) left -= this.#giveUpOldest(left)
     }
     this.#cancelTimer?.()
     const oldest = this.#oldest()?.held[0]
-    this.#cancelTimer = oldest && after(oldest.untilMs - nowMs(), () => this.#release())
+    this.#cancelTimer = oldest && after(left === 0 ? 0 : oldest.untilMs - nowMs(), () => this.#release())
   }
 
-  #releaseFrom(sender: Sender, countMin = 0): boolean {
+  /** Returns the number of messages that it has delivered. The first `countMin` do not wait. */
+  #releaseFrom(sender: Sender, countMin: number, countMax: number): number {
     let count = 0
     for (const held of sender.held) {
-      if (count >= countMin && this.#awaits(held.follows)) break
+      if (count === countMax || (count >= countMin && this.#awaits(held.follows))) break
       this.#context.broker.publish(held.channel, held.message, held.kind)
       this.#heldBytes -= bytesOf(held)
-      sender.delivered = held.number ?? sender.delivered
       count++
     }
     if (count > 0) sender.held = sender.held.slice(count)
-    return count > 0
+    return count
   }
 
-  /** Returns false if the oldest message can wait further. */
-  #giveUpOldest(): boolean {
+  /** `#releaseFrom` for the oldest message, if it cannot wait further. */
+  #giveUpOldest(countMax: number): number {
     const sender = this.#oldest()
     const first = sender?.held[0]
-    if (sender === undefined || first === undefined) return false
-    if (first.untilMs > this.#context.nowMs() && this.#heldBytes <= heldBytesMax) return false
+    if (sender === undefined || first === undefined) return 0
+    if (first.untilMs > this.#context.nowMs() && this.#heldBytes <= heldBytesMax) return 0
     if (first.follows !== undefined) this.#senderOf(first.follows.member).isLate = true
-    return this.#releaseFrom(sender, 1)
+    return this.#releaseFrom(sender, 1, countMax)
   }
 
   /** The sender of the message that has been held longest. */

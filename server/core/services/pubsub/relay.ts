@@ -35,10 +35,10 @@ export interface RelayContext {
 
 export class Relay {
   readonly counts: RelayCounts = { relayed: 0, dropped: 0 }
+  /** The numbers of its messages begin at the date in microseconds, so that they are above those of an earlier process. */
+  lastNumber: number | undefined
   readonly #context: RelayContext
   readonly #unsubscribe: (() => void) | undefined
-  /** The numbers begin at the date in microseconds, so that they are above those of an earlier process. */
-  #number: number | undefined
 
   constructor(context: RelayContext) {
     const { view, order, deliveries } = context
@@ -57,11 +57,11 @@ export class Relay {
   publish(channel: Buffer, message: Buffer, kind: ChannelKind, publisher: Publisher): number {
     const { view, order, broadcast, dateMs, nowMs } = this.#context
     const member = view.ownId
-    const number = (this.#number ?? Math.floor(1_000 * dateMs())) + 1
+    const number = (this.lastNumber ?? Math.floor(1_000 * dateMs())) + 1
     const atMs = nowMs()
     const follows = predecessorAt(member, publisher, atMs)
     const place = { member, number, follows }
-    this.#number = number
+    this.lastNumber = number
     publisher.lastMessage = { id: kind === 'channels' ? { member, number } : { member, number, isOfShard: true }, atMs }
     // The name of the field differs, so that a version without shard channels drops their messages.
     this.#send(

@@ -49,7 +49,7 @@ const places = {
 /** Each pipeline takes the token, and has the reply at this position only if it was the first. */
 const takings: readonly (readonly [setUp: string, pipeline: string, position: number, reply: Value])[] = [
   ['SET k v', 'GET k, DEL k', 0, '$v'],
-  ['SET k v', 'GET a, GET k, GET b, PING, PUBLISH news 1, INCR c, SET k used', 1, '$v'],
+  ['SET k v', 'GET a, GET k, GET b, PING, PUBLISH news 1, SPUBLISH news 1, TIME, INCR c, SET k used', 1, '$v'],
   ['SET k v', 'MGET a k, MULTI, DEL k, EXEC', 0, ['*', '_$', '$v']],
   ['SET k 0', 'MULTI, INCR k, EXEC, GET k', 3, '$1'],
   ['SET k 0', 'MULTI, GET k, EXEC, DEL k', 2, ['*', '$0']],
@@ -125,6 +125,15 @@ test.each([1, 2])(
     expect(await ask('GET k, DEL k, EXISTS k, INCR n')).toEqual(['$v', busy, ':1', ':1'])
   }
 )
+
+test('the leader holds few long replies for its followers, and leaves the other reads to them', async () => {
+  const { group, servers } = await cluster(2)
+  const clients = times(30, () => clientAt(servers[0] as Server))
+  await clients[0]?.('SETRANGE long 899999 x')
+  const all = await Promise.all(clients.map((ask) => ask('MGET long n, INCR n')))
+  expect(new Set(all.map(([, count]) => count)).size).toBe(30)
+  expect(group.server(2).statistics.counts.hits).toBeGreaterThan(0)
+})
 
 test('sections stay whole during handovers and elections', async () => {
   const group = await ServedMembers.start(1)
