@@ -11,7 +11,7 @@ import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
 import { admitAlike, beginsRun } from '../execute/admit.ts'
-import { AtomicSections, shortSectionMax } from '../execute/atomic-sections.ts'
+import { AtomicSections, shortSectionLength } from '../execute/atomic-sections.ts'
 import { joins, serve, standsAlone } from '../execute/dispatch.ts'
 import { admitBurst } from '../execute/fast-path.ts'
 import { asWrite, endsAtLastWrite, mayMix, mixes, sharesWait } from '../execute/mixed-groups.ts'
@@ -30,6 +30,8 @@ import {
 
 /** A SET burst up to this length joins the writes before it, which saves a batch. */
 const joinedBurstMax = 16
+/** Several atomic sections share a job up to this number of requests. */
+const joinedSectionsMax = 64
 
 /**
  * Which wait the requests outside of atomic sections share by joining a mixed group.
@@ -170,7 +172,8 @@ export class Requests {
     if (!group.every((request) => mixes(first, request, caller))) return from
     const sections = this.#sections as AtomicSections
     const start = this.#position - group.length
-    const end = sections.lastEnd(sections.endOf(this.#position + from), start + shortSectionMax)
+    const lengthMax = this.isInLongPipeline ? shortSectionLength : joinedSectionsMax
+    const end = sections.lastEnd(sections.endOf(this.#position + from), start + lengthMax)
     const observers = caller.server.observers.activeFor(caller)
     let count = from
     for (; this.#position + count < Math.min(end, start + countMax); count++) {

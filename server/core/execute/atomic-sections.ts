@@ -24,11 +24,11 @@ type Item = Decoded | AdmittedRequest
 const uses = { none: 0, read: 1, write: 2, both: 3 } as const
 
 /**
- * Within a long pipeline, a section has at most so many requests, and only joins those that are close to each other. Redis
- * divides such a pipeline too, and other clients would otherwise wait for a whole chunk in each turn.
+ * Redis divides a long pipeline too, and other clients must not wait for a whole chunk of it in each turn. So its sections only
+ * join requests that are at most this far apart. From this length on, a section ends before the next read, which keeps pairs
+ * such as LRANGE and LTRIM together. It never has more than twice this length.
  */
-export const shortSectionMax = 64
-const shortDistanceMax = 16
+export const shortSectionLength = 16
 /** A request with more arguments is longer than a chunk. */
 const argumentsMax = 4_096
 /** Keys are compared by a hash of their ends. If two have the same, a section is only longer than it has to be. */
@@ -119,6 +119,8 @@ class Finder {
   readonly #byHash = new Map<number, KeyUses>()
   /** For each request, the position of the last one that has to run together with it. */
   readonly #reaches: number[] = []
+  /** For each request, whether it only reads. */
+  readonly #reads: boolean[] = []
   /** The requests of a transaction count at the position of its MULTI. This has the position of each EXEC by that one. */
   #execs: Map<number, number> | undefined
   #multi: number | undefined
@@ -157,7 +159,7 @@ class Finder {
     let start = 0
     let last = -1
     for (let position = 0; position < starts.length; position++) {
-      if (position > last || (this.#isLong && position - start === shortSectionMax)) start = position
+      if (position > last || (this.#isLong && this.#divides(position, position - start))) start = position
       last = Math.max(last, starts[position] as number)
       if (start < position || last > position) last = Math.max(last, this.#execs?.get(position) ?? 0)
       starts[position] = start
@@ -165,15 +167,23 @@ class Finder {
     return starts
   }
 
+  /** Whether a section of a long pipeline that has this length ends before the request. */
+  #divides(position: number, length: number): boolean {
+    const beginsReads = this.#reads[position] === true && this.#reads[position - 1] === false
+    return length >= (beginsReads ? 1 : 2) * shortSectionLength
+  }
+
   #next(): number {
+    this.#reads.push(false)
     return this.#reaches.push(this.#reaches.length) - 1
   }
 
   #use(bytes: Uint8Array, start: number, end: number, use: number): void {
     const position = this.#multi ?? this.#reaches.length - 1
+    this.#reads[position] = use === uses.read && this.#multi === undefined
     const hash = tableHash(bytes, Math.max(start, end - hashedBytesMax), end)
     const known = this.#byHash.get(hash)
-    if (known === undefined || (this.#isLong && position - known.last > shortDistanceMax))
+    if (known === undefined || (this.#isLong && position - known.last > shortSectionLength))
       this.#byHash.set(hash, { first: position, last: position, all: use })
     else {
       known.last = position

@@ -165,12 +165,15 @@ test('a section that arrives while no leader is known waits for one as a whole',
   expect((await taken).flat().toSorted()).toEqual(['$v', ':0', ':1', '_$'])
 })
 
-test('a long pipeline of one key takes its turns in short sections', async () => {
+test('a long pipeline of one key takes its turns in short sections, which begin with a read', async () => {
   const ask = clientAt((await single('interval')).servers[0] as Server)
   using runs = vi.spyOn(Job.prototype, 'run')
-  const replies = await ask(times(3_000, () => 'INCR n, GET n').join(', '))
-  expect(replies).toEqual(times(3_000, (i) => [`:${i + 1}`, `$${i + 1}`]).flat())
-  expect(Math.max(...(runs.mock.contexts as Job[]).map(({ requests }) => requests.length))).toBe(64)
+  const replies = await ask(times(3_000, () => 'EXISTS n, INCR n').join(', '))
+  expect(replies).toEqual(times(3_000, (i) => [`:${Math.min(i, 1)}`, `:${i + 1}`]).flat())
+  const jobs = runs.mock.contexts as Job[]
+  expect(Math.max(...jobs.map(({ requests }) => requests.length))).toBeLessThanOrEqual(17)
+  // Only the first job of a chunk of 16 KiB may begin within a pair.
+  expect(jobs.filter(({ first }) => first.name === 'INCR').length).toBeLessThan(10)
 })
 
 test.each([
