@@ -1,4 +1,4 @@
-// CursorPool: a set of cursors that knows which one to give up. A connection is *heavy* if it holds over a tenth of the
+// CursorPool: a set of cursors that knows which one to give up. A connection is *heavy* if it holds over a given share of the
 // pool's limit, and then gives up its own least recently used cursor. For other connections, the user with the largest
 // share gives up one, of a heavy connection if it has any.
 
@@ -24,13 +24,15 @@ const weightOf = ({ next }: Pooled): number => 1 + (next.length >> 10)
 
 export class CursorPool<Position extends Pooled> {
   readonly weightMax: number
+  readonly #heavyWeight: number
   readonly #users = new Map<string, Share<Position>>()
   readonly #connections = new Map<CursorOwner['id'], Share<Position>>()
   readonly #heavy = new Set<Share<Position>>()
   #weight = 0
 
-  constructor(weightMax: number) {
+  constructor(weightMax: number, heavyShare = 0.1) {
     this.weightMax = weightMax
+    this.#heavyWeight = heavyShare * weightMax
   }
 
   get weight(): number {
@@ -41,14 +43,14 @@ export class CursorPool<Position extends Pooled> {
     this.#weight += weightOf(position)
     addTo(this.#users, position.user, position)
     const share = addTo(this.#connections, position.id, position)
-    if (share.weight > this.weightMax / 10) this.#heavy.add(share)
+    if (share.weight > this.#heavyWeight) this.#heavy.add(share)
   }
 
   delete(position: Position): void {
     this.#weight -= weightOf(position)
     removeFrom(this.#users, position.user, position)
     const share = removeFrom(this.#connections, position.id, position)
-    if (share.weight <= this.weightMax / 10) this.#heavy.delete(share)
+    if (share.weight <= this.#heavyWeight) this.#heavy.delete(share)
   }
 
   /** The position that makes room for one of this owner. REQUIRES: the pool is not empty. */

@@ -64,7 +64,8 @@ export class CursorTable {
   readonly #positions = new Map<string, Position>()
   readonly #latest: Pool
   readonly #spare: Pool
-  readonly #earlier: Pool = new CursorPool(earlierMax)
+  /** Finished scans keep it full. A connection that a whole program shares still needs room for several long scans. */
+  readonly #earlier: Pool = new CursorPool(earlierMax, 0.5)
   /** When each cursor was first refused, the oldest first. */
   readonly #refusals = new Map<string, number>()
   #wasFull = false

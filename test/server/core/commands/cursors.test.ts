@@ -69,6 +69,14 @@ test('the long scans of another connection take no earlier cursors from a short 
   expect(knownOf(table, cursors)).toEqual(cursors)
 })
 
+test('after many other connections, a long scan takes no earlier cursors from a short one of its own connection', () => {
+  const table = new CursorTable(() => 0.5, { cursorsMax: 10_000 })
+  for (let id = 2; id < 200; id++) walk(table, 100, { id, user: 'app' })
+  const cursors = walk(table, 20)
+  walk(table, 3_000)
+  expect(knownOf(table, cursors)).toEqual(cursors)
+})
+
 test('a table has room for as many scans as its limit says', () => {
   const table = new CursorTable(() => 0.5, { cursorsMax: 100 })
   const latest = Array.from({ length: 100 }, () => walk(table, 200).at(-1) as string)
