@@ -142,7 +142,8 @@ test('the requests of a burst that a declaration overtakes run in their order', 
   const other = await connect()
   vi.spyOn(store, 'putZeroCopy').mockImplementationOnce((puts) => other(...byMail).then(() => store.putZeroCopy(puts)))
   const set = (key: string): Words => ['SET', key, user('x')]
-  const replies = await pipeline(call, [set('a'), set('b'), ['DEL', 'a'], set('c')])
+  // A request that names the key would form an atomic section with the SETs, which would then be no burst.
+  const replies = await pipeline(call, [set('a'), set('b'), ['EVAL', 'return redis.call("del", "a")', 0], set('c')])
   expect([outcomes(replies), await call('CHECK')]).toEqual(['done -DUPLICATE done done', 'mail:1'])
 })
 
