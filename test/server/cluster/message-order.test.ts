@@ -139,6 +139,16 @@ test('many held messages are delivered over several turns', () => {
   expect(delivered()).toMatch(/^b257 .* b300$/)
 })
 
+test('the backlog of one member does not keep the older messages of another one waiting', () => {
+  const { clock, arrive, delivered } = orderOf()
+  arrive('b1')
+  arrive('c1', 'a1')
+  clock.pass(1)
+  for (let number = 2; number <= 600; number++) arrive(`b${number}`, 'a1')
+  arrive('a1')
+  expect(delivered()).toMatch(/^b1 a1 c1 b2 /)
+})
+
 test('the held messages take at most 16 MiB', () => {
   const { arrive, delivered } = orderOf()
   for (let number = 1; number <= 3; number++) arrive(`b${number}`, 'a1', 5 * 2 ** 20)

@@ -120,11 +120,12 @@ export class MessageOrder {
     let left = releasedMax
     for (let before = 0; left > 0 && left !== before; ) {
       before = left
-      for (const sender of this.#senders.values()) left -= this.#releaseFrom(sender, 0, left)
-      if (left === before) left -= this.#giveUpOldest(left)
+      left -= this.#giveUpOldest(left)
+      // The oldest come first, so that the backlog of one member cannot take all turns.
+      for (const sender of this.#holding()) left -= this.#releaseFrom(sender, 0, left)
     }
     this.#cancelTimer?.()
-    const oldest = this.#oldest()?.held[0]
+    const oldest = this.#holding()[0]?.held[0]
     this.#cancelTimer = oldest && after(left === 0 ? 0 : oldest.untilMs - nowMs(), () => this.#release())
   }
 
@@ -143,19 +144,17 @@ export class MessageOrder {
 
   /** `#releaseFrom` for the oldest message, if it cannot wait further. */
   #giveUpOldest(countMax: number): number {
-    const sender = this.#oldest()
+    const [sender] = this.#holding()
     const first = sender?.held[0]
     if (sender === undefined || first === undefined) return 0
     if (first.untilMs > this.#context.nowMs() && this.#heldBytes <= heldBytesMax) return 0
-    if (first.follows !== undefined) this.#senderOf(first.follows.member).isLate = true
+    if (first.follows !== undefined && this.#awaits(first.follows)) this.#senderOf(first.follows.member).isLate = true
     return this.#releaseFrom(sender, 1, countMax)
   }
 
-  /** The sender of the message that has been held longest. */
-  #oldest(): Sender | undefined {
-    let oldest: Sender | undefined
-    for (const sender of this.#senders.values())
-      if ((sender.held[0]?.untilMs ?? Infinity) < (oldest?.held[0]?.untilMs ?? Infinity)) oldest = sender
-    return oldest
+  /** The senders with held messages, that of the oldest message first. */
+  #holding(): Sender[] {
+    const untilMs = ({ held }: Sender): number => (held[0] as Held).untilMs
+    return [...this.#senders.values()].filter(({ held }) => held.length > 0).sort((a, b) => untilMs(a) - untilMs(b))
   }
 }
