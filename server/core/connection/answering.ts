@@ -9,6 +9,7 @@ import type { Burst } from '../../base/protocol/resp-bursts.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { dispatch } from '../execute/dispatch.ts'
+import { isRefusalOfSection } from '../execute/errors.ts'
 import {
   type Asker,
   answerGets,
@@ -20,7 +21,6 @@ import {
   storeGatheredSets,
   storeSets
 } from '../execute/fast-path.ts'
-import { isRefusalOfSection } from '../execute/mixed-groups.ts'
 import type { Output } from '../execute/sliced-execution.ts'
 import { completeTransactions } from '../execute/transaction.ts'
 import { mayWait } from '../execute/waiting.ts'

@@ -75,6 +75,15 @@ export const movedReply = (leader: string, slot: number): Reply => errorReply(`$
 export const isRefused = (reply: Reply): boolean =>
   reply.kind === 'error' && (reply.code === 'NOT_LEADER' || reply.code === 'NO_LEADER')
 
+/**
+ * The only reply to a mixed group if the store has refused it, and it begins with an atomic section (mixed-groups.ts).
+ * The mark is a plain field, so it also reaches a follower in a peer message.
+ */
+export const refusalOfSection = (error: Reply): Reply => Object.assign({ isOfSection: true }, error)
+
+export const isRefusalOfSection = (reply: Reply | undefined): reply is Extract<Reply, { kind: 'error' }> =>
+  reply?.kind === 'error' && 'isOfSection' in reply
+
 /** The positions of the refused requests that can be repeated without changing the order of the writes. */
 export function repeatable(replies: readonly Reply[]): number[] {
   if (replies.some(({ kind }) => kind === 'unknown-outcome')) return []

@@ -10,15 +10,8 @@
 //    were tried again, they might succeed after other clients have seen or changed the key.
 // 4. A follower forwards the writes, reads, transactions and messages together, and answers the other requests itself.
 
-import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import {
-  type AdmittedRequest,
-  isHeavy,
-  isJoined,
-  isPublication,
-  type ResolvedCommand
-} from '../commands/base/command.ts'
+import { type AdmittedRequest, isHeavy, isPublication, type ResolvedCommand } from '../commands/base/command.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { mayWait } from './waiting.ts'
 
@@ -57,19 +50,6 @@ export function sharesWait(first: AdmittedRequest, next: AdmittedRequest, caller
   if (kind === 'serve') return command.name === 'PUBLISH'
   return kind !== 'read' || !(caller.isNoTouch || isHeavy(next) || command.flags.includes('script'))
 }
-
-/**
- * The only reply to a mixed group if the store has refused it, and it begins with an atomic section. The mark is a plain field,
- * so it also reaches a follower in a peer message.
- */
-export const refusalOfSection = (error: Reply): Reply => Object.assign({ isOfSection: true }, error)
-
-export const isRefusalOfSection = (reply: Reply | undefined): reply is Extract<Reply, { kind: 'error' }> =>
-  reply?.kind === 'error' && 'isOfSection' in reply
-
-/** A transaction that others follow counts too, because only a mixed group can take them to the leader together. */
-export const isMixed = (group: readonly AdmittedRequest[]): boolean =>
-  group.some(isJoined) || (group.length > 1 && group[0]?.transaction !== undefined)
 
 /** The request as a part of a mixed group. A message is published in the order of the commits, as that of a script is. */
 export function asWrite(request: AdmittedRequest): AdmittedRequest {

@@ -100,7 +100,8 @@ export class Broadcast {
     if (bytes === undefined && typeof last === 'number') this.#clients.passed?.(String(member), last)
     if (!Buffer.isBuffer(bytes)) return
     for (let reader = new ByteReader(bytes), isFirst = true; reader.left > 0; isFirst = false) {
-      const [channel, message] = [reader.bytes(), reader.bytes()]
+      const channel = reader.bytes()
+      const message = reader.bytes()
       const number = isFirst ? first : reader.left === 0 ? last : undefined
       const place = placeOf(String(member), number, isFirst ? follows : undefined)
       this.#clients.deliver(channel, message, place)

@@ -129,6 +129,13 @@ export interface AdmittedRequest extends CommandRequest {
 
 export const isJoined = ({ original }: AdmittedRequest): boolean => original !== undefined
 
+/**
+ * Whether it is a mixed group. A transaction that other requests follow counts too, because only a mixed group can take them
+ * to the leader together.
+ */
+export const isMixed = (group: readonly AdmittedRequest[]): boolean =>
+  group.some(isJoined) || (group.length > 1 && group[0]?.transaction !== undefined)
+
 export const isHeavy = ({ command, args }: AdmittedRequest): boolean =>
   command.isHeavy?.(args) ?? command.flags.includes('heavy')
 
