@@ -1,7 +1,9 @@
 // LongReplies: bounds the memory of the long replies to atomic sections that followers have forwarded.
 //
-// A follower usually reads long values itself. In a section they come from the leader, which cannot slow down the clients that
-// ask for them. So it holds only a few such replies. It divides the other sections, whose reads then run on their followers.
+// A follower usually answers reads from its own copy of the data. But it forwards the reads of an atomic section, such as the
+// GET in `GET big, DEL big`, so the leader has to send the value. The leader cannot pause the follower's clients while such
+// replies wait to be sent, so it limits their total size. Beyond that limit a section is not atomic: the follower runs the
+// GET itself and forwards only the DEL.
 
 const totalBytesMax = 8 * 2 ** 20
 

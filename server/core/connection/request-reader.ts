@@ -115,7 +115,12 @@ export class RequestReader {
 
   /** Whether `next` has anything to return. */
   get hasUndecoded(): boolean {
-    return this.#inbox.bytes > 0 || this.#afterText !== undefined || (this.#text?.segments.length ?? 0) > 0
+    return this.#inbox.bytes > 0 || this.#hasRestOfChunk
+  }
+
+  /** Whether the last chunk changed the protocol, and its later requests have not been returned yet. */
+  get #hasRestOfChunk(): boolean {
+    return this.#afterText !== undefined || (this.#text?.segments.length ?? 0) > 0
   }
 
   /** Whether the unfinished request and the input behind it are so short that a close may follow them closely. */
@@ -211,7 +216,7 @@ export class RequestReader {
   }
 
   #mayJoin(heldBytes: number): boolean {
-    if (this.#inbox.bytes === 0 || this.#afterText !== undefined || (this.#text?.segments.length ?? 0) > 0) return false
+    if (this.#inbox.bytes === 0 || this.#hasRestOfChunk) return false
     if (heldBytes + this.#chunkBytes + this.#announcedBytes - this.#unfinishedBytes >= joinedBytesMax) return false
     const heapBytes = this.#chunkHeapBytes + this.#unfinishedHeapBytes + this.#queuedHeapBytes
     return heapBytes < joinedHeapBytesMax && this.#memory.mayJoinChunks

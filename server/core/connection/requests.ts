@@ -167,7 +167,6 @@ export class Requests {
    */
   #countInSections(group: readonly AdmittedRequest[], from: number, countMax: number): number {
     const caller = this.#caller
-    const ahead = this.#ahead
     const first = group[0] as AdmittedRequest
     if (!group.every((request) => mixes(first, request, caller))) return from
     const sections = this.#sections as AtomicSections
@@ -175,12 +174,9 @@ export class Requests {
     const lengthMax = this.isInLongPipeline ? shortSectionLength : joinedSectionsMax
     const end = sections.lastEnd(sections.endOf(this.#position + from), start + lengthMax)
     const observers = caller.server.observers.activeFor(caller)
+    const joinedMax = Math.min(end, start + countMax) - this.#position
     let count = from
-    for (; this.#position + count < Math.min(end, start + countMax); count++) {
-      if (count === ahead.length) this.#accept(observers)
-      if (isMulti(ahead[count] as AdmittedRequest)) this.#acceptTransaction()
-      if (!mixes(first, ahead[count] as AdmittedRequest, caller)) break
-    }
+    while (count < joinedMax && mixes(first, this.#acceptedAt(count, observers), caller)) count++
     return count
   }
 
@@ -202,13 +198,18 @@ export class Requests {
         if (this.#at >= this.#decoded.length - trailing) break
         const next = this.#decoded[this.#at] as Decoded
         if (next.kind === 'burst' && !mayBeMixed(next)) break
-        this.#accept(observers)
       }
-      if (isMulti(ahead[count] as AdmittedRequest)) this.#acceptTransaction()
-      if (!sharesWait(first, ahead[count] as AdmittedRequest, caller)) break
+      if (!sharesWait(first, this.#acceptedAt(count, observers), caller)) break
     }
     while (endsEarly && count > 0 && needsNoCommit(ahead[count - 1] as AdmittedRequest)) count--
     return isRead && !ahead.slice(0, count).some(({ kind }) => kind === 'write') ? 0 : count
+  }
+
+  /** The request that follows so many accepted ones. It is accepted if necessary, and a MULTI together with its transaction. */
+  #acceptedAt(index: number, observers: ActiveObservers): AdmittedRequest {
+    if (index === this.#ahead.length) this.#accept(observers)
+    if (isMulti(this.#ahead[index] as AdmittedRequest)) this.#acceptTransaction()
+    return this.#ahead[index] as AdmittedRequest
   }
 
   /** Takes the longest group that begins with the next request. */

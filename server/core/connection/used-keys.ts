@@ -6,7 +6,7 @@ import { type Arguments, acceptsCount, keysOf, mayWrite, wordOf } from '../../ba
 import { type Decoded, partArgumentsUnit } from '../../base/protocol/request.ts'
 import { type Burst, fieldOf, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { type AdmittedRequest, type Command, isPublication } from '../commands/base/command.ts'
+import { type AdmittedRequest, type Command, isBlocking, isPublication } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { commandOf } from '../execute/admit.ts'
 import {
@@ -147,8 +147,7 @@ export function claimedBy(running: readonly Unanswered[], caller: Caller, isName
 }
 
 /** A blocking pop that does not run loses nothing, and each worker that stops leaves some. */
-const countsIfDropped = ({ command, args }: Call): boolean =>
-  mayWrite(command) && command.blocking?.timeoutOf(args) === undefined
+const countsIfDropped = (call: Call): boolean => mayWrite(call.command) && !isBlocking(call)
 
 /** The number of writes in each chunk. Those that a transaction has queued count with its EXEC. */
 export function* writeCountsOf({ queued = [], chunks }: Remaining, caller: Caller): Generator<number> {

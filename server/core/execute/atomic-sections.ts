@@ -79,7 +79,10 @@ export class AtomicSections {
   }
 }
 
-/** Undefined if the request will not run, or belongs to a client session, whose writes join no reads. */
+/**
+ * The command of a request that can be a part of a section. A request that is invalid or already has a reply cannot, because
+ * it does not run. Nor can a write of a client session, because such writes never share a group with reads.
+ */
 function commandIn(item: Exclude<Item, Burst>, caller: Caller): ResolvedCommand | undefined {
   if ('command' in item) return item.reply === undefined && item.requestId === undefined ? item.command : undefined
   if (item.kind !== 'request') return undefined

@@ -32,7 +32,7 @@ import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { type Reply, unanswered } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { type AdmittedRequest, isHeavy, isJoined, isMixed } from '../commands/base/command.ts'
+import { type AdmittedRequest, isBlocking, isHeavy, isJoined, isMixed } from '../commands/base/command.ts'
 import { FenceWait, SlotError } from '../commands/base/slots.ts'
 import { addsData } from '../services/quota.ts'
 import { Conflict } from '../store/isolation.ts'
@@ -337,7 +337,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       if (error instanceof Disconnected) {
         // A blocking pop that does not run loses nothing.
         const writes = (first.transaction?.requests ?? failed).filter(
-          ({ kind, command, args }) => kind === 'write' && command.blocking?.timeoutOf(args) === undefined
+          (request) => request.kind === 'write' && !isBlocking(request)
         )
         caller.server.activity.closedConnections.dropped(writes.length, caller.link.address)
       }
@@ -359,6 +359,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   /** Whether it begins with an atomic section. */
   get #isInSection(): boolean {
     return this.sections.includes(0)
+  }
+
+  /** A request that has joined only to share a wait gets no second attempt here. Its connection repeats it alone. */
+  get #mayRepeat(): boolean {
+    return !isJoined(this.first) || this.#isInSection
   }
 
   /**
@@ -389,9 +394,8 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #stateAfter(obstacle: unknown): State {
     const state = this.#state
     if (this.#isInSection && obstacle instanceof CacheMiss) return 'loading'
-    if (isJoined(this.first) && !this.#isInSection) return 'answered'
-    if (obstacle === fenced) return 'fenced'
-    if (obstacle === needsRoom) return 'reserving'
+    if (obstacle === fenced && this.#mayRepeat) return 'fenced'
+    if (obstacle === needsRoom && this.#mayRepeat) return 'reserving'
     if (isJoined(this.first)) return 'answered'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
     if (state === 'snapshot' && obstacle === needsStreaming) return 'streaming'
@@ -461,7 +465,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
    * the cache drops what was read. The snapshot of a sliced execution keeps it.
    */
   #load(miss: unknown): void {
-    if (!(miss instanceof CacheMiss) || (isJoined(this.first) && !this.#isInSection)) return
+    if (!(miss instanceof CacheMiss) || !this.#mayRepeat) return
     const { first, units } = this
     this.#loads ??= { count: 0, wastedUnits: 0, furthest: -1, stalls: 0, running: undefined }
     const loads = this.#loads

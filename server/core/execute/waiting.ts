@@ -18,7 +18,7 @@ import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import { refuse } from '../commands/base/arguments.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { AdmittedRequest, Blocking } from '../commands/base/command.ts'
+import { type AdmittedRequest, type Blocking, isBlocking } from '../commands/base/command.ts'
 import type { Wait } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import type { ClientWait, Ending } from '../services/waits.ts'
@@ -39,8 +39,7 @@ const keysMin = 10_000
 /** The approximate memory of a key's wait queue. */
 const queueBytes = 600
 
-export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
-  command.blocking !== undefined && reply === undefined && command.blocking.timeoutOf(args) !== undefined
+export const mayWait = (request: AdmittedRequest): boolean => request.reply === undefined && isBlocking(request)
 
 /** Never rejects. */
 export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {

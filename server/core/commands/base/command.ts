@@ -136,6 +136,10 @@ export const isJoined = ({ original }: AdmittedRequest): boolean => original !==
 export const isMixed = (group: readonly AdmittedRequest[]): boolean =>
   group.some(isJoined) || (group.length > 1 && group[0]?.transaction !== undefined)
 
+/** Whether the command waits for an element if it finds none, as BLPOP and XREAD with BLOCK do. */
+export const isBlocking = ({ command, args }: { readonly command: Command; readonly args: Arguments }): boolean =>
+  command.blocking !== undefined && command.blocking.timeoutOf(args) !== undefined
+
 export const isHeavy = ({ command, args }: AdmittedRequest): boolean =>
   command.isHeavy?.(args) ?? command.flags.includes('heavy')
 
