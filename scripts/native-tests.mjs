@@ -96,11 +96,17 @@ const shards = options.filter === '*' ? availableParallelism() : 1
 /** These slow tests start no thread. CMakeLists.txt leaves whole files of that kind out for ThreadSanitizer. */
 const singleThreaded = [
   '*/EmptySpansModel.*',
+  '*/PartsTest.ALargeIndexIsReadOnceAndInSmallPieces/*',
+  '*/PartsTest.DamageOfAPartIsReportedByReadsAndNotByOpen/*',
+  '*/PartsTest.ReadsAreRightAndWithinACacheOfAnySize/*',
+  '*/TableTest.GetFindsEveryVersion/*',
+  '*/TableTest.RandomBinaryKeys/*',
   'EmptySpans.ReadingAQueueOrAStackStaysEquallyFast',
   'EntryTree.AgreesWithASortedMap',
   'Jobs.NoReadChangesWhateverIsDropped',
   'Jobs.FlushToTheLowestLevelKeepsExactlyWhatTheRulesRequire',
   'JobsFault.EveryCallOfACompaction',
+  'LevelCursor.AgreesWithAMap',
   'Scan.AgreesWithAModel',
   'Scan.SeeksWithinItsBounds',
   'TableWriterTest.WritesWholePiecesOf64KiB',

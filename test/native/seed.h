@@ -12,7 +12,10 @@ inline uint32_t TestSeed() {
   return given ? static_cast<uint32_t>(std::strtoull(given, nullptr, 10)) : 1;
 }
 
-// The number of seeds that a slow test tries: all, or a quarter with `native-tests.mjs --short`.
-inline uint64_t SeedCount(uint64_t all) { return std::getenv("VARVE_SHORT") ? all / 4 : all; }
+// Whether the tests run with `native-tests.mjs --short`.
+inline bool IsShortRun() { return std::getenv("VARVE_SHORT") != nullptr; }
+
+// The number of seeds that a slow test tries: all, or a quarter in a short run.
+inline uint64_t SeedCount(uint64_t all) { return IsShortRun() ? all / 4 : all; }
 
 }  // namespace varve

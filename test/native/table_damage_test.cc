@@ -1,4 +1,5 @@
 // Damaged tables give the right result or an error that names the damage, never a wrong result.
+#include "seed.h"
 #include "table_support.h"
 
 namespace varve::table_damage_test {
@@ -70,10 +71,13 @@ INSTANTIATE_TEST_SUITE_P(Compression, TableDamageTest,
                                            Compression::kZstd));
 
 TEST_P(TableDamageTest, EveryByteMatters) {
-  for (const int mask : {0x01, 0x80, 0xff}) {
+  const int masks[] = {0x01, 0x80, 0xff};
+  // A short run damages each byte once, with the masks in turn.
+  const size_t rounds = IsShortRun() ? 1 : 3;
+  for (size_t round = 0; round < rounds; ++round) {
     for (size_t at = 0; at < bytes_.size(); ++at) {
       std::string damaged = bytes_;
-      damaged[at] = static_cast<char>(damaged[at] ^ mask);
+      damaged[at] = static_cast<char>(damaged[at] ^ masks[(at + round) % 3]);
       ASSERT_OK(fs_.Overwrite(kTablePath, damaged));
       const Status status = ReadAll(&fs_, entries_);
       ASSERT_TRUE(status.IsCorruption()) << "byte " << at << ": " << status.ToString();

@@ -13,19 +13,22 @@ const commands = [
   'api/cli.mjs',
   'api/server.mjs',
   'api/surface.mjs',
+  'api/readme.mjs 9c98f58a/manual.md',
+  'format-2.mjs open',
+  'format-3.mjs open',
+  'format-4.mjs open',
+  'format-5.mjs open',
+  '9c98f58a/data.mjs open'
+]
+/** CI runs the last manual and one program for each format. The release check adds these. */
+const longCommands = [
   'api/readme.mjs api/README-817610f.md',
   'api/readme.mjs api/manual-07e1ac3.md',
   'api/readme.mjs api/manual-c1a56ded.md',
   'api/readme.mjs api/manual-1a83d3b2.md',
   'api/readme.mjs api/manual-7f00269b.md',
   'api/readme.mjs 4e6b5974/manual.md',
-  'api/readme.mjs 9c98f58a/manual.md',
-  'format-2.mjs open',
-  'format-3.mjs open',
-  'format-4.mjs open',
-  'format-5.mjs open',
-  '4e6b5974/data.mjs open',
-  '9c98f58a/data.mjs open'
+  '4e6b5974/data.mjs open'
 ]
 /** api/server.mjs expects a limit of 1 000 connections, which is the default with so few descriptors. */
 const withFewDescriptors = process.platform === 'linux' ? ['sh', '-c', 'ulimit -n 3400; exec "$@"', 'sh'] : []
@@ -37,7 +40,11 @@ const ofUndefinedKey =
   /^(.*EncryptionWarning: varve: storageKey is undefined, so restore |\(Use `node --trace-warnings).*\n/gm
 
 describe.runIf(skipUnless('released API', hasReleased, absent))('programs of earlier releases', () => {
-  test.each(commands)('%s', { timeout: programMs + 10_000 }, async (command) => {
+  const timeout = programMs + 10_000
+  test.each(commands)('%s', { timeout }, expectWorks)
+  test.each(longCommands)('%s', { timeout, tags: 'long' }, expectWorks)
+
+  async function expectWorks(command: string): Promise<void> {
     const env = {
       VARVE_DIR: root,
       KV_MODULE: join(root, 'dist', 'lib', 'index.js'),
@@ -49,12 +56,14 @@ describe.runIf(skipUnless('released API', hasReleased, absent))('programs of ear
     expect(stdout.split('\n').filter((line) => line.startsWith('BROKEN'))).toEqual([])
     expect([code, stderr.replace(ofUndefinedKey, '')]).toEqual([0, ''])
     expect(stdout).toMatch(/^[1-9]\d* ok, 0 broken$/m)
-  })
+  }
 
   test('no program and no manual is left out', () => {
     const inFolder = (folder: string) => namesIn(folder, /\.(mjs|md)$/).map((name) => `${folder}/${name}`)
     const paths = [...namesIn('.', /\.mjs$/), ...['api', '4e6b5974', '9c98f58a'].flatMap(inFolder)]
-    const named = commands.flatMap((command) => command.split(' ')).filter((word) => word.includes('.'))
+    const named = [...commands, ...longCommands]
+      .flatMap((command) => command.split(' '))
+      .filter((word) => word.includes('.'))
     expect(new Set([...named, ...sharedModules])).toEqual(new Set(paths))
   })
 })
