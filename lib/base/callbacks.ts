@@ -29,6 +29,22 @@ export function checkedDecision<Decided>(decided: Decided, invalid: (message: st
   return decided
 }
 
+/** Throws unless `update` was given a function. */
+export function checkUpdater(change: unknown, invalid: (message: string) => Error): void {
+  if (typeof change !== 'function')
+    throw invalid('update takes a key and a function that returns the new value. To store a value as it is, call put.')
+}
+
+/** Returns what the function of `update` has returned, unless that is a promise. */
+export function checkedUpdate<Value>(value: Value, invalid: (message: string) => Error): Value {
+  if (!isPromise(value)) return value
+  // The error below is the outcome of the call.
+  value.then(undefined, noop)
+  throw invalid(
+    'The function of update has returned a promise, and nothing was written. Remove async, and await other calls before update.'
+  )
+}
+
 /** Whether an entry passes, given what the `filter` of a query has returned for it. */
 export function passes(verdict: unknown): boolean {
   if (verdict !== true && isPromise(verdict))

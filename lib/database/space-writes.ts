@@ -1,6 +1,6 @@
 // SpaceWrites: the writes to a key space. It checks and encodes them. Space has their public types and documentation.
 
-import { checkedDecision } from '../base/callbacks.ts'
+import { checkedDecision, checkedUpdate, checkUpdater } from '../base/callbacks.ts'
 import { noBytes } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
 import { fieldsOf, isObject } from '../base/fields.ts'
@@ -18,9 +18,10 @@ import {
 } from '../bytes/encodings.ts'
 import type { Components } from '../components/components.ts'
 import { boundsOf, boundsToDelete, limitOf, type RangeOptions } from '../engine/read/bounds.ts'
+import type { StoredEntry } from '../engine/read/entry.ts'
 import type { Expected } from '../engine/write/checks.ts'
-import type { SpaceKey } from '../engine/write/conditional.ts'
-import { expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
+import type { ConditionalOutcome, SpaceKey } from '../engine/write/conditional.ts'
+import { expiresAtOf, givenExpiryOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { AnyOperation } from '../engine/write/operations.ts'
 import { encodeApart } from '../engine/write/spaces/encode-apart.ts'
 import { foreignSpaceError, isPlain, type KnownSpace, type Spaces } from '../engine/write/spaces/spaces.ts'
@@ -269,6 +270,38 @@ export class SpaceWrites {
       },
       options?.sync === true
     )
+  }
+
+  async update<Value>(
+    key: unknown,
+    change: (value: Value | undefined) => Value | undefined,
+    options?: AnyPutOptions
+  ): Promise<Value | undefined> {
+    const components = this.#components
+    components.checkWritable()
+    checkUpdater(change, invalid)
+    warnOfIgnored('update', options, putOptions)
+    const encodings = encodingsOf(options, this.#encodings)
+    const expiresAtMs = givenExpiryOf(options, components.time.now)
+    const place = this.#place(key, encodings)
+    const { space } = place
+    this.#points.noteUse(place.key)
+    const note = components.spaces.blocked.gate?.noteLater()
+    const decide = ([stored]: readonly (StoredEntry | undefined)[]): ConditionalOutcome<Value | undefined> => {
+      const entry = stored && toEntry<Value>(place.key, stored, encodings.valueEncoding)
+      const result = checkedUpdate(change(entry?.value), invalid)
+      if (result === undefined) return { result, writeTo: undefined }
+      const value = encodeValue(encodings.valueEncoding, result)
+      return {
+        result,
+        writeTo: (batch, into) => {
+          into(space)
+          batch.put(space.id, place.key, value, expiresAtMs ?? entry?.expiresAt ?? never)
+          note?.((written) => written.addBatch(batch, [space]))
+        }
+      }
+    }
+    return components.conditional.decide(space, [place], decide, options?.sync === true)
   }
 
   delAtOwner(keys: readonly unknown[]): Promise<boolean[]> | undefined {

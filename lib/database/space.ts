@@ -490,7 +490,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest }
   ): Promise<NeighbourPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   /**
-   * Resolves to the first `limit` entries of a query (default 100), and a cursor for the following ones.
+   * Resolves to the first `limit` entries of a query (default 100), a cursor for the following ones, and one for those
+   * before them.
    *
    * @example
    * const first = await users.page({ orderBy: 'born', limit: 20 })
@@ -671,6 +672,33 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: PutOptions<AskedKey, ValueEncoding>
   ): Promise<number> {
     return this.#writes.increment(key, by, options)
+  }
+
+  /**
+   * Stores what a function returns for the value of a key, and resolves to it. No other write happens in between. The entry
+   * keeps its expiry, unless the options give one. The function gets undefined for a missing key. It must be synchronous, and
+   * may run again. If it throws, nothing is written, and the call rejects with its error.
+   *
+   * @example
+   * await sessions.update(id, (session) => session && { ...session, seen: Date.now() })
+   */
+  update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value>,
+    options?: PutOptions<AskedKey, AskedValue>
+  ): Promise<ValueOf<AskedValue, Value>>
+  /** If the function returns undefined, nothing is written, and the call resolves to undefined. */
+  update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value> | undefined,
+    options?: PutOptions<AskedKey, AskedValue>
+  ): Promise<ValueOf<AskedValue, Value> | undefined>
+  update(
+    key: unknown,
+    change: (value: never) => unknown,
+    options?: PutOptions<KeyEncoding, ValueEncoding>
+  ): Promise<unknown> {
+    return this.#writes.update(key, change as (value: unknown) => unknown, options)
   }
 
   /** Changes the expiry of an entry, but not its value. Resolves to whether the entry exists. */

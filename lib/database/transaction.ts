@@ -1,6 +1,7 @@
 // Transaction: reads from a snapshot, sees its own writes, and commits all of them or none
 // (engine/write/transactions/attempt.ts).
 
+import { checkedUpdate, checkUpdater } from '../base/callbacks.ts'
 import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
@@ -14,6 +15,7 @@ import {
   unlessRepeated,
   withInherited
 } from '../base/selection.ts'
+import { CacheMiss } from '../base/source.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
@@ -30,12 +32,14 @@ import type { Input, RangeKey } from '../bytes/input.ts'
 import { transactionBackend, transactionCalls } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
 import type { Update } from '../collections/calls/transaction-calls.ts'
+import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
+import { isPaged } from '../collections/structures/head.ts'
 import type { Components } from '../components/components.ts'
 import { boundsToDelete, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
 import { checkAddend, incremented, touched } from '../engine/write/conditional.ts'
-import { type ExpiryOptions, expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
+import { type ExpiryOptions, expiresAtOf, givenExpiryOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { InSpace } from '../engine/write/operations.ts'
 import type { Access, Accessible } from '../engine/write/transactions/access.ts'
 import type { TransactionAttempt } from '../engine/write/transactions/attempt.ts'
@@ -46,14 +50,16 @@ import {
   type Pending,
   type PendingWrites
 } from '../engine/write/transactions/pending.ts'
+import { unwritten } from '../engine/write/workspace/workspace.ts'
 import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/local/queries.ts'
 import type { Scope } from '../indexes/local/reader.ts'
 import { type Index, IndexReads } from '../indexes/local/secondary-index.ts'
 import type { AnyIndexes, Nearest, Neighbour, NeighbourPage, QueryPage } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
 import { ofSpace, ofTransaction } from './parameters.ts'
+import { toEntry } from './point-reads.ts'
 import type { Space } from './space.ts'
-import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
+import { type CountIn, type Entry, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
 
 /** @internal */
 type UsedSpace = Accessible & Indexed & { readonly scope: Scope }
@@ -123,15 +129,44 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     return (await this.#stored(bytes, textOf(bytes))) !== undefined
   }
 
-  async #stored(key: Uint8Array, text: string): Promise<Pick<StoredEntry, 'value' | 'isTyped'> | undefined> {
+  /** Like `getEntry` of a space. An entry that the transaction itself has written has the sequence -1. */
+  async getEntry<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    options?: CallEncodings<AskedKey, AskedValue>
+  ): Promise<Entry<ValueOf<AskedValue, Value>> | undefined> {
+    if (options !== undefined) readLookup(ofTransaction.get, options)
+    const { keyEncoding, valueEncoding } = this.#encodings(options)
+    const bytes = keyBytes(keyEncoding, key)
+    const entry = await this.#stored(bytes, textOf(bytes))
+    this.#access.space.usage?.touch(encodedKeyHash(bytes))
+    return entry && toEntry<ValueOf<AskedValue, Value>>(bytes, entry, valueEncoding)
+  }
+
+  /** Like `ttl` of a space. It is 1 if the entry has expired since the transaction began. */
+  async ttl<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    options?: CallEncodings<AskedKey, ValueEncoding>
+  ): Promise<number | undefined> {
+    if (options !== undefined) readLookup(ofTransaction.get, options)
+    const bytes = keyBytes(this.#encodings(options).keyEncoding, key)
+    const entry = await this.#stored(bytes, textOf(bytes))
+    if (entry === undefined) return undefined
+    const expiresAt = keyExpiryOf(entry) ?? never
+    return expiresAt === never ? Number.POSITIVE_INFINITY : Math.max(1, expiresAt - this.#attempt.now())
+  }
+
+  async #stored(key: Uint8Array, text: string): Promise<StoredEntry | undefined> {
     this.#attempt.check()
     const state = this.#pending.busyState(text)
     if (state !== undefined) await state.busy
     const own = state === undefined ? this.#pending.get(text) : state.write
     if (own === undefined) return this.#attempt.read(this.#access, key, text)
     const value = this.#ownValue(own)
-    if (value !== undefined && isTouchedPaged(own)) return this.#attempt.read(this.#access, key, text)
-    return value && { value, isTyped: isPendingHead(own) || undefined }
+    if (value === undefined || own.type === 'del') return undefined
+    const written = { sequence: unwritten, expiresAt: own.expiresAtMs }
+    if (!isTouchedPaged(own)) return { value, ...written, ...(isPendingHead(own) && { isTyped: true }) }
+    const stored = await this.#attempt.read(this.#access, key, text)
+    return stored && { value: stored.value, ...written }
   }
 
   #ownValue(own: Pending): Buffer | undefined {
@@ -198,6 +233,44 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     return this.#update(bytes, (entry) => {
       const { sum, value, expiresAtMs } = incremented(bytes, entry, increment)
       return { result: sum, put: { value, expiresAtMs, flags: 0 } }
+    })
+  }
+
+  /** Like `update` of a space. It reads the key, so another write to it is a conflict. */
+  update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value>,
+    options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
+  ): Promise<ValueOf<AskedValue, Value>>
+  /** If the function returns undefined, nothing is written, and the call resolves to undefined. */
+  update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value> | undefined,
+    options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
+  ): Promise<ValueOf<AskedValue, Value> | undefined>
+  async update(
+    key: unknown,
+    change: (value: never) => unknown,
+    options?: ExpiryOptions & CallEncodings<KeyEncoding, ValueEncoding>
+  ): Promise<unknown> {
+    this.#attempt.check()
+    checkUpdater(change, invalid)
+    warnOfIgnored('update of a transaction', options, entryOptions)
+    const { keyEncoding, valueEncoding } = this.#encodings(options)
+    const bytes = keyBytes(keyEncoding, key)
+    const expiresAtMs = givenExpiryOf(options, this.#attempt.now)
+    this.#access.space.usage?.touch(encodedKeyHash(bytes))
+    let paged: Buffer | undefined
+    const readPages = async () => (paged = (await this.#access.entry(bytes))?.value)
+    return this.#update(bytes, (entry) => {
+      if (entry?.isTyped && !isPaged(entry)) throw holdsCollection(bytes)
+      if (entry?.isTyped && paged === undefined) throw new CacheMiss(readPages)
+      // A copy, because the function may write into the bytes that it gets.
+      const old = entry && decodeValueAt(bytes, valueEncoding, Buffer.from(paged ?? entry.value))
+      const result = checkedUpdate(change(old as never), invalid)
+      if (result === undefined) return { result }
+      const value = encodeValue(valueEncoding, result)
+      return { result, put: { value, expiresAtMs: expiresAtMs ?? entry?.expiresAt ?? never, flags: 0 } }
     })
   }
 
@@ -295,7 +368,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     return await queryPage(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
-  /** Like `count` of a space. Each counted entry is read. */
+  /** Like `count` of a space. It reads each counted entry. */
   async count<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {},
     ...further: []

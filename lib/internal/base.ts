@@ -3,7 +3,7 @@
 export { onAbort } from '../base/abort.ts'
 export { assert } from '../base/assert.ts'
 export { type Backoff, backoffMs } from '../base/backoff.ts'
-export { checkedDecision, passes } from '../base/callbacks.ts'
+export { checkedDecision, checkedUpdate, checkUpdater, passes } from '../base/callbacks.ts'
 export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
 export { closingIterator } from '../base/closing-iterator.ts'
 export { copy, copyAll } from '../base/copy.ts'

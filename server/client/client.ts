@@ -2,6 +2,8 @@
 
 import {
   checkedDecision,
+  checkedUpdate,
+  checkUpdater,
   readBatchOptions,
   readLookup,
   readQuery,
@@ -60,7 +62,7 @@ import {
 import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
-import { type DecideOptions, type Deciding, decide, incrementExpiring } from './decide.ts'
+import { type DecideOptions, type Deciding, decide, incrementExpiring, type Made } from './decide.ts'
 import {
   decodeKey,
   decodeValue,
@@ -93,6 +95,7 @@ import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry, rangeIterator } from './pages.ts'
 import { type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
+import { Updates } from './updates.ts'
 
 /** An entry with its metadata. */
 export interface Entry<Value> {
@@ -177,6 +180,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     (...request) => this.#router.wait(...request),
     () => this.#settings.environment.monotonicMs()
   )
+  readonly #updates: Updates
   #knownCatalog: Catalog | undefined
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
@@ -184,6 +188,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   private constructor(settings: Settings, router: Router) {
     this.#settings = settings
     this.#router = router
+    this.#updates = new Updates(settings.environment.monotonicMs)
     this.#deciding = {
       send: router.toLeader,
       monotonicMs: settings.environment.monotonicMs,
@@ -409,6 +414,49 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       options
     )
     return this.#onStrings(keyed, decided)
+  }
+
+  /**
+   * Stores what a function returns for the value of a key, and resolves to it. The entry keeps its expiry, unless the options
+   * give one. The function gets undefined for a missing key. It must be synchronous, and is called again if another write has
+   * changed the key in the meantime. The updates of one key run in the order of their calls, but other calls do not wait for them.
+   *
+   * @example
+   * await client.update('visitors', (names = '') => `${names} Ada`)
+   */
+  update<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    change: (value: ValueIn<V, Value> | undefined) => ValueIn<V, Value>,
+    options?: PutOptions & CallEncodings<K, V>
+  ): Promise<ValueIn<V, Value>>
+  /** If the function returns undefined, nothing is written, and the call resolves to undefined. */
+  update<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    change: (value: ValueIn<V, Value> | undefined) => ValueIn<V, Value> | undefined,
+    options?: PutOptions & CallEncodings<K, V>
+  ): Promise<ValueIn<V, Value> | undefined>
+  async update(
+    key: unknown,
+    change: (value: never) => unknown,
+    options: PutOptions & CallEncodings = {}
+  ): Promise<unknown> {
+    checkUpdater(change, invalid)
+    warnOfIgnored('update of the client', options, putOptions)
+    const keyed = Buffer.from(this.#key(key, options))
+    const given = expiryOf(options)
+    const keepsExpiry = options.ttl === undefined && options.expiresAt === undefined
+    const make = ({ entries: [entry] }: Entries): Made<unknown> => {
+      const result = checkedUpdate(change(this.#value<never>(entry?.value, options)), invalid)
+      if (result === undefined) return { words: [], result }
+      const put = [keyed, this.#bytes(result, options)]
+      const expiry = keepsExpiry && entry?.expiresAt !== undefined ? { word: 'PXAT', ms: entry.expiresAt } : given
+      return { words: expiry === undefined ? ['PUT', ...put] : [`PUT${expiry.word}`, ...put, expiry.ms], result }
+    }
+    const { timeoutMs = this.#settings.timeoutMs, signal } = options
+    const updated = this.#updates.run(keyed.toString('latin1'), { timeoutMs, signal }, (leftMs) =>
+      decide({ ...this.#deciding, timeoutMs: leftMs }, [keyed], make, options)
+    )
+    return this.#onStrings([keyed], updated)
   }
 
   /**
@@ -742,7 +790,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Ends all waits, and closes the connections after all other calls are answered. Idempotent. */
   close(): Promise<void> {
     this.onClose?.()
-    return this.#router.close()
+    return this.#updates.ended()?.then(() => this.#router.close()) ?? this.#router.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

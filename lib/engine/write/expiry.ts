@@ -34,11 +34,20 @@ export function expiresAtOf(options: ExpiryOptions | undefined, now: () => numbe
 }
 
 /**
+ * `expiresAtOf` for `update`; undefined if the options give no expiry, so that the entry keeps its own.
+ * @internal
+ */
+export function givenExpiryOf(options: ExpiryOptions | undefined, now: () => number): number | undefined {
+  return options?.ttl === undefined && options?.expiresAt === undefined ? undefined : expiresAtOf(options, now)
+}
+
+/**
  * `expiresAtOf` for `touch`, which needs one of the options.
  * @internal
  */
 export function touchedExpiryOf(options: ExpiryOptions | undefined, now: () => number): number {
-  if (options?.ttl !== undefined || options?.expiresAt !== undefined) return expiresAtOf(options, now)
+  const expiresAtMs = givenExpiryOf(options, now)
+  if (expiresAtMs !== undefined) return expiresAtMs
   throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
 }
 

@@ -99,6 +99,7 @@ const keyCalls: Record<string, unknown[]> = {
   putSync: [key, value],
   putIf: [key, value, { value }],
   increment: ['counter', 1],
+  update: [key, () => value],
   batch: [[{ type: 'put', key, value }]],
   decide: [[key], () => ({ result: 1 })],
   transaction: [() => 1]
