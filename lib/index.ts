@@ -115,6 +115,7 @@ export type {
   IndexRange,
   IndexReadOptions,
   IndexVerification,
+  Missing,
   Nearest,
   Neighbour,
   NeighbourPage,

@@ -32,12 +32,17 @@ export const warned = new Map<string, Set<string>>()
 /** A program may pass its data as options, with ever new names. */
 const warningsPerCallMax = 16
 
-/** Emits a process warning, unless this option of this call has had one. `rest` continues the sentence. */
-export function warnOfOption(call: string, option: string, rest: () => string): void {
+/** Emits a process warning, unless this option of this call has had one. */
+export function warnOnce(call: string, option: string, type: string, sentence: () => string): void {
   const options = warned.get(call) ?? new Set()
   if (options.has(option) || options.size === warningsPerCallMax) return
   warned.set(call, options.add(option))
-  process.emitWarning(`varve: ${call} ignores ${rest()}.`, 'IgnoredOptionWarning')
+  process.emitWarning(`varve: ${sentence()}.`, type)
+}
+
+/** `rest` continues the sentence. */
+export function warnOfOption(call: string, option: string, rest: () => string): void {
+  warnOnce(call, option, 'IgnoredOptionWarning', () => `${call} ignores ${rest()}`)
 }
 
 export function warnOfName(call: string, name: string, names: readonly string[]): void {

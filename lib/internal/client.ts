@@ -63,8 +63,10 @@ export {
   type StreamTrim
 } from '../collections/api/streams/stream.ts'
 export type { TypedHash } from '../collections/api/typed-hash.ts'
+export { asksForMissing, isRange, warnOfNull } from '../indexes/model/conditions.ts'
 export { declarationOf, type FieldDeclaration } from '../indexes/model/declaration.ts'
 export type { DeclaredIndexes, HashesDeclaration, IndexDeclarations } from '../indexes/model/inferred-types.ts'
+export { cursorBefore, pageFor, positionIn, readsBackwards } from '../indexes/model/page-cursors.ts'
 export type {
   AnyIndexes,
   Conditions,
@@ -76,6 +78,7 @@ export type {
   IndexRange,
   IndexReadOptions,
   IndexVerification,
+  Missing,
   Nearest,
   Neighbour,
   NeighbourPage,

@@ -15,7 +15,7 @@ import { formatOfRecord } from '../indexes/model/logged-format.ts'
 import { type IndexRecord, noteOutdated } from '../indexes/model/records.ts'
 import { sinkOf } from '../indexes/model/sink.ts'
 import { retried } from '../indexes/write/slices.ts'
-import { verifyIndex } from '../indexes/write/verify.ts'
+import { compareIndex } from '../indexes/write/verify.ts'
 
 /** The name of an index, and that of its space, which is empty for the default space. */
 export interface IndexName {
@@ -29,6 +29,8 @@ export interface VerifiedIndex extends IndexName {
   /** The number of index entries that it lacks, and of those that it should not have. */
   readonly missing: number
   readonly extra: number
+  /** The number of entries whose field is no index key or vector. It is missing if there are none, and does not change `ok`. */
+  readonly leftOut?: number
 }
 
 /** An index of which `verify` has checked only the checksums. */
@@ -75,8 +77,9 @@ async function checkIndex(
     const catalog = yield* retried(() => readCatalog(at.source, at.system))
     const index = catalog.find(({ record }) => record.id === id)
     if (index?.isComplete !== true) return { space, name, reason: 'unbuilt' }
-    const { missing, extra } = yield* verifyIndex(index, at, counter)
-    return { space, name, ok: missing === 0 && (extra === 0 || !index.isOrphanFree), missing, extra }
+    // Duplicates are no damage.
+    const { ok, missing, extra, leftOut } = yield* compareIndex(index, at, counter)
+    return { space, name, ok, missing, extra, ...(leftOut !== undefined && { leftOut }) }
   }
   const snapshot = database.snapshot()
   return readInSlices(new IndexStore(components), spaceId, snapshot, check, checkGoesOn).finally(() => snapshot.close())

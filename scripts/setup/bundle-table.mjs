@@ -83,7 +83,7 @@ const rules = [
   ['temporary', /^lib\/database\/temporary-directory$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
   // The client checks declarations without the addon.
-  ['declarations', /^lib\/indexes\/model\/(declaration|vector)$/],
+  ['declarations', /^lib\/indexes\/model\/(conditions|declaration|page-cursors|vector)$/],
   ['indexes', /^lib\/indexes\//],
   ['sources', /^lib\/(changes\/key-counts|database\/(crash-guard-of|limited-clear|served-indexes|shared-handle))$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours|visit))$/],

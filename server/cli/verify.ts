@@ -121,7 +121,7 @@ function linesOf(
   for (const one of indexes)
     lines.push(
       one.ok
-        ? `ok       ${indexText(one)}`
+        ? `ok       ${indexText(one)}${one.leftOut === undefined ? '' : `; entries left out, because their field does not fit it: ${one.leftOut}`}`
         : `DAMAGED  ${indexText(one)}: ${one.missing} missing and ${one.extra} extra entries`
     )
   for (const one of uncheckedIndexes) lines.push(`skipped  ${indexText(one)}: ${whyUnchecked[one.reason]}`)

@@ -41,6 +41,7 @@ export type {
   List,
   ListDeleteOptions,
   MemberSet,
+  Missing,
   MoveOptions,
   Nearest,
   Neighbour,

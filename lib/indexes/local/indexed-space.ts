@@ -18,7 +18,15 @@ import { buildStateIn, isOutdatedIn } from '../model/catalog.ts'
 import { coversHashes } from '../model/declaration.ts'
 import { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
-import { eraseIndex, type IndexRecord, isBuiltFor, newRecord, noteOutdated, putNewIndex } from '../model/records.ts'
+import {
+  eraseIndex,
+  type IndexRecord,
+  isBuiltFor,
+  newRecord,
+  noteComplete,
+  noteOutdated,
+  putNewIndex
+} from '../model/records.ts'
 import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
 import { allowWorkOn } from '../write/work.ts'
@@ -26,8 +34,8 @@ import { changesOf, changesOfCollection, deriveChanges, noteMiss } from './batch
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
-import { report } from './steps.ts'
-import { byIds, type IndexContext, IndexStore } from './store.ts'
+import { report, warn } from './steps.ts'
+import { byIds, type IndexContext, IndexStore, logWarning } from './store.ts'
 
 /** The cost of comparing an index with a sample, in point reads. */
 const sampleWeight = 300
@@ -327,6 +335,16 @@ export class IndexedSpace implements Derived {
     return live
   }
 
+  // A unique index of an empty space is complete with its record. Otherwise a program could close the database before the
+  // build has noticed that, and the puts of its next run would have to wait. A server may have writes under way.
+  #needsNoBuild(definition: Definition): boolean {
+    const { context } = this.store
+    if (!definition.isUnique || context.skipsUnbuiltIndexes || context.orphanGc.isPaused?.() === true) return false
+    context.checkBackgroundWrite()
+    context.writer.drainSync()
+    return !this.#mayHaveEntries(definition)
+  }
+
   #mayHaveEntries({ coversHashes: collections }: Definition): boolean {
     try {
       return this.store.pageNow({ space: this.space.id, span: everything, values: false, collections }, 1).length > 0
@@ -350,14 +368,17 @@ export class IndexedSpace implements Derived {
     const old = this.#records.get(name)
     const hasFormat = store.context.dataFormat >= definition.format
     const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
+    const isComplete = hasFormat && this.#needsNoBuild(definition)
     const { isWritten, done } = store.writeNow((batch, into) => {
       into(space)
       if (old !== undefined) eraseIndex(sinkOf(batch), byIds, old.id)
       record.id = space.owner.allocate(batch)
       if (hasFormat) putNewIndex(sinkOf(batch), systemSpace, record)
+      if (isComplete) noteComplete(sinkOf(batch), systemSpace, record.id)
     })
     const live = new LiveIndex(store, space, record, definition)
-    live.build(hasFormat ? done : live.storeLater(done))
+    if (isComplete && isWritten) live.skipBuild(done)
+    else live.build(hasFormat ? done : live.storeLater(done))
     if (!isWritten) return live
     this.#remove(name)
     this.#add(record)
@@ -469,11 +490,7 @@ export class IndexedSpace implements Derived {
     const place = space.name === '' ? 'the default space' : `the space '${space.name}'`
     const text = `The unique index '${record.name}' of ${place} does not check the writes, because its function is not declared. Its next declaration reports any duplicates. Declare it before the first write, use an index by field, or drop it.`
     this.#passed.set(record, isUnique ? text : undefined)
-    if (!isUnique) return
-    // Listeners must not run inside the write.
-    Promise.resolve()
-      .then(() => warn(store.context, record.name, text))
-      .catch(noop)
+    if (isUnique) warn(store.context, record.name, text)
   }
 
   // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.
@@ -516,17 +533,6 @@ function refuseSuspended(live: LiveIndex, cause: Error): never {
   void Promise.resolve().then(() => live.continueBuild())
   const text = `The unique index '${live.record.name}' is not built (${cause.message}), so it cannot check this write. The build is tried again. Repeat the write.`
   throw new VarveError('VARVE_IO_ERROR', text, { cause })
-}
-
-// Logs a warning. Under a server it emits an event instead, which the server writes to its own log.
-function warn(context: IndexContext, name: string, text: string): void {
-  if (context.skipsUnbuiltIndexes) report(context, `maintaining the index '${name}'`, invalid(text))
-  else logWarning(context.settings, text)
-}
-
-export function logWarning({ logger }: Pick<IndexContext['settings'], 'logger'>, text: string): void {
-  if (logger === undefined) process.emitWarning(`varve: ${text}`)
-  else logger.warn(`varve: ${text}`)
 }
 
 function checkMayBuild({ settings }: IndexContext, name: string, reason: string): void {

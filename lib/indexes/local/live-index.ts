@@ -10,15 +10,16 @@ import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Definition } from '../model/definition.ts'
+import { LeftOutWarnings } from '../model/left-out.ts'
 import { type IndexRecord, noteDuplicates, putNewIndex } from '../model/records.ts'
-import type { StoredIndex } from '../model/stored-index.ts'
+import { mayHaveFlags, type StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates, oldDuplicatesError } from '../write/duplicates.ts'
 import { verifyIndex } from '../write/verify.ts'
 import { Build } from './build.ts'
 import { hasMark, markedAt } from './catalog.ts'
 import { IndexOrphanGc } from './orphan-gc.ts'
-import { readInSlices, report, StepRunner } from './steps.ts'
+import { readInSlices, report, StepRunner, warn } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 /** How an index recovers from an error of the disk or of another process. */
@@ -56,6 +57,9 @@ export class LiveIndex implements StoredIndex {
   isStored = true
   /** A number that changes with each write to the space. A bulk load uses it to notice that it is outdated. */
   writes = 0
+  /** Whether the index had flags when this process took it over. An earlier release may then have left orphans. */
+  mayHaveFlags = false
+  readonly leftOut: LeftOutWarnings
   readonly orphanGc: IndexOrphanGc
   readonly #runner: StepRunner
   #ready: Promise<void> | undefined
@@ -74,6 +78,7 @@ export class LiveIndex implements StoredIndex {
     this.definition = definition
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
+    this.leftOut = new LeftOutWarnings((text) => warn(context, record.name, text, 'IndexWarning'))
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#runner = new StepRunner(context, space, () => {
       if (!this.#isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()
@@ -151,8 +156,21 @@ export class LiveIndex implements StoredIndex {
       return
     }
     this.completeSequence = markedAt(store, record.id, 'complete') as number
+    this.#lookForFlags()
     if (!hasMark(store, record.id, 'swept')) this.orphanGc.addWholeIndex()
     if (record.duplicates === 'found') this.#reportFailure()
+  }
+
+  #lookForFlags(): void {
+    this.mayHaveFlags = mayHaveFlags(this, this.store.sourceOf(this.record.spaceId, true))
+  }
+
+  /** Takes the place of `build` if `stored`, the write of the record, has marked the index as complete. */
+  skipBuild(stored: Promise<void>): void {
+    this.#await(stored.then(() => this.definition.onProgress?.(0, 0)))
+    this.isComplete = true
+    this.resume()
+    this.#reportFailure()
   }
 
   /** Reads the marks of an index that another thread or process maintains. */
@@ -160,6 +178,7 @@ export class LiveIndex implements StoredIndex {
     const { id, name } = this.record
     const sequence = markedAt(this.store, id, 'complete')
     this.#isMarkedOrphanFree = hasMark(this.store, id, 'swept')
+    this.#lookForFlags()
     if (sequence !== undefined) this.completeSequence = sequence
     else
       this.failure ??= new VarveError(
@@ -262,6 +281,7 @@ export class LiveIndex implements StoredIndex {
     if (this.refusal === undefined) {
       store.context.writer.checkOpen()
       this.completeSequence = markedAt(store, record.id, 'complete') ?? 0
+      if (this.isInherited) this.#lookForFlags()
     }
     this.isComplete = true
     this.diskFault = undefined

@@ -12,7 +12,8 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
+import { RangeSweep } from '../write/range-sweep.ts'
+import { sweepEntries } from '../write/sweep.ts'
 import { SweptTerms } from '../write/swept-terms.ts'
 import { workOn } from '../write/work.ts'
 import { Forecast } from './forecast.ts'
@@ -122,20 +123,14 @@ export class IndexOrphanGc {
     let entries = 0
     const onEntry = (): void => void entries++
     const terms = new SweptTerms()
-    const onLongDocument = () => this.addWholeIndex()
+    const range = new RangeSweep(this.#index, { onDocument, onUnknownTerms: () => this.addWholeIndex() })
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
       if (snapshot === undefined) await forecast.check(entries, { ...span, start })
       next = await this.#runner.write((at, sink, counter, mayBlock) => {
         if (snapshot === undefined) return sweepEntries(this.#index, at, sink, { start, terms, work, onEntry }, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
-        return sweepDeleted(
-          this.#index,
-          at,
-          sink,
-          { span: { ...span, start }, before, onDocument, onLongDocument },
-          counter
-        )
+        return range.step({ ...span, start }, { before, at, sink, counter })
       })
     }
   }

@@ -2,6 +2,7 @@
 
 import { unlessAborted } from '../../base/abort.ts'
 import { passes } from '../../base/callbacks.ts'
+import { noop } from '../../base/empty.ts'
 import { invalid } from '../../base/errors.ts'
 import { withInherited } from '../../base/selection.ts'
 import type { Steps } from '../../base/source.ts'
@@ -9,11 +10,13 @@ import { encodingsOf } from '../../bytes/encodings.ts'
 import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
 import type { CollectionsOption } from '../../engine/read/iterator.ts'
 import type { LiveIndex } from '../local/live-index.ts'
+import { warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
+import { pageFor, positionIn } from '../model/page-cursors.ts'
 import { everything, intersection, keySpanOf } from '../model/spans.ts'
 import type { Explanation, QueryPage } from '../model/types.ts'
 import { type AnyQuery, cursorAfter, plannedOf } from '../query/options.ts'
-import type { Match, PlannedQuery } from '../query/query.ts'
+import { Condition, conjunctsOf, type Match, type PlannedQuery } from '../query/query.ts'
 import { fetched } from '../query/reader.ts'
 import { explain, runQuery, totalOf } from '../query/run.ts'
 import type { Decoded } from './read-entry.ts'
@@ -21,7 +24,7 @@ import { LocalReader, type Scope, theRead } from './reader.ts'
 
 const defaultPageEntries = 100
 
-export const queryEntries = (scope: Scope, query: AnyQuery): Promise<Decoded[]> => read(scope, query, entriesOf)
+export const queryEntries = (scope: Scope, query: AnyQuery): Promise<Decoded[]> => read(scope, query, entriesOf, true)
 
 export const explainQuery = (scope: Scope, query: AnyQuery): Promise<Explanation> => read(scope, query, explain)
 
@@ -30,7 +33,7 @@ export function queryPage(scope: Scope, query: AnyQuery): Promise<QueryPage<unkn
   if (limit === 0) throw invalid('The limit of a page must be at least 1.')
   // One more entry shows whether there is a next page.
   const longer = { ...withInherited(query), limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
-  return read(scope, longer, (reader, planned) => pageOf(reader, planned, limit))
+  return read(scope, longer, (reader, planned) => pageOf(reader, planned, limit, query.cursor), true)
 }
 
 /** Counts the entries of all pages of a query. Its bounds may also stand beside `range`, as for other counts. */
@@ -50,28 +53,50 @@ export function countMatches(
 export const hasConditions = ({ where, range, filter, orderBy, nearest }: AnyQuery): boolean =>
   (where ?? range ?? filter ?? orderBy ?? nearest) !== undefined
 
+/** `returnsEntries` is false for a count, whose result depends on all matches. */
 function read<Result>(
   scope: Scope,
   query: AnyQuery,
-  steps: (reader: LocalReader, planned: PlannedQuery) => Steps<Result>
+  steps: (reader: LocalReader, planned: PlannedQuery) => Steps<Result>,
+  returnsEntries = false
 ): Promise<Result> {
   const indexes: LiveIndex[] = []
   const named = (name: string): LiveIndex => {
     const live = scope.indexed.named(name)
     indexes.push(live)
+    warnOfNull(name, query.where?.[name], live.definition.fields !== undefined)
     return live
   }
   const encodings = encodingsOf(query, scope.encodings)
-  const planned = plannedOf(query, named, encodings.keyEncoding)
+  let planned = plannedOf(query, named, encodings.keyEncoding)
   const { snapshot, signal, filter } = query
-  const work = LocalReader.open(scope, indexes, { snapshot, signal, encodings }).then(async (reader) => {
+  const entriesMax = returnsEntries ? scope.transaction?.attempt.readSet.entriesMax : undefined
+  // A result that is too large for the transaction must fail before it fills the heap.
+  if (entriesMax !== undefined && (planned.limit as number) > entriesMax)
+    planned = { ...planned, limit: entriesMax + 1 }
+  const work = LocalReader.open(scope, indexes, { snapshot, signal, encodings, isQuery: true }).then(async (reader) => {
     try {
-      return await reader.run(steps(reader, filter ? { ...planned, filter: onDecoded(reader, filter) } : planned))
+      const result = await reader
+        .run(steps(reader, filter ? { ...planned, filter: onDecoded(reader, filter) } : planned))
+        .catch(async (error: unknown) => {
+          // The function of a transaction may go on after the error, which tells it something about the entries.
+          await reader.endQuery(false)?.catch(noop)
+          throw error
+        })
+      if (scope.transaction !== undefined) await reader.endQuery(returnsEntries && !filter && isDecidedByIndex(planned))
+      return result
     } finally {
       reader.close()
     }
   })
   return unlessAborted(theRead, signal, work)
+}
+
+/** Whether the index entries of its only condition tell which entries the query returns (query-reads.ts). */
+function isDecidedByIndex({ where, order, nearest }: PlannedQuery): boolean {
+  const conjuncts = conjunctsOf(where)
+  const [only] = conjuncts
+  return conjuncts.length === 1 && only instanceof Condition && !only.isRounded && (order ?? nearest) === undefined
 }
 
 const onDecoded =
@@ -82,13 +107,20 @@ const onDecoded =
   }
 
 function* entriesOf(reader: LocalReader, planned: PlannedQuery): Steps<Decoded[]> {
-  return yield* decodeAll(reader, (yield* runQuery(reader, planned)).matches)
+  const entries = yield* decodeAll(reader, (yield* runQuery(reader, planned)).matches)
+  return planned.isBackwards === true ? entries.reverse() : entries
 }
 
-function* pageOf(reader: LocalReader, planned: PlannedQuery, limit: number): Steps<QueryPage<unknown, unknown>> {
+function* pageOf(
+  reader: LocalReader,
+  planned: PlannedQuery,
+  limit: number,
+  cursor: string | undefined
+): Steps<QueryPage<unknown, unknown>> {
   const { matches } = yield* runQuery(reader, planned)
-  const cursor = matches.length > limit ? cursorAfter(planned, matches[limit - 1] as Match) : undefined
-  return { entries: yield* decodeAll(reader, matches.slice(0, limit)), cursor }
+  const first = positionIn(cursor) === undefined ? undefined : matches[0] && cursorAfter(planned, matches[0])
+  const last = matches.length > limit ? cursorAfter(planned, matches[limit - 1] as Match) : undefined
+  return pageFor(cursor, { entries: yield* decodeAll(reader, matches.slice(0, limit)), first, last })
 }
 
 function* decodeAll(reader: LocalReader, matches: readonly Match[]): Steps<Decoded[]> {
@@ -97,6 +129,7 @@ function* decodeAll(reader: LocalReader, matches: readonly Match[]): Steps<Decod
     const entry =
       document.kind === 'value' ? reader.decoded(document) : yield* fetched(reader, () => reader.decoded(document))
     reader.noteUse(key)
+    if (reader.isInTransaction) yield* fetched(reader, () => reader.noteResult(key))
     // The overloads for nearest give users the longer type.
     entries.push(distance === undefined ? entry : (entry.concat(distance) as Decoded))
     if (reader.spend(1)) yield

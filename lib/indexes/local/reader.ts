@@ -23,7 +23,7 @@ import { noTerms } from '../model/attribute.ts'
 import { type Document, documentOf, type HashDocument, type IndexSource, ValueDocument } from '../model/document.ts'
 import { markKey } from '../model/records.ts'
 import { beyond, contains, type Span } from '../model/spans.ts'
-import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import { mayHaveFlags, primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { Condition } from '../query/query.ts'
 import {
   awaited,
@@ -32,12 +32,13 @@ import {
   type IndexPage,
   type PageRequest,
   type QueryReader,
-  type Stored,
-  type Tracker
+  type Stored
 } from '../query/reader.ts'
 import { entriesOfDocument } from '../write/entries.ts'
+import { QueryReads } from './query-reads.ts'
 import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
 import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
+import { TrackedScan } from './tracked-scan.ts'
 
 /** The place where a read is called: a space, or a transaction on it. */
 export interface Scope {
@@ -52,6 +53,8 @@ interface ReaderOptions {
   readonly signal?: AbortSignal | undefined
   /** The encodings of the result. Default: those of the scope. */
   readonly encodings?: Encodings
+  /** Whether it runs one query, and not an iterator. In a transaction, `endQuery` then has to follow. */
+  readonly isQuery?: boolean
 }
 
 /** The subject in the message of VARVE_ABORTED. */
@@ -69,6 +72,7 @@ export class LocalReader implements QueryReader {
   /** The writes that the transaction had made when the read was called. */
   readonly #own: PendingWrites | undefined
   readonly #transaction: Scope['transaction']
+  readonly #queryReads: QueryReads | undefined
   readonly #space: number
   readonly #knownSpace: KnownSpace
   readonly #encodings: Encodings
@@ -113,7 +117,7 @@ export class LocalReader implements QueryReader {
   private constructor(
     scope: Scope,
     indexes: readonly LiveIndex[],
-    { signal, encodings = scope.encodings }: ReaderOptions,
+    { signal, encodings = scope.encodings, isQuery }: ReaderOptions,
     given?: Snapshot,
     own?: Partial<FrozenWrites>
   ) {
@@ -127,6 +131,7 @@ export class LocalReader implements QueryReader {
     this.#encodings = encodings
     this.#readsHashes = coverHashes(indexes)
     this.#transaction = scope.transaction
+    this.#queryReads = isQuery && scope.transaction ? new QueryReads(scope.transaction.attempt, space.id) : undefined
     this.#space = space.id
     this.#knownSpace = space
     this.#ownsSnapshot = given === undefined
@@ -140,6 +145,10 @@ export class LocalReader implements QueryReader {
       ...byIds
     }
     return this.#source
+  }
+
+  get isInTransaction(): boolean {
+    return this.#transaction !== undefined
   }
 
   get hasOwnWrites(): boolean {
@@ -211,8 +220,24 @@ export class LocalReader implements QueryReader {
     if (this.#transaction === undefined) return undefined
     const index = extent.index && scannedIndex(this.store, this.#knownSpace, extent.index)
     const tracked = new TrackedScan(this.#scanOf(extent, reverse), this.snapshot.sequence, index)
-    this.#transaction.attempt.readSet.noteScan(tracked)
+    const reads = this.#queryReads ?? this.#transaction.attempt.readSet
+    reads.noteScan(tracked)
     return tracked
+  }
+
+  abandonPlan(): void {
+    this.#queryReads?.forget()
+  }
+
+  /** In a transaction, counts an entry of the result towards its limit. It may throw a CacheMiss. */
+  noteResult(key: string): void {
+    if (this.#queryReads === undefined || this.isOwn(key)) return
+    this.#queryReads.noteResult(key, () => this.source.source.get(this.#space, bytesOf(key), false))
+  }
+
+  /** @see QueryReads.end */
+  endQuery(isDecidedByIndex: boolean): Promise<void> | undefined {
+    return this.#queryReads?.end(this.store, { isDecidedByIndex, withHeads: this.#readsHashes })
   }
 
   estimate({ index, span }: Extent, keysMax: number): Steps<number> {
@@ -225,9 +250,10 @@ export class LocalReader implements QueryReader {
     const live = index as LiveIndex
     const key = bytesOf(markKey(live.record.id, 'swept'))
     const mark = yield* fetched(this, () => this.source.source.get(systemSpace, key, false))
+    const isExact = mark !== undefined && !(yield* fetched(this, () => mayHaveFlags(index, this.source)))
     live.check()
     this.checkIndexes()
-    return mark !== undefined
+    return isExact
   }
 
   count({ record }: StoredIndex, span: Span): Steps<number> {
@@ -263,7 +289,9 @@ export class LocalReader implements QueryReader {
     }
     const bytes = bytesOf(key)
     const entry = this.source.source.get(this.#space, bytes, true)
-    this.#transaction?.attempt.readSet.noteKey(this.#space, key, bytes, entry?.sequence, entry?.expiresAt !== undefined)
+    const readSet = this.#transaction?.attempt.readSet
+    if (this.#queryReads !== undefined) this.#queryReads.noteExamined(key, entry)
+    else readSet?.noteKey(this.#space, key, bytes, entry?.sequence, entry?.expiresAt !== undefined)
     return entry
   }
 
@@ -309,7 +337,8 @@ function noteIndex(attempt: TransactionAttempt, live: LiveIndex): void {
     throw new VarveError('VARVE_CONFLICT', `The index '${name}' is newer than the transaction, which runs again.`)
   }
   const key = markKey(id, 'complete')
-  attempt.readSet.noteKey(systemSpace, key, bytesOf(key), live.completeSequence, false)
+  if (!attempt.readSet.hasKey(systemSpace, key))
+    attempt.readSet.noteUncounted(systemSpace, key, bytesOf(key), live.completeSequence, false)
 }
 
 function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex): ScannedIndex {
@@ -332,42 +361,4 @@ function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex):
     }
   }
   return { space, keysIn, wouldList }
-}
-
-/** The part of a scan that a transaction has used, which its commit checks. */
-class TrackedScan implements Tracker {
-  readonly index: ScannedIndex | undefined
-  readonly #scan: Scan
-  readonly #sequence: number
-  #last: string | undefined
-  #entries = 0
-  #isAtEnd = false
-
-  constructor(scan: Scan, sequence: number, index: ScannedIndex | undefined) {
-    this.index = index
-    this.#scan = scan
-    this.#sequence = sequence
-  }
-
-  pass(key: string): void {
-    this.#last = key
-    this.#entries++
-  }
-
-  end(unreported = 0): void {
-    this.#entries += unreported
-    this.#isAtEnd = true
-  }
-
-  checks(): RangeCheck[] {
-    const { space, span, reverse, collections: withHeads = false } = this.#scan
-    let { start, end } = span
-    if (!this.#isAtEnd) {
-      if (this.#last === undefined) return []
-      if (reverse === true) start = this.#last
-      else end = `${this.#last}\0`
-    }
-    const bounds = { start: bytesOf(start), end: end === undefined ? null : bytesOf(end) }
-    return [{ type: 'range', space, ...bounds, sequence: this.#sequence, entries: this.#entries, withHeads }]
-  }
 }

@@ -19,9 +19,11 @@ import {
 import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
 import { mayBeDelayed } from '../../engine/write/spaces/spaces.ts'
+import { warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
-import { exactTermsOf, needsDigits } from '../model/exact-terms.ts'
+import { needsDigits } from '../model/exact-terms.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
+import { keptLength, mayMeetStandIn } from '../model/stand-ins.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
 import { ExactScan } from '../query/exact-scan.ts'
@@ -84,7 +86,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const live = this.#live
     const { store } = live
     live.check()
-    if (!live.isComplete || !live.isOrphanFree || mayBeDelayed(live.space)) return diskNeeded
+    if (!live.isComplete || !live.isOrphanFree || live.mayHaveFlags || mayBeDelayed(live.space)) return diskNeeded
     if (store.context.writer.drain() !== undefined) return diskNeeded
     const term = this.#termOf(key)
     if (term === undefined) return diskNeeded
@@ -96,11 +98,14 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     return live.spaceReader.get(primary as string | Buffer, valueEncoding, -1, 0, tiers.noWait) ?? diskNeeded
   }
 
-  // Returns the term of an index key; undefined if it needs an iterator, to compare digits or to report an error.
+  // Returns the term of an index key; undefined if it needs an iterator, to check the document, or to report an error or null.
   #termOf(key: unknown): string | Buffer | undefined {
     try {
       this.#live.definition.checkWanted(key)
-      return asciiTermOf(key) ?? (needsDigits(key) ? undefined : termBytesOf(key))
+      const ascii = asciiTermOf(key)
+      if (ascii !== undefined && ascii.length <= keptLength) return ascii
+      const hasNull = key === null || (Array.isArray(key) && key.includes(null))
+      return hasNull || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
     } catch {
       return undefined
     }
@@ -190,6 +195,7 @@ export class IndexIterator<Key, Value> {
   constructor(scope: Scope, live: LiveIndex, options: AnyIndexOptions, isLookup = false) {
     checkOptions(`A read of the index '${live.record.name}'`, options, optionNames)
     const condition = new Condition(live, options)
+    warnOfNull(live.record.name, options, live.definition.fields !== undefined)
     const encodings = encodingsOf(options, scope.encodings)
     this.#answers = this.#read(condition, options.reverse === true)
     this.#signal = options.signal
@@ -324,7 +330,7 @@ function documentWith(
 }
 
 const termsOf = (reader: LocalReader, document: Document, condition: Condition): ReadonlySet<string> =>
-  exactTermsOf(condition.attribute, document, reader.termsOf(document, condition))
+  condition.exactTermsIn(document, reader.termsOf(document, condition))
 
 /** Returns the entries that a transaction has put, once for each accepted term, in the reverse order of the read. */
 function* ownEntriesOf(

@@ -2,7 +2,8 @@
 // synchronous call, so it cannot undo a concurrent write.
 
 import { sleep } from '../../base/clock.ts'
-import { toVarveError, VarveError } from '../../base/errors.ts'
+import { noop } from '../../base/empty.ts'
+import { invalid, toVarveError, VarveError } from '../../base/errors.ts'
 import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
@@ -13,7 +14,7 @@ import { fetchesMax } from '../../engine/write/decisions.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { IndexSource } from '../model/document.ts'
 import { type Sink, sinkOf } from '../model/sink.ts'
-import { type IndexContext, IndexStore } from './store.ts'
+import { type IndexContext, IndexStore, logWarning } from './store.ts'
 
 /** The time for which one step should hold the event loop. */
 const stepMs = 2
@@ -128,4 +129,13 @@ export function report(context: IndexContext, what: string, cause: unknown): voi
   const error = toVarveError(cause)
   if (error instanceof VarveError && error.code === 'VARVE_CLOSED') return
   context.emit('background-error', { what, error })
+}
+
+/** Warns after the present write, in which no listener may run. Under a server it emits an event, which the server logs. */
+export function warn(context: IndexContext, name: string, text: string, type?: string): void {
+  const emit = (): void => {
+    if (context.skipsUnbuiltIndexes) report(context, `maintaining the index '${name}'`, invalid(text))
+    else logWarning(context.settings, text, type)
+  }
+  Promise.resolve().then(emit).catch(noop)
 }

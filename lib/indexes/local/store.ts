@@ -205,10 +205,16 @@ export class IndexStore {
   }
 
   /** Counts all entries of a span at a snapshot. REQUIRES: the writes that the snapshot shows are applied. */
-  countAt(space: number, span: Span, snapshot: Snapshot, signal: AbortSignal | undefined): Promise<number> {
+  countAt(
+    space: number,
+    span: Span,
+    snapshot: Snapshot,
+    signal: AbortSignal | undefined,
+    withHeads = false
+  ): Promise<number> {
     const { engine, turn } = this.context
     const at = { engine: snapshot.engine ?? engine, sequence: snapshot.check(), nowMs: snapshot.timeMs }
-    return countEntries({ ...at, space, bounds: this.#rangeOf(space, span, 0), turn, signal })
+    return countEntries({ ...at, space, bounds: this.#rangeOf(space, span, 0), turn, signal, withHeads })
   }
 
   /** Writes a batch at once, so that the caller knows within the same turn whether the log has taken it. */
@@ -224,4 +230,9 @@ export class IndexStore {
     writer.drainSync()
     return { isWritten: native.visibleSequence(engine) > before, done }
   }
+}
+
+export function logWarning({ logger }: Pick<IndexContext['settings'], 'logger'>, text: string, type?: string): void {
+  if (logger === undefined) process.emitWarning(`varve: ${text}`, type)
+  else logger.warn(`varve: ${text}`)
 }

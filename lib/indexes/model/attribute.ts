@@ -22,6 +22,8 @@ export interface Attribute {
   }
   /** Returns the index keys with a bigint for each long integer, if the attribute keeps their digits (exact-terms.ts). */
   readonly exactKeysOf?: ((document: Document) => readonly unknown[]) | undefined
+  /** Returns the index keys as the document has them, if the attribute stores stand-ins for some (stand-ins.ts). */
+  readonly wholeKeysOf?: (document: Document) => readonly unknown[]
   /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
   /** Whether a document with several terms gets the extra term `prefix + '\xff'`, so that it can be counted once. */

@@ -5,6 +5,7 @@ import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { PageRange, Source } from '../../base/source.ts'
 import { Definition } from './definition.ts'
 import { jsonOf } from './document.ts'
+import { LeftOutWarnings } from './left-out.ts'
 import { type BuildState, type IndexRecord, isBuiltFor, type Mark, markKey, recordOf, recordPrefix } from './records.ts'
 import type { StoredIndex } from './stored-index.ts'
 
@@ -24,11 +25,16 @@ export function recordsIn(source: Source, system: number): IndexRecord[] {
 export const markIn = (source: Source, system: number, id: number, mark: Mark): Buffer | undefined =>
   source.get(system, bytesOf(markKey(id, mark)), true)?.value
 
-/** Returns the state of the build; undefined if the index is complete or outdated. */
+/** With these texts, varve 0.7.0 and earlier have refused a string that needs a stand-in (stand-ins.ts). */
+const formerRefusals =
+  /^(A key has a lone surrogate|A key is limited to|An index key and the key of its entry are limited)/
+
+/** Returns the state of the build; undefined if the index is complete, or if its build has to begin again. */
 export function buildStateIn(source: Source, system: number, id: number): BuildState | undefined {
   const value = markIn(source, system, id, 'build')
   const state = value && (jsonOf(value) as BuildState | undefined)
-  return typeof state?.next === 'string' && typeof state.done === 'number' ? state : undefined
+  if (typeof state?.next !== 'string' || typeof state.done !== 'number') return undefined
+  return formerRefusals.test(state.refusal ?? '') ? undefined : state
 }
 
 /** Whether the index is neither complete nor being built. */
@@ -37,16 +43,16 @@ export const isOutdatedIn = (source: Source, system: number, id: number): boolea
 
 /** Returns the indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
 export function readCatalog(source: Source, system: number, earlier: readonly StoredIndex[] = []): StoredIndex[] {
-  const known = new Map(earlier.map(({ record, definition }) => [record.id, definition]))
+  const known = new Map(earlier.map((index) => [index.record.id, index]))
   return recordsIn(source, system).flatMap((record) => {
     const { id, name, definition: declaration } = record
     if (declaration === undefined) return []
     const isComplete = markIn(source, system, id, 'complete') !== undefined
     const isOrphanFree = markIn(source, system, id, 'swept') !== undefined
     const progress = isComplete ? undefined : buildStateIn(source, system, id)
-    const kept = known.get(id)
+    const { definition: kept, leftOut = new LeftOutWarnings() } = known.get(id) ?? {}
     const definition =
       kept?.name === name && isBuiltFor(record, kept.fingerprint) ? kept : Definition.of(name, declaration)
-    return { record, definition, isComplete, isOrphanFree, progress }
+    return { record, definition, isComplete, isOrphanFree, progress, leftOut }
   })
 }

@@ -23,9 +23,11 @@ import {
   formatOfDeclaration
 } from './declaration.ts'
 import type { Document } from './document.ts'
-import { type KeySource, keysOfFields, vectorAttribute } from './fields.ts'
+import { needsDigits } from './exact-terms.ts'
+import { type FieldProblem, type KeySource, keysOfFields, problemsOfFields, vectorAttribute } from './fields.ts'
 import { checkTermCount, DocumentTooLarge } from './heap-bound.ts'
 import { contains, everything, type Span, termOf } from './spans.ts'
+import { flagOf, storableKeyOf } from './stand-ins.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
@@ -57,6 +59,8 @@ export class Definition implements Coverage {
   readonly coversHashes: boolean
   readonly attributes: readonly Attribute[]
   readonly keys: readonly Span[] = [everything]
+  /** Returns the reason why a document without terms is left out; undefined if it just lacks the field. */
+  readonly problemOf: (document: Document) => FieldProblem | undefined = () => undefined
   readonly #schema: Coverage | undefined
   /** The last index key that was a single string, with its terms. Neighbouring entries of an index often share it. */
   #last: { readonly key: string; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
@@ -108,6 +112,7 @@ export class Definition implements Coverage {
       this.declaration = source
       this.fields = source.fields
       this.attributes = [this.#attributeOfFields(source)]
+      this.problemOf = problemsOfFields(source)
       if (this.format === firstFormat) described = [version, unique, source.fields]
     }
     this.coversHashes = coversHashes(this.declaration)
@@ -136,6 +141,11 @@ export class Definition implements Coverage {
   /** Returns the attribute to which a term or the key of an index entry belongs. */
   attributeAt(term: string): Attribute | undefined {
     return this.attributes.find(({ prefix }) => term.startsWith(prefix))
+  }
+
+  /** The most bytes that a term of the document with this key may have. */
+  roomFor(primary: string): number {
+    return keyBytesMax - (this.isUnique ? 0 : primary.length)
   }
 
   shownKey(primary: string): string {
@@ -172,9 +182,16 @@ export class Definition implements Coverage {
       },
       termsOf: (document, counter) => this.#termsInSteps(source, document, counter)
     }
-    const { exactKeysOf } = source
+    const withDigits = source.exactKeysOf
+    const exactKeysOf =
+      withDigits &&
+      ((document: Document) => withDigits(document).map((key) => storableKeyOf(key, this.roomFor(document.key))))
+    const wholeKeysOf = (document: Document): readonly unknown[] => {
+      const keys = source.keysOf(document)
+      return withDigits !== undefined && needsDigits(keys, -1) ? withDigits(document) : keys
+    }
     const expiryOf = (document: Document) => source.expiryOf(document)
-    return { name: this.name, prefix: '', termsOf, sliced, exactKeysOf, expiryOf }
+    return { name: this.name, prefix: '', termsOf, sliced, exactKeysOf, wholeKeysOf, expiryOf }
   }
 
   #errorOf(document: Document, error: unknown): unknown {
@@ -208,17 +225,22 @@ export class Definition implements Coverage {
     const terms = new Set<string>()
     let length = 0
     for (const one of keys) length = this.#addTerm(terms, length, primary, one)
-    if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
+    // The flag of a stand-in depends on the document's key.
+    if (typeof only === 'string' && terms.size === 1) this.#last = { key: only, primaryBytes: primary.length, terms }
     return terms
   }
 
   /** `length` is that of all terms together. Returns the new length. */
   #addTerm(terms: Set<string>, length: number, primary: string, key: unknown): number {
     if (key === undefined || key === null) return length
-    const term = termOf(key)
-    if (term.length + (this.isUnique ? 0 : primary.length) > keyBytesMax) {
-      const text = `An index key and the key of its entry are limited to ${keyBytesMax} bytes together.`
-      throw new VarveError('VARVE_TOO_LARGE', text)
+    const roomBytes = this.roomFor(primary)
+    let term = termWithin(key, roomBytes)
+    if (term === undefined) {
+      const storable = storableKeyOf(key, roomBytes)
+      term = termWithin(storable, roomBytes) ?? refuseKey(storable)
+      const flag = flagOf(primary, term)
+      if (flag.length > roomBytes) refuseKey(storable)
+      terms.add(flag)
     }
     const sum = terms.size < terms.add(term).size ? length + term.length : length
     checkTermCount(primary, terms.size, sum)
@@ -248,6 +270,27 @@ export class Definition implements Coverage {
 
 /** The longest key that a schema covers. A longer one would leave no room for the term in the key of an index entry. */
 const schemaKeyBytesMax = keyBytesMax - 1024
+
+/** Returns undefined if the index key is too long, or has no term. */
+function termWithin(key: unknown, roomBytes: number): string | undefined {
+  try {
+    const term = termOf(key)
+    return term.length <= roomBytes ? term : undefined
+  } catch {
+    return undefined
+  }
+}
+
+// The text must differ from those of earlier releases, whose failed builds are repeated (catalog.ts).
+function refuseKey(key: unknown): never {
+  try {
+    termOf(key)
+  } catch (error) {
+    if (!(error instanceof VarveError && error.code === 'VARVE_TOO_LARGE')) throw error
+  }
+  const text = `An index key has too many columns, or the key of its entry is too long: together they may have ${keyBytesMax} bytes.`
+  throw new VarveError('VARVE_TOO_LARGE', text)
+}
 
 const isOfRead = (error: unknown): boolean =>
   error instanceof VarveError

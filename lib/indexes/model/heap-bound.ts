@@ -29,6 +29,11 @@ export function checkTextLength(key: string, length: number): void {
   if (!fits(length * costs.splitCharacter)) refuse(key, 'too much text')
 }
 
+/** Throws if the bytes are too long to become a string. */
+export function checkTextSize(key: string, { length }: Buffer): void {
+  if (!fitsHeapAsText(length)) refuse(key, 'too much text')
+}
+
 export function checkValueCount(key: string, count: number): void {
   if (!fits(count * costs.element)) refuse(key, 'too many JSON values')
 }
@@ -39,7 +44,7 @@ export function checkJsonSize(key: string, json: Buffer): void {
 
 /** `checkJsonSize` in slices. */
 export function* checkingJsonSize(key: string, json: Buffer, counter: WorkCounter): Steps<void> {
-  if (!fitsHeapAsText(json.length)) refuse(key, 'too much text')
+  checkTextSize(key, json)
   if (!fits(json.length * costs.container) && !(yield* parsedFits(json, counter))) refuse(key, 'too many JSON values')
 }
 

@@ -5,7 +5,7 @@
 //   term · 00 · primary key → primary key    there, for a *neighbour*: a long integer whose term another one holds
 //   prefix · primary key → 32-bit floats    for a vector
 //
-// A term is an index key in the encoding 'ordered'. An index entry expires together with the entry that it refers to.
+// A term is an index key in the encoding 'ordered', or the flag of a stand-in (stand-ins.ts). An index entry expires together with the entry that it refers to.
 // The *catalog* in the system space describes the index whose space has the id 5 like this:
 //
 //   indexes            {"formatVersion":1}     is written with each change of the catalog, so readers can cache that

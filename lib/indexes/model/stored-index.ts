@@ -9,7 +9,9 @@ import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
 import { exactTermsOf, isShared, leadingTermOf, storedTermOf } from './exact-terms.ts'
 import { DocumentTooLarge } from './heap-bound.ts'
+import type { LeftOutWarnings } from './left-out.ts'
 import type { IndexRecord, Progress } from './records.ts'
+import { flagPrefix } from './stand-ins.ts'
 
 export interface StoredIndex {
   readonly record: IndexRecord
@@ -20,6 +22,15 @@ export interface StoredIndex {
   readonly isOrphanFree: boolean
   /** The progress of the build. An index that has none and is not complete is outdated, and its build begins again. */
   readonly progress?: Progress | undefined
+  readonly leftOut?: LeftOutWarnings | undefined
+}
+
+/** Whether the index may have the flag of a stand-in, and so orphans that its marks do not tell of. It may throw a CacheMiss. */
+export function mayHaveFlags({ definition, record }: StoredIndex, at: IndexSource): boolean {
+  if (definition.attributes[0]?.wholeKeysOf === undefined) return false
+  const flags = { gte: bytesOf(flagPrefix), values: false }
+  const { entries, rest } = at.source.page(at.entriesOf(record.id), flags, { entriesMax: 1, bytesMax: 1 })
+  return entries.length > 0 || rest !== undefined
 }
 
 /** Whether the key of an index entry is only its term, except for neighbours. */

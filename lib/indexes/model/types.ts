@@ -75,6 +75,11 @@ export interface IndexVerification<Key = unknown> {
   readonly missing: number
   /** The number of index keys that the index has and their entries lack. */
   readonly extra: number
+  /**
+   * The number of entries that are left out because their field is no index key or vector, such as an object or a vector of
+   * another length. It is missing if there are none, and does not change `ok`.
+   */
+  readonly leftOut?: number
   /** The first duplicates, with about 1 000 keys at most. It is missing unless a unique index has some. */
   readonly duplicates?: readonly Duplicate<Key>[]
 }
@@ -97,12 +102,17 @@ export interface NeighbourPage<Key, Value> extends Omit<QueryPage<Key, Value>, '
   readonly entries: Neighbour<Key, Value>[]
 }
 
+/** The condition that selects the entries that have no key in an index. */
+export interface Missing {
+  readonly missing: true
+}
+
 /** The conditions of a query or count. An entry is selected if it meets all of them. */
 export interface Conditions<Key, Value, Indexes = AnyIndexes> {
-  /** For each name of an index: an index key, a range, or `{ in: [...] }`. An array is one key of several columns. */
+  /** For each name of an index: an index key, a range, `{ in: [...] }` or `{ missing: true }`. An array is one key of several columns. */
   readonly where?: string extends keyof Indexes
-    ? Readonly<Record<string, IndexKey | IndexRange>>
-    : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> }
+    ? Readonly<Record<string, IndexKey | IndexRange | Missing>>
+    : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> | Missing }
   /** A range of the keys of the space. */
   readonly range?: RangeOptions<RangeKey<Key>>
   /** A search by vector. It selects only the entries that have a vector within `distanceMax`. */
@@ -117,7 +127,7 @@ export interface Query<Key, Value, Indexes = AnyIndexes> extends Conditions<Key,
   readonly orderBy?: keyof Indexes & string
   /** A vector, whose nearest neighbours come first. */
   readonly nearest?: Nearest<keyof Indexes & string>
-  /** The cursor of a page. The query continues behind that page. */
+  /** The `cursor` of a page, to continue behind that page, or its `previous`, to get the entries before it. */
   readonly cursor?: string | undefined
 }
 
@@ -126,6 +136,8 @@ export interface QueryPage<Key, Value> {
   readonly entries: [Key, Value][]
   /** The cursor to pass with the same query to get the next page; undefined on the last page. */
   readonly cursor: string | undefined
+  /** The cursor to pass with the same query to get the previous page. The first page has none. */
+  readonly previous?: string
 }
 
 /** How a query was answered. */

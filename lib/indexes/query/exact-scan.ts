@@ -2,7 +2,7 @@
 // It reads the documents of each group of index entries, and sorts them. Other entries pass through.
 
 import type { Steps } from '../../base/source.ts'
-import { exactTermsOf, groupOf, isShared, storedTermOf } from '../model/exact-terms.ts'
+import { groupOf, isShared, storedTermOf } from '../model/exact-terms.ts'
 import { behind, intersection, isEmpty } from '../model/spans.ts'
 import type { Condition, Ranked } from './query.ts'
 import { fetched, type QueryReader } from './reader.ts'
@@ -85,7 +85,7 @@ export class ExactScan implements Candidates {
     const after = this.#after
     const document = reader.isOwn(key) ? undefined : reader.document(key, ahead)
     if (document === undefined) return []
-    const terms = exactTermsOf(condition.attribute, document, reader.termsOf(document, condition))
+    const terms = condition.exactTermsIn(document, reader.termsOf(document, condition))
     reader.spend(terms.size + (document.size >>> 5))
     return [...terms]
       .filter((exact) => condition.accepts(exact) && storedTermOf(exact) === term)

@@ -92,6 +92,7 @@ class IndexedSearch {
   *#lookUp(cover: Cover): Steps<void> {
     const topK = this.#topK
     const candidates = this.#plans.candidatesOf(cover, false)
+    topK.selection.reader.abandonPlan?.()
     topK.clear()
     for (let hasMore = true; hasMore && !topK.isFinal; ) {
       const { distanceMax } = topK
@@ -181,23 +182,25 @@ class TopK {
   /** The number of matches that the query needs. Once it has them, only nearer ones are of interest. */
   readonly #enough: number
   readonly #radius: number
-  readonly #cursorRank: string
+  readonly #cursorRank: string | undefined
   /** The rank of the document that was tested last. */
   #rank = ''
 
   constructor(reader: QueryReader, query: PlannedQuery, nearest: PlannedNearest) {
-    const { after, offset = 0 } = query
+    const { after, offset = 0, isBackwards = false } = query
     const limit = Math.max(0, Math.min(query.limit ?? unlimited, nearest.count - offset))
     const where = { and: [query.where ?? { and: [] }, { test: (document: Document) => this.#isInRange(document) }] }
     const window = { offset: limit === 0 ? 0 : offset, limit }
-    const unordered = { nearest: undefined, order: undefined, after: undefined, reverse: false }
+    const unordered = { nearest: undefined, order: undefined, after: undefined, reverse: isBackwards }
     this.nearest = nearest
     this.metric = (nearest.attribute.vector as VectorOptions).metric
     this.selection = new Selection(reader, { ...query, ...unordered, ...window, where })
     this.results = new Results(this.selection, true)
-    this.#enough = query.wantsTotal === true ? nearest.count : window.offset + limit
-    this.#radius = Math.fround(nearest.distanceMax ?? unlimited)
-    this.#cursorRank = after === undefined ? '' : after.term + after.key
+    // A previous page has the farthest matches before its cursor, so all nearer ones are tested.
+    this.#enough = query.wantsTotal === true || (isBackwards && limit > 0) ? nearest.count : window.offset + limit
+    this.#cursorRank = after && after.term + after.key
+    const cursorDistance = isBackwards && after?.term.length === bits.length ? distanceIn(after.term) : unlimited
+    this.#radius = Math.min(Math.fround(nearest.distanceMax ?? unlimited), cursorDistance)
   }
 
   /** Whether no further match can change the answer. */
@@ -238,7 +241,7 @@ class TopK {
       const lastRank = this.#lastRank
       if (lastRank !== undefined && head.rank >= lastRank) break
       if (givesUp !== undefined && (yield* givesUp())) return false
-      if (head.rank > this.#cursorRank && !reader.isOwn(head.candidate.key))
+      if (this.#isBehindCursor(head.rank) && !reader.isOwn(head.candidate.key))
         this.add(yield* this.selection.examine(head.candidate))
       heads.splice(heads.indexOf(head), 1, ...headOf(head.run, head.at + 1))
       if (reader.spend(2)) yield
@@ -268,7 +271,11 @@ class TopK {
     if (stored === undefined) return false
     const distance = this.distanceTo(stored)
     this.#rank = rankOf(distance, document.key)
-    return distance <= this.#radius && this.#rank > this.#cursorRank
+    return distance <= this.#radius && this.#isBehindCursor(this.#rank)
+  }
+
+  #isBehindCursor(rank: string): boolean {
+    return this.#cursorRank === undefined || this.selection.precedes(this.#cursorRank, rank)
   }
 }
 

@@ -1,6 +1,6 @@
 // Checks the options of the library's queries and translates them, also for a server that has got them from a client.
 //
-// The *cursor* of a page is the position of its last entry in the order of the query. It has the primary key beside the
+// A cursor (model/page-cursors.ts) holds the *position* of an entry in the order of the query. That has the primary key beside the
 // term, so the next page continues among the entries with the same index key. It refers to no snapshot, and never expires.
 
 import { invalid } from '../../base/errors.ts'
@@ -11,6 +11,8 @@ import { describeType, type Encoding } from '../../bytes/codec.ts'
 import type { CallEncodings, KeyEncoding, ValueEncoding } from '../../bytes/encodings.ts'
 import { shown } from '../../bytes/explained.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
+import { asksForMissing } from '../model/conditions.ts'
+import { positionIn, readsBackwards } from '../model/page-cursors.ts'
 import { keySpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Query } from '../model/types.ts'
@@ -19,6 +21,7 @@ import {
   Condition,
   conjunctsOf,
   type IndexPosition,
+  missingIn,
   type PlannedNearest,
   type PlannedQuery,
   type Ranked
@@ -42,17 +45,25 @@ export function plannedOf(
   if (filter !== undefined && typeof filter !== 'function')
     throw invalid(`filter must be a function, not ${describeType(filter)}.`)
   if (range !== undefined) checkOptions('range', range, rangeNames)
-  const conditions = Object.keys(where).map((name) => Condition.of(indexNamed(name), where[name]))
+  const names = Object.keys(where)
+  const missing = names.filter((name) => asksForMissing(name, where[name], orderBy))
+  const conditions = names.flatMap((name) =>
+    missing.includes(name) ? [] : Condition.of(indexNamed(name), where[name])
+  )
+  const isBackwards = readsBackwards(cursor)
+  const position = positionIn(cursor)
   if (orderBy !== undefined && !Object.hasOwn(where, orderBy)) conditions.push(new Condition(indexNamed(orderBy), {}))
   const planned: PlannedQuery = {
-    where: { and: conditions },
+    where: { and: [...conditions, ...missing.map((name) => missingIn(indexNamed(name)))] },
+    missing,
     keys: range && keySpanOf(range, keyEncoding),
     order: conditions.find(({ index }) => index.record.name === orderBy),
     nearest: nearestOf(query, indexNamed),
-    reverse: query.reverse === true,
+    reverse: (query.reverse === true) !== isBackwards,
+    isBackwards,
     limit: limitOf(query.limit)
   }
-  return cursor === undefined ? planned : { ...planned, after: placeOf(planned, cursor) }
+  return position === undefined ? planned : { ...planned, after: placeOf(planned, position) }
 }
 
 function nearestOf(
@@ -84,7 +95,7 @@ function orderNameOf(query: PlannedQuery): string {
   const { nearest } = query
   if (nearest !== undefined) return `~${encodedKeyHash(bytesOfVector(nearest.vector))} ${nearest.index.record.name}`
   const isByKey = requiredOrderOf(query, conjunctsOf(query.where))?.term !== undefined
-  return `${query.reverse === true ? '-' : '+'}${isByKey ? '' : (query.order?.index.record.name ?? '')}`
+  return `${(query.reverse === true) !== (query.isBackwards === true) ? '-' : '+'}${isByKey ? '' : (query.order?.index.record.name ?? '')}`
 }
 
 export const cursorAfter = (query: PlannedQuery, { rank, key }: Ranked): string =>

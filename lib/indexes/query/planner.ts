@@ -216,6 +216,7 @@ export class Search<Target extends Sink> {
       if (mayRestart && mayWin && (yield* this.#readInOrder(keys))) return { kind: 'ended', keys }
       if (cover === undefined) continue
       const tried = this.selection.entriesRead
+      this.selection.reader.abandonPlan?.()
       this.sink = this.#sinkFor(true)
       this.found = 0
       this.#remembered = undefined
@@ -291,7 +292,7 @@ export function explanationOf(search: Search<Sink>, choice: Choice): Explanation
   return {
     indexes: [...new Set(conditionsOf(paths).map(({ index }) => index.record.name))],
     sorts: choice.kind === 'sorted',
-    reason: reasonOf(search, choice),
+    reason: reasonOf(search, choice) + costOfMissing(selection),
     entriesRead: selection.entriesRead,
     keysVisited: plans.keysVisited,
     results: Math.max(0, Math.min(found - offset, limit))
@@ -315,6 +316,11 @@ function reasonOf({ plans, selection }: Search<Sink>, choice: Choice): string {
     }
   }
 }
+
+const costOfMissing = ({ query: { missing = [] }, entriesRead }: Selection): string =>
+  missing.length === 0
+    ? ''
+    : ` No index lists the entries without a key in '${missing.join("' and '")}', so ${entriesRead} entries were read and tested.`
 
 const pathsOf = ({ cover }: Choice & { kind: 'sorted' }): Path[] =>
   cover.parts.map(({ condition }) => condition ?? 'keys')

@@ -9,11 +9,21 @@ import type { Steps } from '../../base/source.ts'
 import { describeType } from '../../bytes/codec.ts'
 import { explained, shown } from '../../bytes/explained.ts'
 import type { Attribute } from '../model/attribute.ts'
+import { isRange } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
-import { exactTerms, fixedIntegersOf, needsDigits, storedSpanOf, storedTermOf } from '../model/exact-terms.ts'
+import {
+  exactTerms,
+  exactTermsOf,
+  fixedIntegersOf,
+  needsDigits,
+  storedSpanOf,
+  storedTermOf
+} from '../model/exact-terms.ts'
 import { contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
+import { storableKeyOf } from '../model/stand-ins.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Explanation, IndexRange } from '../model/types.ts'
+import { CheckedRange, needsCheck } from './checked-range.ts'
 
 export const rangeNames: readonly string[] = ['eq', 'in', ...boundNames]
 
@@ -29,18 +39,20 @@ export class Condition {
   readonly spans: readonly Span[]
   /** The only term, if the condition is an equality. */
   readonly term: string | undefined
-  /** Whether the condition has a long integer. Its ranges then have other index keys too, and it accepts exact terms. */
+  /**
+   * Whether the condition has a long integer, or may meet a stand-in. Its ranges then have other index keys too, and it
+   * accepts only what `exactTermsIn` returns.
+   */
   readonly isRounded: boolean = false
   /** The number of leading long integers that all accepted terms have in common. */
   readonly fixedIntegers: number = 0
   readonly #span: Span
   readonly #listed: ReadonlySet<string> | undefined
+  readonly #checked: CheckedRange | undefined
 
   /** Returns the condition for what `where` has for the index: an index key or a range. */
   static of(index: StoredIndex, wanted: unknown): Condition {
-    // A Set has no bounds, and would match every entry if it counted as a range.
-    const isRange = Object.prototype.toString.call(wanted) === '[object Object]'
-    const range = (isRange ? wanted : { eq: wanted }) as IndexRange
+    const range = (isRange(wanted) ? wanted : { eq: wanted }) as IndexRange
     checkOptions(`The condition on the index '${index.record.name}'`, range, rangeNames)
     return new Condition(index, range)
   }
@@ -55,13 +67,23 @@ export class Condition {
     const { prefix } = attribute
     this.index = index
     this.attribute = attribute
-    if (attribute.vector !== undefined)
+    if (attribute.vector !== undefined && typeof range !== 'string')
       throw invalid(`The index '${index.record.name}' has vectors. Query it with nearest.`)
     try {
+      if (typeof range !== 'string' && attribute.wholeKeysOf !== undefined && needsCheck(range)) {
+        const checked = new CheckedRange(range, wantedIn(range, index))
+        this.isRounded = true
+        this.#checked = checked
+        this.#span = everything
+        this.terms = checked.terms
+        this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [checked.storedSpan]
+        this.term = checked.isSingle && this.terms?.length === 1 ? this.terms[0] : undefined
+        return
+      }
       if (typeof range !== 'string' && attribute.exactKeysOf !== undefined && hasLongIntegers(range)) {
-        const span = termSpanOf(range, exactTerms)
-        const listed = listedIn(range)
-        for (const key of listed ?? []) index.definition.checkWanted(key)
+        const { start, end = severalTermOf(attribute) } = termSpanOf(range, exactTerms)
+        const span = { start, end }
+        const listed = wantedIn(range, index)
         const exact = listed && new Set(listed.map(exactTerms.termOf).filter((term) => contains(span, term)))
         this.isRounded = true
         this.fixedIntegers = fixedIntegersOf(exact?.size === 1 ? prefixed([...exact].join(), everything) : span)
@@ -83,8 +105,7 @@ export class Condition {
       }
       const { start, end } = termSpanOf(range)
       const span = { start: prefix + start, end: end === undefined ? severalTermOf(attribute) : prefix + end }
-      const listed = listedIn(range)
-      for (const key of listed ?? []) index.definition.checkWanted(key)
+      const listed = wantedIn(range, index)
       this.#span = span
       this.#listed = listed && new Set(listed.map((key) => prefix + termOf(key)).filter((term) => contains(span, term)))
     } catch (error) {
@@ -94,6 +115,20 @@ export class Condition {
     this.terms = this.#listed && [...this.#listed].sort()
     this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [this.#span]
     this.term = this.terms?.length === 1 ? this.terms[0] : undefined
+  }
+
+  /** Returns the exact terms of a document whose stored terms are given. It may throw a CacheMiss. */
+  exactTermsIn(document: Document, stored: ReadonlySet<string>): ReadonlySet<string> {
+    const { attribute } = this
+    const terms = exactTermsOf(attribute, document, stored)
+    const checked = this.#checked
+    if (checked === undefined || terms.size === 0) return terms
+    const roomBytes = this.index.definition.roomFor(document.key)
+    const keys = attribute
+      .wholeKeysOf?.(document)
+      .filter((key) => key !== undefined && key !== null && checked.accepts(key))
+    const exact = keys?.map((key) => exactTerms.termOf(storableKeyOf(key, roomBytes)))
+    return new Set(terms === stored ? exact?.map(storedTermOf) : exact)
   }
 
   accepts(term: string): boolean {
@@ -114,6 +149,13 @@ const isEquality = (range: IndexRange): boolean =>
   range.lte === undefined &&
   range.prefix === undefined
 
+/** Checks and returns the index keys that a range lists. */
+function wantedIn(range: IndexRange, { definition }: StoredIndex): readonly unknown[] | undefined {
+  const listed = listedIn(range)
+  for (const key of listed ?? []) definition.checkWanted(key)
+  return listed
+}
+
 function listedIn(range: IndexRange): readonly unknown[] | undefined {
   if (!('in' in range)) return range.eq === undefined ? undefined : [range.eq]
   if (Array.isArray(range.in)) return [...range.in]
@@ -132,6 +174,14 @@ export interface Test {
   test(document: Document): boolean
   /** Returns the steps that take the place of `test`, if that takes long. The steps throw no CacheMiss. */
   testInSteps?(document: Document, counter: WorkCounter): Steps<boolean> | undefined
+}
+
+/** Returns the predicate for the documents that an index covers, but that have no term in it. */
+export function missingIn(index: StoredIndex): Predicate {
+  const { definition } = index
+  const attribute = definition.attributes[0] as Attribute
+  const any = attribute.vector === undefined ? new Condition(index, {}) : Condition.ofTerm(index, attribute, '')
+  return { and: [{ test: (document) => definition.covers(document) }, { not: any }] }
 }
 
 export function childrenOf(predicate: Predicate): readonly Predicate[] {
@@ -204,8 +254,16 @@ export interface PlannedQuery {
   readonly nearest?: PlannedNearest | undefined
   /** Whether a document matches once for each of its terms in the order, and not only for the first. */
   readonly eachTerm?: boolean | undefined
+  /** Whether the ranks descend. */
   readonly reverse?: boolean | undefined
-  /** The position of a cursor. Only documents behind it match. */
+  /**
+   * Whether it reads a previous page, against the direction that the user has asked for. `reverse` is that of the read. A
+   * document with several terms keeps the place that it has in the user's direction.
+   */
+  readonly isBackwards?: boolean | undefined
+  /** The names of the indexes in which a match must have no term, for the explanation. */
+  readonly missing?: readonly string[] | undefined
+  /** The position of a cursor. Only documents behind it, in the direction of the read, match. */
   readonly after?: IndexPosition | undefined
   readonly offset?: number | undefined
   readonly limit?: number | undefined

@@ -7,7 +7,7 @@ import { CacheMiss, type Page, type PageRange, type Steps } from '../../base/sou
 import { countRanges } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
-import { coveredBy, indexedTermsOf, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
+import { coveredBy, indexedTermsOf, mayHaveFlags, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
 import { costOf, rangeOf } from '../write/slices.ts'
 import type { Condition } from './query.ts'
 
@@ -73,6 +73,8 @@ export interface QueryReader {
   /** Returns the document at a key. This method and `termsOf` may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
   termsOf(document: Document, condition: Condition): ReadonlySet<string>
+  /** Tells a transaction that the reads so far belong to a plan that is given up. */
+  abandonPlan?(): void
   /** Throws if the entries that were read from `source` may be those of another build. */
   checkIndexes?(): void
   /** @see Source.forget */
@@ -210,7 +212,7 @@ class SourceReader implements QueryReader {
 
   *isExact(index: StoredIndex): Steps<boolean> {
     if (this.spend(1)) yield
-    return index.isOrphanFree
+    return index.isOrphanFree && !(yield* fetched(this, () => mayHaveFlags(index, this.source)))
   }
 
   document(key: string): Document | undefined {

@@ -4,7 +4,7 @@ import { sliceUnits, unsliced } from '../../base/slices.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
 import { type Attribute, longUnits } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
-import { exactTermsOf, storedTermOf } from '../model/exact-terms.ts'
+import { storedTermOf } from '../model/exact-terms.ts'
 import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
 import { LongTest, Pause } from './long-test.ts'
 import { Condition, conditionsIn, conjunctsOf, type Match, type PlannedQuery, type Predicate } from './query.ts'
@@ -123,7 +123,7 @@ export class Selection {
   /** Returns one match for each accepted term of a document, as `eachTerm` asks. It may throw a CacheMiss. */
   repeated({ key, document }: Match): Match[] {
     const order = this.order as Condition
-    return [...exactTermsOf(order.attribute, document, this.reader.termsOf(document, order))]
+    return [...order.exactTermsIn(document, this.reader.termsOf(document, order))]
       .filter((term) => order.accepts(term) && this.#isAfterCursor(term + key))
       .map((term) => ({ rank: term + key, key, document }))
   }
@@ -198,8 +198,9 @@ export class Selection {
       return terms.has(condition.term) ? condition.term : undefined
     this.#units += terms.size >>> 4
     let first: string | undefined
+    const isBackwards = this.query.isBackwards === true
     for (const one of terms)
-      if (condition.accepts(one) && (first === undefined || this.precedes(one, first))) first = one
+      if (condition.accepts(one) && (first === undefined || this.precedes(one, first) !== isBackwards)) first = one
     return first
   }
 
@@ -211,7 +212,7 @@ export class Selection {
   #termsOf(condition: Condition, document: Document): ReadonlySet<string> {
     const stored = this.#storedTermsOf(condition, document)
     if (!condition.isRounded && condition !== this.order) return stored
-    const exact = exactTermsOf(condition.attribute, document, stored)
+    const exact = condition.exactTermsIn(document, stored)
     if (exact !== stored) this.#units += 5 * exact.size + (document.size >>> 5)
     return exact
   }

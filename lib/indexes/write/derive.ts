@@ -422,6 +422,7 @@ function differenceOf(
 ): Difference {
   const { before, after, keyBytes } = change
   if (old === unknownTerms) change.hasUnknownTerms = true
+  if (after !== undefined && terms.size === 0) change.index.leftOut?.note(change.index.definition, after)
   if (after === undefined || terms.size === 0)
     return { attribute, old, terms, value: keyBytes, expiresAt: undefined, isSame: false }
   const expiresAt = attribute.expiryOf(after)

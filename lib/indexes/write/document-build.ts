@@ -114,6 +114,7 @@ export class DocumentBuild {
         // A hash has to be read before the first pause.
         expiresAt = attribute.expiryOf(document)
         terms = computing === undefined ? attribute.termsOf(document) : yield* computing
+        if (terms.size === 0) this.#step.index.leftOut?.note(definition, document)
         value = (terms.size > 0 && attribute.vectorOf?.(document)) || this.#keyBytes
       } catch (error) {
         if (isRefusal(error)) return this.#step.onRefusal(error)

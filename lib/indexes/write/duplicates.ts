@@ -9,6 +9,7 @@ import { shown } from '../../bytes/explained.ts'
 import type { Definition } from '../model/definition.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
 import { exactKeyOf } from '../model/exact-terms.ts'
+import { signBytes } from '../model/stand-ins.ts'
 import { exactTermsAt, type StoredIndex, termIn } from '../model/stored-index.ts'
 import { entryCost, retried, wholePass } from './slices.ts'
 
@@ -69,9 +70,10 @@ const shownTerm = (term: string): string => shown(exactKeyOf(term))
 
 export function duplicateError(definition: Definition, term: string, ...primaries: string[]): VarveError {
   const keys = primaries.map((primary) => definition.shownKey(primary)).join(' and ')
+  const alike = term.includes(signBytes) ? ', or long or broken strings that it stores alike' : ''
   return new VarveError(
     'VARVE_DUPLICATE_KEY',
-    `The entries ${keys} cannot both have the key ${shownTerm(term)} in the unique index '${definition.name}'. Change or delete one of them.`,
+    `The entries ${keys} cannot both have the key ${shownTerm(term)} in the unique index '${definition.name}'${alike}. Change or delete one of them.`,
     { index: definition.name }
   )
 }

@@ -1,4 +1,4 @@
-// SweptTerms: the terms of the long documents that a sweep meets (sweep.ts). It computes them over several steps, and
+// SweptTerms: the terms of the long documents that a sweep meets (sweep.ts, range-sweep.ts). It computes them over several steps, and
 // keeps them, because the sweep needs them again for each index entry of the document.
 
 import { bytesOf } from '../../base/key-text.ts'
@@ -31,6 +31,8 @@ export class SweptTerms {
   readonly #kept = new Map<string, { readonly sequence: number; readonly terms: Terms; readonly bytes: number }>()
   #keptBytes = 0
   #paused: Computation | undefined
+  /** The last document of the present step, which its other attributes need too. */
+  #read: { readonly at: IndexSource; readonly document: Document | undefined } | undefined
 
   /**
    * Returns the terms of a document in the attribute to which `term` belongs; undefined if the next step has to ask again.
@@ -55,7 +57,9 @@ export class SweptTerms {
       onWork(undefined)
       computation.counter.begin(whole)
     } else {
-      const document = documentAt(at, primary)
+      const isRead = this.#read?.at === at && this.#read.document?.key === primary
+      const document = isRead ? this.#read?.document : documentAt(at, primary)
+      this.#read = { at, document }
       onWork(document?.size ?? 0)
       const counter = new DocumentCounter(whole, stepUnits)
       const steps = termsOf(index, attribute, document, counter)

@@ -7,17 +7,30 @@ import { type Attribute, termsInSteps } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import { exactKeyOf, rounded } from '../model/exact-terms.ts'
-import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import { mayHaveFlags, primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates } from './duplicates.ts'
 import { entriesOfTerms, isStored } from './entries.ts'
 import { costOf, entryCost, rangeOf, retried, termCost, wholePass } from './slices.ts'
 
-/**
- * Counts the missing and the extra entries of an index. One with a wrong expiry or vector counts as both. Keys are
- * latin1 text, also in the result. REQUIRES: the source is a snapshot.
- */
+/** `compareIndex` that also looks for duplicates. Their keys are latin1 text. */
 export function* verifyIndex(
+  index: StoredIndex,
+  at: IndexSource,
+  counter: WorkCounter,
+  acceptsKey?: (key: string) => boolean
+): Steps<IndexVerification<string>> {
+  const result = yield* compareIndex(index, at, counter, acceptsKey)
+  const found = index.record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, counter, acceptsKey))] : []
+  const duplicates = found.map(([term, keys]) => ({ indexKey: rounded(exactKeyOf(term)) as OrderedKey, keys }))
+  return duplicates.length === 0 ? result : { ...result, ok: false, duplicates }
+}
+
+/**
+ * Counts the missing and the extra entries of an index. One with a wrong expiry or vector counts as both.
+ * REQUIRES: the source is a snapshot.
+ */
+export function* compareIndex(
   index: StoredIndex,
   at: IndexSource,
   counter: WorkCounter,
@@ -28,6 +41,7 @@ export function* verifyIndex(
   let entries = 0
   let missing = 0
   let extra = 0
+  let leftOut = 0
   function* visit(key: string, keyBytes: Buffer): Steps<void> {
     const document = acceptsKey?.(key) === false ? undefined : yield* retried(() => documentAt(at, key, keyBytes))
     yield* definition.parsing(document, counter) ?? []
@@ -45,6 +59,7 @@ export function* verifyIndex(
   function* compare(attribute: Attribute, document: Document): Steps<void> {
     const steps = yield* retried(() => termsInSteps(attribute, document, counter))
     const terms = yield* steps ?? retried(() => attribute.termsOf(document))
+    if (terms.size === 0 && (yield* retried(() => definition.problemOf(document))) !== undefined) leftOut++
     for (const entry of entriesOfTerms(index, attribute, document, terms)) {
       if (counter.isSliceOver) yield
       if (yield* retried(() => isStored(index, at, entry, document.key))) extra--
@@ -65,9 +80,7 @@ export function* verifyIndex(
     { source, space: at.entriesOf(record.id), range: { values: acceptsKey !== undefined }, visit: count },
     counter
   )
-  // Until the sweep has ended, extra index entries are expected, and reads skip them.
-  const result = { ok: missing === 0 && (extra === 0 || !isOrphanFree), entries, missing, extra }
-  const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, counter, acceptsKey))] : []
-  const duplicates = found.map(([term, keys]) => ({ indexKey: rounded(exactKeyOf(term)) as OrderedKey, keys }))
-  return duplicates.length === 0 ? result : { ...result, ok: false, duplicates }
+  // Extra index entries are expected until the sweep has ended, and beside stand-ins. Reads skip them.
+  const isExact = extra === 0 || !isOrphanFree || (yield* retried(() => mayHaveFlags(index, at)))
+  return { ok: missing === 0 && isExact, entries, missing, extra, ...(leftOut > 0 && { leftOut }) }
 }

@@ -26,7 +26,16 @@ export const queryLimits = {
 export const defaultPageEntries = 100
 
 /** The operators of WHERE, by their names in the library. These names are accepted too. */
-export const operators = { eq: '=', gt: '>', gte: '>=', lt: '<', lte: '<=', prefix: 'PREFIX', in: 'IN' } as const
+export const operators = {
+  eq: '=',
+  gt: '>',
+  gte: '>=',
+  lt: '<',
+  lte: '<=',
+  prefix: 'PREFIX',
+  in: 'IN',
+  missing: 'MISSING'
+} as const
 export type Operator = keyof typeof operators
 
 const scalar = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)$/

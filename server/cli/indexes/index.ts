@@ -135,12 +135,12 @@ const verifySubcommand = (): Command =>
         for (const name of names) {
           const { duplicates: found = [], ...result } = await host.verify(name)
           const duplicates = found.map(({ indexKey, keys }) => ({ indexKey, keys: keys.map(printable) }))
-          const { ok, entries, missing, extra } = result
+          const { ok, entries, missing, extra, leftOut } = result
           if (!ok) process.exitCode = exitCodes.failed
           if (flags.json) printJson({ index: name, ...result, duplicates })
           else {
             print(
-              `${oneLine(name)}: ${ok ? 'ok' : 'NOT OK'} (entries: ${entries}, missing: ${missing}, extra: ${extra})`
+              `${oneLine(name)}: ${ok ? 'ok' : 'NOT OK'} (entries: ${entries}, missing: ${missing}, extra: ${extra}${leftOut === undefined ? '' : `, left out: ${leftOut}`})`
             )
             for (const { indexKey, keys } of duplicates) print(`  ${indexKeyText(indexKey)} is in ${keys.join(', ')}`)
             if (!ok && missing + extra > 0) say('Drop the index and create it again.')

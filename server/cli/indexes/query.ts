@@ -31,6 +31,7 @@ const signs: Readonly<Record<string, Operator>> = {
 const conditionsHelp = `
 A condition is the name of an index, an operator and a value. The operators are =, <, <=, >, >=, ^= for a prefix,
 and "in" with a JSON array. A value is JSON if it looks like it, so zip='"10115"' asks for a string.
+'assignee is missing' selects the entries that have no key in that index.
 `
 
 export function queryCommand(): Command {
@@ -91,6 +92,8 @@ function queryOf(conditions: readonly string[], flags: QueryFlags): KeyQuery {
 }
 
 function parseCondition(text: string, keepsDigits = false): { index: string; operator: Operator; value: unknown } {
+  const missing = /^([^<>=]+) is missing$/s.exec(text)?.[1]
+  if (missing !== undefined) return { index: missing, operator: 'missing', value: true }
   const [, index = '', sign = '', value = ''] = /^(.+?) *([<>^=!]=|[<>=]| in ) *(.*)$/s.exec(text) ?? []
   const operator = signs[sign]
   if (operator === undefined)

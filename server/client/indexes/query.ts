@@ -1,7 +1,14 @@
 // RemoteQuery: one call of `query`, `page`, `count` or `explain`. It reads as many pages as it needs, and applies
 // `filter` to them. Each page is a snapshot of its own.
 import { passes, withInherited } from '../../../lib/internal/base.ts'
-import type { Explanation, QueryPage } from '../../../lib/internal/client.ts'
+import {
+  cursorBefore,
+  type Explanation,
+  pageFor,
+  positionIn,
+  type QueryPage,
+  readsBackwards
+} from '../../../lib/internal/client.ts'
 import { defaultPageEntries, queryLimits } from '../../base/protocol/queries.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
@@ -43,22 +50,27 @@ export class RemoteQuery {
   async entries(): Promise<Pair[]> {
     const entries: Pair[] = []
     await this.#each(this.limit, (entry) => entries.push(entry))
-    return entries
+    return readsBackwards(this.#query.cursor) ? entries.reverse() : entries
   }
 
   async page(): Promise<QueryPage<unknown, unknown>> {
     const limit = this.#query.limit === undefined ? defaultPageEntries : this.limit
     if (limit === 0) throw invalid('The limit of a page must be at least 1.')
     const entries: Pair[] = []
-    if (this.#query.filter === undefined)
-      return { entries, cursor: (await this.#each(limit, (entry) => entries.push(entry))).cursor }
-    let cursor: string | undefined
+    const positions: (string | undefined)[] = []
     const add = (entry: Pair, found: Found): void => {
-      if (entries.push(entry) === limit) cursor = found.cursor
+      entries.push(entry)
+      positions.push(found.cursor)
     }
-    // One more entry shows whether there is a next page.
+    const { filter, cursor } = this.#query
+    if (filter === undefined) {
+      const read = await this.#each(limit, add, positionIn(cursor) === undefined ? [] : ['WITHCURSORS'])
+      return pageFor(cursor, { entries, first: positions[0], last: read.cursor })
+    }
+    // One more entry shows whether there is a further page.
     const { results } = await this.#each(limit + 1, add, ['WITHCURSORS'])
-    return { entries: entries.slice(0, limit), cursor: results > limit ? cursor : undefined }
+    const last = results > limit ? positions[limit - 1] : undefined
+    return pageFor(cursor, { entries: entries.slice(0, limit), first: positions[0], last })
   }
 
   /** REQUIRES: the query has no cursor. */
@@ -94,21 +106,22 @@ export class RemoteQuery {
     return entry
   }
 
-  // Visits up to `limit` entries that pass the filter. `cursor` is that of the last reply.
+  // Visits up to `limit` entries that pass the filter. `cursor` is that of the last reply, which is a position.
   async #each(
     limit: number,
     visit?: (entry: Pair, found: Found) => void,
     words?: readonly string[]
   ): Promise<{ results: number; tested: number; cursor: string | undefined }> {
     const { filter, orderBy, nearest } = this.#query
-    let { cursor } = this.#query
+    const isBackwards = readsBackwards(this.#query.cursor)
+    let cursor = positionIn(this.#query.cursor)
     let results = 0
     let tested = 0
     // A write between two pages can move an entry behind the cursor, unless the order is that of the keys.
     const seen = new Set<string>()
     do {
       const surplus = filter === undefined ? 0 : Math.max(filteredEntriesMin, tested)
-      const page = await this.fetch(limit - results + surplus, cursor, words)
+      const page = await this.fetch(limit - results + surplus, isBackwards ? cursorBefore(cursor) : cursor, words)
       cursor = page.cursor
       for (const found of page.found) {
         if (results === limit) break
@@ -132,7 +145,9 @@ export class RemoteQuery {
   ): Promise<ReplyValue> {
     const args = [command, ...this.#clauses, ...words]
     if (Number.isFinite(limit)) args.push('LIMIT', limit)
-    if (cursor !== undefined) args.push('CURSOR', cursor)
+    const position = positionIn(cursor)
+    if (readsBackwards(cursor)) args.push('BEFORE', position ?? '')
+    else if (position !== undefined) args.push('CURSOR', position)
     return this.#catalog.read(args, this.#indexes, this.#query)
   }
 }

@@ -83,6 +83,7 @@ export function verificationOf<Key>(reply: ReplyValue, keyOf: (bytes: Buffer) =>
     entries: numberOf(fields.get('entries')),
     missing: numberOf(fields.get('missing')),
     extra: numberOf(fields.get('extra')),
+    ...(fields.has('left_out') && { leftOut: numberOf(fields.get('left_out')) }),
     ...(duplicates.length > 0 && { duplicates })
   }
 }

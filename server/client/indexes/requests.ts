@@ -1,6 +1,13 @@
 // Checks declarations and queries, and converts them to the arguments of VARVE.INDEX and VARVE.QUERY.
 import { checkOptions, intersection, isEmpty, messageOf, rangeNames, VarveError } from '../../../lib/internal/base.ts'
-import { bytesOfVector, type FieldDeclaration, queryVectorOf } from '../../../lib/internal/client.ts'
+import {
+  asksForMissing,
+  bytesOfVector,
+  type FieldDeclaration,
+  isRange,
+  queryVectorOf,
+  warnOfNull
+} from '../../../lib/internal/client.ts'
 import { indexKeyText, type Operator, operators } from '../../base/protocol/queries.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import type { KeyEncoding } from '../encoding.ts'
@@ -68,7 +75,7 @@ export function clausesOf(
   beside: RangeOptions<unknown> = {}
 ): RequestArgument[] {
   const { where = {}, range = {}, orderBy, reverse, nearest } = query
-  const words = Object.entries(where).flatMap(([name, wanted]) => conditionOf(name, wanted))
+  const words = Object.entries(where).flatMap(([name, wanted]) => conditionOf(name, wanted, orderBy))
   const own = rangeOf(range, keyEncoding)
   const other = rangeOf(beside, keyEncoding)
   const both = own && other && intersection(own, other)
@@ -82,9 +89,10 @@ export function clausesOf(
   return words
 }
 
-function conditionOf(name: string, wanted: unknown): RequestArgument[] {
-  const isRange = Object.prototype.toString.call(wanted) === '[object Object]'
-  const range = isRange ? (wanted as object) : { eq: wanted }
+function conditionOf(name: string, wanted: unknown, orderBy: string | undefined): RequestArgument[] {
+  if (checked(() => asksForMissing(name, wanted, orderBy))) return ['WHERE', name, operators.missing, 'true']
+  warnOfNull(name, wanted, true)
+  const range = isRange(wanted) ? wanted : { eq: wanted }
   const subject = `The condition on the index '${name}'`
   checkNames(subject, range, conditionNames)
   const given = Object.entries(range).filter(([part, key]) => key !== undefined || !rangeNames.includes(part))

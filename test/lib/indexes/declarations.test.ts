@@ -169,7 +169,7 @@ describe('errors name the index, the key and the remedy', () => {
   const functions = {
     'an exception': (user: User) => (user.email as string).toLowerCase(),
     'a missing column': (user: User) => [[user.born, user.email]] as never,
-    'a long key': (user: User) => user.email ?? 'x'.repeat(70_000),
+    'too many columns': (user: User) => user.email ?? [Array.from({ length: 8_000 }, (_, i) => i)],
     'a thrown string': (user: User) => {
       if (user.email === undefined) throw 'no email'
     }

@@ -196,12 +196,12 @@ test.each([0, 1, 100])(
   }
 )
 
-test('a long document in a deleted range is left to a sweep of the whole index', async () => {
+test('a long document in a deleted range needs no sweep of the whole index', async () => {
   const { db, index, live } = await indexed()
   await db.batch(Array.from({ length: 300 }, (_, i) => ({ type: 'put', key: `k${i}`, value: tagsFrom(i, 1) })))
   await db.put('k', { ...tagsFrom(0, 10), text: 'x'.repeat(70_000) })
   const addWholeIndex = vi.spyOn(live.orphanGc, 'addWholeIndex')
   await db.clear({ gte: 'k' })
   expect(await index.verify()).toEqual({ ok: true, entries: 0, missing: 0, extra: 0 })
-  expect(addWholeIndex).toHaveBeenCalledOnce()
+  expect(addWholeIndex).not.toHaveBeenCalled()
 })

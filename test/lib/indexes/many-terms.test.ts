@@ -7,8 +7,9 @@ import { open } from '../../../lib/index.ts'
 import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
 import { everything } from '../../../lib/indexes/model/spans.ts'
 import { Derivation } from '../../../lib/indexes/write/derive.ts'
+import { RangeSweep } from '../../../lib/indexes/write/range-sweep.ts'
 import { stepCounter } from '../../../lib/indexes/write/slices.ts'
-import { sweepDeleted, sweepEntries } from '../../../lib/indexes/write/sweep.ts'
+import { sweepEntries } from '../../../lib/indexes/write/sweep.ts'
 import { SweptTerms } from '../../../lib/indexes/write/swept-terms.ts'
 import { verifyIndex } from '../../../lib/indexes/write/verify.ts'
 import { scratch } from '../../support/directory.ts'
@@ -48,13 +49,8 @@ test('a step of a sweep counts the terms that it computes', async () => {
 
 test('the sweep of a deleted document that was written again computes the terms of each version once', async () => {
   const { live, termsOf, at, sink } = await start()
-  sweepDeleted(
-    live,
-    at,
-    sink,
-    { span: everything, before: at, onDocument: vi.fn(), onLongDocument: vi.fn() },
-    stepCounter()
-  )
+  const sweep = new RangeSweep(live, { onDocument: vi.fn(), onUnknownTerms: vi.fn() })
+  sweep.step(everything, { before: at, at, sink, counter: stepCounter() })
   expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
 })
 

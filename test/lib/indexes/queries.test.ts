@@ -158,4 +158,19 @@ describe('the work of a range delete follows the range', () => {
     await using db = await openUsers(first.path, { readOnly: true })
     expect(await db.index('born', born).verify()).toEqual({ ok: true, entries: 1700, missing: 0, extra: 0 })
   })
+
+  test('also with long values and many index keys among the deleted entries', async () => {
+    await using db = await users(2000)
+    const tags = (from: number) => Array.from({ length: 20_000 }, (_, i) => `tag${from + i}`)
+    await db.put(keyOf(150), { born: 1, email: 'x'.repeat(300_000) })
+    await db.put(keyOf(160), { born: 2, tags: tags(0) })
+    const born = vi.fn((user: User) => user.born)
+    const indexes = [db.index('born', born), db.index('tags', 'tags')]
+    for (const { ready } of indexes) await ready
+    born.mockClear()
+    await Promise.all([db.deleteRange(range), db.put(keyOf(160), { born: 2, tags: tags(10_000) })])
+    for (const { live } of indexes) await live.idle()
+    expect(born.mock.calls.length).toBeLessThan(310)
+    for (const index of indexes) expect(await index.verify()).toEqual({ ok: true, entries: 1701, missing: 0, extra: 0 })
+  })
 })

@@ -1,6 +1,8 @@
 // A unique index while it is built, and over duplicates from the time before it.
 import { describe, expect, test, vi } from 'vitest'
-import { failureOf } from '../support/databases.ts'
+import native from '#native'
+import { hasMark } from '../../../lib/indexes/local/catalog.ts'
+import { failureOf, openMemory } from '../support/databases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, type Users, users } from '../support/users.ts'
 
 const unique = { unique: true }
@@ -101,6 +103,19 @@ describe('during the build', () => {
     await Promise.all([db.put('a', taken), db.dropIndex('email')])
     expect(await db.get('a')).toEqual(taken)
   })
+})
+
+test('an index of an empty space is complete with its record, so the next run can write synchronously', async () => {
+  const fs = native.memoryFileSystem()
+  for (let run = 0; run < 3; run++) {
+    const db = await openMemory(fs, { valueEncoding: 'json' })
+    const { live } = db.index('email', 'email', { unique: true })
+    // No step of a build has run within this turn of the event loop.
+    expect(hasMark(live.store, live.record.id, 'complete')).toBe(true)
+    db.putSync(`user${run}`, { email: `${run}` } as never)
+    expect(() => db.putSync('twin', { email: '0' } as never)).toThrow('cannot both have')
+    await db.close()
+  }
 })
 
 describe('after a failed build', () => {

@@ -22,14 +22,15 @@ export interface ScannedIndex {
 }
 
 export class ReadSet {
+  readonly entriesMax: number
   readonly #keys = new Map<string, KeyCheck>()
   readonly #scans: Scanned[] = []
-  readonly #entriesMax: number
   #entries = 0
+  #uncounted = 0
   #hasExpiring = false
 
   constructor(entriesMax: number) {
-    this.#entriesMax = entriesMax
+    this.entriesMax = entriesMax
   }
 
   /** Number of entries and absent keys that were read. */
@@ -52,6 +53,21 @@ export class ReadSet {
     const name = `${space}:${text}`
     if (this.#keys.has(name)) return
     this.noteEntries(1)
+    this.#add(name, space, key, sequence, isExpiring)
+  }
+
+  /** The number of further keys that callers should pass to `noteUncounted`. */
+  get uncountedRoom(): number {
+    return this.entriesMax - this.#uncounted
+  }
+
+  /** `noteKey` for an entry that a query has read but does not return. REQUIRES: the key is new. */
+  noteUncounted(space: number, text: string, key: Uint8Array, sequence: number | undefined, isExpiring: boolean): void {
+    this.#uncounted++
+    this.#add(`${space}:${text}`, space, key, sequence, isExpiring)
+  }
+
+  #add(name: string, space: number, key: Uint8Array, sequence: number | undefined, isExpiring: boolean): void {
     if (isExpiring) this.#hasExpiring = true
     this.#keys.set(name, { type: 'key', space, key, expected: sequence === undefined ? 'absent' : { sequence } })
   }
@@ -62,10 +78,10 @@ export class ReadSet {
 
   noteEntries(count: number): void {
     this.#entries += count
-    if (this.#entries <= this.#entriesMax) return
+    if (this.#entries <= this.entriesMax) return
     throw new VarveError(
       'VARVE_TRANSACTION_TOO_LARGE',
-      `A transaction may read ${this.#entriesMax} entries (limits.checkedEntriesMax). Split it, or read at a snapshot outside of it.`
+      `A transaction may read ${this.entriesMax} entries (limits.checkedEntriesMax). Split it, or read at a snapshot outside of it.`
     )
   }
 

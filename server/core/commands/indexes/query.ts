@@ -3,6 +3,7 @@
 
 import type { Explanation } from '../../../../lib/index.ts'
 import { bytesOf } from '../../../../lib/internal/base.ts'
+import { readsBackwards } from '../../../../lib/internal/client.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import {
   type AnyQuery,
@@ -54,8 +55,9 @@ function* withPlanned<Result>(
 ): Steps<Result> {
   const source = yield* db.indexes.open()
   try {
-    const { where, keys, order, nearest, reverse, limit, after } = yield* fetched(db.collections, () =>
-      plannedOf(query as AnyQuery, (name) => fieldIndexNamed(db, name), fieldEncodings.keyEncoding)
+    const { where, keys, order, nearest, reverse, isBackwards, missing, limit, after } = yield* fetched(
+      db.collections,
+      () => plannedOf(query as AnyQuery, (name) => fieldIndexNamed(db, name), fieldEncodings.keyEncoding)
     )
     // A spread that adds properties is slow in V8.
     const { acceptsKey } = db.indexes
@@ -65,6 +67,8 @@ function* withPlanned<Result>(
       order,
       nearest,
       reverse,
+      isBackwards,
+      missing,
       limit,
       after,
       eachTerm,
@@ -170,7 +174,8 @@ function* fieldsOf(db: Keyspace, document: HashDocument): Steps<[Fields, bytes: 
 }
 
 function* pageReply(parts: readonly PagePart[], clauses: Clauses): Steps<Reply> {
-  const merged = yield* mergedRows(parts, { limit: limitOf(clauses), reverse: clauses.query.reverse })
+  const reverse = (clauses.query.reverse === true) !== readsBackwards(clauses.query.cursor)
+  const merged = yield* mergedRows(parts, { limit: limitOf(clauses), reverse })
   // The rows that a shard has left out may come before the later rows of other shards.
   const ends = new Set(parts.filter(({ summary }) => summary.hasMore).map(({ rows }) => rows.at(-1)))
   const entries: Reply[] = []

@@ -215,12 +215,14 @@ const verify: Command = {
     reply(parts) {
       const sum = (name: 'entries' | 'missing' | 'extra'): Reply =>
         integerReply(parts.reduce((all, { summary }) => all + summary[name], 0))
+      const leftOut = parts.reduce((all, { summary }) => all + (summary.leftOut ?? 0), 0)
       return mapReply({
         ok: integerReply(parts.every(({ summary }) => summary.ok) ? 1 : 0),
         entries: sum('entries'),
         missing: sum('missing'),
         extra: sum('extra'),
-        duplicates: arrayReply(parts.flatMap(({ rows }) => rows.map(duplicateReply)))
+        duplicates: arrayReply(parts.flatMap(({ rows }) => rows.map(duplicateReply))),
+        ...(leftOut > 0 && { left_out: integerReply(leftOut) })
       })
     }
   })

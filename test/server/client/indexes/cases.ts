@@ -2,6 +2,7 @@
 // database whose values are JSON.
 import { expect } from 'vitest'
 import type { Client } from '../../../../server/client/index.ts'
+import { collectWarnings } from '../../../lib/support/warnings.ts'
 
 export type Person = Partial<{
   email: string
@@ -17,6 +18,8 @@ export type Subject = Pick<
   | 'put'
   | 'del'
   | 'get'
+  | 'ttl'
+  | 'update'
   | 'batch'
   | 'clear'
   | 'hash'
@@ -99,7 +102,6 @@ const badQueries = [
   { where: { born: new Set([1]) } },
   { where: { born: { above: 1 } } },
   { where: { born: { in: 1 } } },
-  { where: { email: '\ud800' } },
   { where: { tags: ['a', 'b'] } },
   { where: { place: 'London' } },
   { orderBy: 'unknown', limit: 0 },
@@ -263,11 +265,90 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
   },
 
   async 'a failed build is repeated by the next declaration'(db) {
-    await db.put('long', { email: 'x'.repeat(70_000) })
-    await expect(db.index('email', 'email').ready).rejects.toThrow("cannot take the entry 'long'")
+    const tags = Array.from({ length: 101 }, (_, i) => `${i}`)
+    await db.put('long', { tags })
+    await expect(db.index('pairs', ['tags', 'tags']).ready).rejects.toThrow("cannot take the entry 'long'")
     await db.del('long')
+    await db.index('pairs', ['tags', 'tags']).ready
+    expect(await codeOf(() => db.put('long', { tags }))).toBe('TOO_LARGE')
+  },
+
+  async 'broken and long strings are found'(db) {
+    const emails = { cut: 'a🎉'.slice(0, 2), long: 'x'.repeat(70_000), plain: 'a', replaced: 'a\ufffd' }
+    await db.put('cut', { email: emails.cut })
     await db.index('email', 'email').ready
-    expect(await codeOf(() => db.put('long', { email: 'x'.repeat(70_000) }))).toBe('TOO_LARGE')
+    for (const [key, email] of Object.entries(emails)) await db.put(key, { email })
+    for (const [key, email] of Object.entries(emails)) expect(await found(db, { where: { email } })).toBe(key)
+    expect(await pagesOf(db, { orderBy: 'email', limit: 3 })).toEqual(['plain replaced cut', 'long'])
+    expect(await db.count({ where: { email: { prefix: 'a' } } })).toBe(3)
+  },
+
+  async 'missing selects the entries without a key'(db) {
+    await withPeople(db)
+    await db.hash('hash').set('born', {})
+    const place = { missing: true } as const
+    expect(await found(db, { where: { place } })).toBe('kurt nobody')
+    expect(await found(db, { where: { place, tags: 'logic' }, orderBy: 'born' })).toBe('kurt')
+    expect(await db.count({ where: { place, born: place } })).toBe(1)
+    expect((await db.explain({ where: { place } })).reason).toContain("without a key in 'place'")
+    const refused = [{ missing: false }, { missing: undefined }, { missing: 1 }, { missing: true, gt: 1 }]
+    for (const query of [...refused.map((born) => ({ where: { born } })), { where: { place }, orderBy: 'place' }])
+      expect(await codeOf(() => db.query(query as Query))).toBe('INVALID_ARGUMENT')
+  },
+
+  async 'previous leads back through the pages'(db) {
+    await withPeople(db)
+    db.index('vector', 'vector', { vector: { dimensions: 1, metric: 'l2' } })
+    for (const key of Object.keys(people)) await db.update(key, (one) => ({ ...one, vector: [key.length] }))
+    const nearest = { index: 'vector', vector: [0] }
+    const filter = (_: Person, key: string) => key !== 'alan'
+    for (const query of [{}, { orderBy: 'tags' }, { orderBy: 'born', reverse: true }, { nearest }, { filter }]) {
+      const page = (cursor?: string) => db.page({ ...query, limit: 1, cursor })
+      const pages = [await page()]
+      while (pages.at(-1)?.cursor !== undefined) pages.push(await page(pages.at(-1)?.cursor))
+      expect([pages.length >= 4, pages[0]?.previous]).toEqual([true, undefined])
+      for (let i = 1; i < pages.length; i++) expect(await page(pages[i]?.previous)).toEqual(pages[i - 1])
+      const before = pages.slice(-3, -1).flatMap(({ entries }) => entries)
+      expect(await db.query({ ...query, limit: 2, cursor: pages.at(-1)?.previous })).toEqual(before)
+    }
+  },
+
+  async 'a page whose entries are gone leads to its neighbours'(db) {
+    await putAll(db, Object.entries(people))
+    const page = (cursor?: string) => db.page({ limit: 2, cursor })
+    const middle = await page((await page()).cursor)
+    for (const key of ['ada', 'alan', 'nobody']) await db.del(key)
+    const [before, behind] = [await page(middle.previous), await page(middle.cursor)]
+    expect([before.entries, before.previous, behind.entries, behind.cursor]).toEqual([[], undefined, [], undefined])
+    for (const cursor of [before.cursor, behind.previous])
+      expect(await page(cursor)).toEqual({ entries: middle.entries, cursor: undefined })
+  },
+
+  async 'update changes an entry and its index keys, and keeps its expiry'(db) {
+    await withPeople(db)
+    await db.put('ada', people.ada, { ttl: 3_600_000 })
+    const older = (person?: Person) => person && { ...person, born: (person.born as number) + 1 }
+    await Promise.all(Array.from({ length: 64 }, () => db.update('ada', older)))
+    expect(await found(db, { where: { born: 1879 } })).toBe('ada')
+    expect(await db.ttl('ada')).toBeLessThanOrEqual(3_600_000)
+    expect([await db.update('absent', older), await db.get('absent')]).toEqual([undefined, undefined])
+    expect(await codeOf(() => db.update('ada', (async () => ({})) as never))).toBe('INVALID_ARGUMENT')
+    expect(await db.update('ada', older, { ttl: Infinity })).toMatchObject({ born: 1880 })
+    expect(await db.ttl('ada')).toBe(Infinity)
+  },
+
+  async 'verify counts the entries that are left out'(db) {
+    await putAll(db, Object.entries(people))
+    const warnings = collectWarnings()
+    expect(await db.index('address', 'address').verify()).toEqual({
+      ok: true,
+      entries: 5,
+      missing: 0,
+      extra: 0,
+      leftOut: 3
+    })
+    expect(await db.query({ where: { address: null } })).toEqual([])
+    expect(warnings.at(-1)).toContain('missing: true')
   },
 
   async 'bad arguments and signals have their codes'(db) {

@@ -3,7 +3,8 @@ import { expect, test, vi } from 'vitest'
 import { filled, high, intercept, low, namesIn, patient } from './support/queries.ts'
 import { until } from './support/served-shards.ts'
 
-const unindexable = JSON.stringify({ text: 'x'.repeat(100_000) })
+/** As two columns, it has too many combinations. */
+const unindexable = JSON.stringify({ text: Array.from({ length: 101 }, (_, i) => i) })
 
 test('a shard that cannot store a declaration still serves the other indexes', async () => {
   const { site, a } = await filled()
@@ -40,7 +41,7 @@ test('a document that an index refuses aborts a move, and only its own declarati
   const [source, b] = [site.leader('b'), await patient(site.leader('b'))]
   const status = async () => String(await a('VARVE.INDEX LIST text'))
   await b('SET {a}long', unindexable)
-  await a('VARVE.INDEX CREATE text')
+  await a('VARVE.INDEX CREATE text COLUMNS 2 text text')
   await until(async () => (await status()).includes('state,failed'))
   const ids = { sourceId: source.shardId, targetId: site.leader('a').shardId }
   await source.shards.moves.begin({ id: 'back', ...ids, slots: high, bytesPerSecond: 2 ** 30 })

@@ -93,8 +93,8 @@ test('a user is told nothing of forbidden keys, and may not declare or drop', as
 
 test('a build that cannot take an entry shows why', async () => {
   const { say } = await start()
-  await say('SET long', JSON.stringify({ n: 'x'.repeat(70_000) }))
-  await say('VARVE.INDEX CREATE n')
+  await say('SET long', JSON.stringify({ n: Array.from({ length: 101 }, (_, i) => i) }))
+  await say('VARVE.INDEX CREATE n COLUMNS 2 n n')
   await expect
     .poll(() => listed(say), { interval: 2, timeout: 60_000 })
     .toMatchObject([{ state: 'failed', error: expect.stringContaining("'long'") }])

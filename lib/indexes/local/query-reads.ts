@@ -1,0 +1,83 @@
+// QueryReads: what one query of a transaction has read, on its way into the read set.
+//
+// A query may examine far more entries than it returns. Only those of its result count towards the limit of the
+// transaction. The others are checked one by one too while there is room. If there are too many, ranges stand for them:
+//
+// - A scan of the keys is checked anyway, and that check notices each change of an entry in it.
+// - With one condition and no order, the checked range of the index decides the result. For example, an entry that
+//   comes behind the limit of `{ where: { seen: { lt: 5 } }, limit: 10 }` stays there, whatever its value becomes.
+// - Otherwise all entries between the first and the last examined key have to stay unchanged.
+
+import { bytesOf } from '../../base/key-text.ts'
+import type { Entry } from '../../base/source.ts'
+import type { TransactionAttempt } from '../../engine/write/transactions/attempt.ts'
+import type { Span } from '../model/spans.ts'
+import type { IndexStore } from './store.ts'
+import { TrackedScan } from './tracked-scan.ts'
+
+type Version = Pick<Entry, 'sequence' | 'expiresAt'>
+
+export class QueryReads {
+  readonly #attempt: TransactionAttempt
+  readonly #space: number
+  /** It stops growing at the limit of the transaction. */
+  readonly #examined = new Map<string, Version | undefined>()
+  #isCut = false
+  /** The span of all examined keys. */
+  #span: Span | undefined
+  #scans: TrackedScan[] = []
+
+  constructor(attempt: TransactionAttempt, space: number) {
+    this.#attempt = attempt
+    this.#space = space
+  }
+
+  noteExamined(key: string, entry: Entry | undefined): void {
+    const { start = key, end = '' } = this.#span ?? {}
+    this.#span = { start: key < start ? key : start, end: key < end ? end : `${key}\0` }
+    if (this.#examined.size < this.#attempt.readSet.entriesMax)
+      this.#examined.set(key, entry && { sequence: entry.sequence, expiresAt: entry.expiresAt })
+    else this.#isCut ||= !this.#examined.has(key)
+  }
+
+  noteScan(scan: TrackedScan): void {
+    this.#scans.push(scan)
+  }
+
+  /** `read` looks the entry up again, and may throw a CacheMiss. */
+  noteResult(key: string, read: () => Version | undefined): void {
+    const entry = this.#examined.get(key) ?? read()
+    this.#attempt.readSet.noteKey(this.#space, key, bytesOf(key), entry?.sequence, entry?.expiresAt !== undefined)
+  }
+
+  /** The result does not depend on the reads of a plan that was given up. */
+  forget(): void {
+    this.#examined.clear()
+    this.#isCut = false
+    this.#span = undefined
+    this.#scans = []
+  }
+
+  /** Adds the scans and the examined keys to the read set. `isDecidedByIndex`: the second case above. */
+  async end(
+    store: IndexStore,
+    query: { readonly isDecidedByIndex: boolean; readonly withHeads: boolean }
+  ): Promise<void> {
+    const { readSet, snapshot } = this.#attempt
+    const space = this.#space
+    for (const scan of this.#scans) readSet.noteScan(scan)
+    const keys = [...this.#examined].filter(([key]) => !readSet.hasKey(space, key))
+    if (!this.#isCut && keys.length <= readSet.uncountedRoom) {
+      for (const [key, entry] of keys)
+        readSet.noteUncounted(space, key, bytesOf(key), entry?.sequence, entry?.expiresAt !== undefined)
+      return
+    }
+    if (query.isDecidedByIndex || this.#scans.some(({ index }) => index === undefined)) return
+    const all = { space, span: this.#span as Span, snapshot, collections: query.withHeads }
+    const scan = new TrackedScan(all, snapshot.sequence, undefined)
+    // Until its entries are counted, the check fails.
+    scan.end()
+    readSet.noteScan(scan)
+    scan.end(await store.countAt(space, all.span, snapshot, undefined, query.withHeads))
+  }
+}

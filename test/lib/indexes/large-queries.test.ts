@@ -1,0 +1,80 @@
+// A transaction may read any query whose result is within its limit, however many entries the query examines.
+import { describe, expect, test } from 'vitest'
+import type { Transaction } from '../../../lib/index.ts'
+import { type JsonDb, type Mode, modes, openAs } from '../support/modes.ts'
+
+const entriesMax = 50
+/** The keys are in another order than `seen`. */
+const keyOf = (seen: number): string => `k${String((seen * 617) % 1000).padStart(3, '0')}`
+const entryOf = (seen: number) => ({ seen, group: seen % 2, rare: seen % 400 === 0 })
+type Tx = Transaction<string, unknown>
+
+async function filled(mode: Mode = 'the owner'): Promise<{ db: JsonDb; owner: JsonDb }> {
+  const { db, owner } = await openAs(mode, { limits: { checkedEntriesMax: entriesMax } })
+  await owner.load(Array.from({ length: 1000 }, (_, seen) => [keyOf(seen), entryOf(seen)] as const))
+  for (const name of ['seen', 'group']) await owner.index(name, name).ready
+  return { db, owner }
+}
+
+const isRare = (value: unknown): boolean => (value as { rare: boolean }).rare
+
+describe.each(modes)('in %s', (mode) => {
+  test.each([60, 300, 900])('a loop deletes the %i entries that meet a condition', async (old) => {
+    const { db } = await filled(mode)
+    const purge = async (tx: Tx) => {
+      const entries = await tx.query({ where: { seen: { lt: old } }, limit: entriesMax })
+      for (const [key] of entries) tx.del(key)
+      return entries.length
+    }
+    while ((await db.transaction(purge, { retries: 0 })) > 0);
+    expect([await db.count(), await db.count({ where: { seen: { lt: old } } })]).toEqual([1000 - old, 0])
+  })
+
+  const queries = {
+    'a filter': { filter: isRare },
+    'a filter behind an index': { where: { group: 0 }, filter: isRare },
+    'a filter in the order of an index': { orderBy: 'seen', filter: isRare }
+  }
+
+  test.each(Object.entries(queries))(
+    '%s conflicts with a change of an entry that it has rejected',
+    async (_, query) => {
+      const { db, owner } = await filled(mode)
+      let attempts = 0
+      const found = await db.transaction(async (tx) => {
+        const entries = await tx.query(query)
+        if (++attempts === 1) await owner.put(keyOf(702), { ...entryOf(702), rare: true })
+        tx.space(db.space('log')).put('done', 1)
+        return entries.length
+      })
+      expect([attempts, found]).toEqual([2, 4])
+    }
+  )
+})
+
+test('the limit holds for the results of all queries, and not for counts', async () => {
+  const { db } = await filled()
+  const read = (work: (tx: Tx) => Promise<unknown>) => db.transaction(work).catch(({ code }) => code)
+  expect(await read(async (tx) => (await tx.page({ orderBy: 'seen', limit: entriesMax })).entries.length)).toBe(
+    entriesMax
+  )
+  expect(await read((tx) => tx.count({ where: { seen: { gte: 100 } } }))).toBe(900)
+  expect(await read((tx) => tx.query({ orderBy: 'seen', limit: entriesMax + 1 }))).toBe('VARVE_TRANSACTION_TOO_LARGE')
+  let tested = 0
+  expect(await read((tx) => tx.query({ filter: () => ++tested > 0 }))).toBe('VARVE_TRANSACTION_TOO_LARGE')
+  expect(tested).toBe(entriesMax + 1)
+  const both = async (tx: Tx) => [await tx.query({ limit: 30 }), await tx.query({ limit: 30, reverse: true })]
+  expect(await read(both)).toBe('VARVE_TRANSACTION_TOO_LARGE')
+})
+
+test('a query by one range does not conflict with the values of entries behind its limit', async () => {
+  const { db } = await filled()
+  const [last] = (await db.query({ where: { seen: { lt: 100 } }, reverse: true, limit: 1 }))[0] as [string, unknown]
+  const work = async (tx: Tx) => {
+    await tx.query({ where: { seen: { lt: 100 } }, limit: entriesMax })
+    await db.update(last, (value) => ({ ...(value as object), note: 1 }))
+    await db.put('other', {})
+    tx.put('done', {})
+  }
+  await expect(db.transaction(work, { retries: 0 })).resolves.toBeUndefined()
+})
