@@ -682,12 +682,18 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * @example
    * await sessions.update(id, (session) => session && { ...session, seen: Date.now() })
    */
-  update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  update<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value>,
-    options?: PutOptions<AskedKey, AskedValue>
-  ): Promise<ValueOf<AskedValue, Value>>
+    change: (value: Value | undefined) => Value,
+    options?: PutOptions<AskedKey, never>
+  ): Promise<Value>
   /** If the function returns undefined, nothing is written, and the call resolves to undefined. */
+  update<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    change: (value: Value | undefined) => Value | undefined,
+    options?: PutOptions<AskedKey, never>
+  ): Promise<Value | undefined>
+  /** With a `valueEncoding` of its own. */
   update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value> | undefined,

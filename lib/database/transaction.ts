@@ -237,12 +237,18 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   }
 
   /** Like `update` of a space. It reads the key, so another write to it is a conflict. */
-  update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  update<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value>,
-    options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
-  ): Promise<ValueOf<AskedValue, Value>>
+    change: (value: Value | undefined) => Value,
+    options?: ExpiryOptions & CallEncodings<AskedKey, never>
+  ): Promise<Value>
   /** If the function returns undefined, nothing is written, and the call resolves to undefined. */
+  update<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    change: (value: Value | undefined) => Value | undefined,
+    options?: ExpiryOptions & CallEncodings<AskedKey, never>
+  ): Promise<Value | undefined>
+  /** With a `valueEncoding` of its own. */
   update<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     change: (value: ValueOf<AskedValue, Value> | undefined) => ValueOf<AskedValue, Value> | undefined,

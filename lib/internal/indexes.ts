@@ -5,6 +5,7 @@ export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/c
 export { checkedDeclaration, type Declaration, type FieldDeclaration } from '../indexes/model/declaration.ts'
 export { Definition, fieldEncodings, isRefusal } from '../indexes/model/definition.ts'
 export { type Document, documentAt, HashDocument, type IndexSource } from '../indexes/model/document.ts'
+export { cursorBefore, readsBackwards } from '../indexes/model/page-cursors.ts'
 export {
   catalogKey,
   eraseIndex,

@@ -188,7 +188,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   private constructor(settings: Settings, router: Router) {
     this.#settings = settings
     this.#router = router
-    this.#updates = new Updates(settings.environment.monotonicMs)
+    this.#updates = new Updates(settings.environment)
     this.#deciding = {
       send: router.toLeader,
       monotonicMs: settings.environment.monotonicMs,
@@ -424,12 +424,18 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
    * @example
    * await client.update('visitors', (names = '') => `${names} Ada`)
    */
-  update<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+  update<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
-    change: (value: ValueIn<V, Value> | undefined) => ValueIn<V, Value>,
-    options?: PutOptions & CallEncodings<K, V>
-  ): Promise<ValueIn<V, Value>>
+    change: (value: Value | undefined) => Value,
+    options?: PutOptions & CallEncodings<K, never>
+  ): Promise<Value>
   /** If the function returns undefined, nothing is written, and the call resolves to undefined. */
+  update<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    change: (value: Value | undefined) => Value | undefined,
+    options?: PutOptions & CallEncodings<K, never>
+  ): Promise<Value | undefined>
+  /** With a `valueEncoding` of its own. */
   update<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     key: Input<KeyIn<K, Key>>,
     change: (value: ValueIn<V, Value> | undefined) => ValueIn<V, Value> | undefined,
@@ -453,8 +459,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       return { words: expiry === undefined ? ['PUT', ...put] : [`PUT${expiry.word}`, ...put, expiry.ms], result }
     }
     const { timeoutMs = this.#settings.timeoutMs, signal } = options
+    if (!(timeoutMs > 0)) throw invalid(`timeoutMs must be a number of milliseconds above 0, not ${String(timeoutMs)}.`)
+    if (this.#router.isClosed) throw new ClientError('CLOSED', 'The client is closed.')
     const updated = this.#updates.run(keyed.toString('latin1'), { timeoutMs, signal }, (leftMs) =>
-      decide({ ...this.#deciding, timeoutMs: leftMs }, [keyed], make, options)
+      decide({ ...this.#deciding, send: this.#router.ofUpdate, timeoutMs: leftMs }, [keyed], make, options)
     )
     return this.#onStrings([keyed], updated)
   }
@@ -790,7 +798,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Ends all waits, and closes the connections after all other calls are answered. Idempotent. */
   close(): Promise<void> {
     this.onClose?.()
-    return this.#updates.ended()?.then(() => this.#router.close()) ?? this.#router.close()
+    return this.#router.close(this.#updates.ended())
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -68,6 +68,10 @@ export class Router {
     return this.send(args, false, options)
   }
 
+  /** `toLeader` for the further requests of an `update`, for which `close` waits. */
+  readonly ofUpdate = (args: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
+    this.#admit(this.#requestOf(args, isRead, options, true))
+
   readonly toLeader = (args: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
     this.#send(this.#requestOf(args, isRead, options, true))
 
@@ -103,9 +107,11 @@ export class Router {
     }
   }
 
-  async close(): Promise<void> {
+  /** `updates` resolves when the calls of `update` have ended. */
+  async close(updates?: Promise<unknown>): Promise<void> {
     this.isClosed = true
     for (const end of this.feeds) end()
+    if (updates !== undefined) await Promise.all([this.#first.waits.close(), updates])
     if (this.held?.isEmpty === false) await Promise.all([this.#first.waits.close(), this.held.emptied()])
     await Promise.all([this.#first.close(), this.shards?.close()])
     // The last replies may have been the first redirects.
@@ -127,6 +133,10 @@ export class Router {
 
   #send(request: RoutedRequest): Promise<ReplyValue> {
     if (this.isClosed) return Promise.reject(new ClientError('CLOSED', 'The client is closed.'))
+    return this.#admit(request)
+  }
+
+  #admit(request: RoutedRequest): Promise<ReplyValue> {
     if (this.held?.mustWait(request) === true) return this.held.hold(request, (later) => this.#route(later))
     return this.#route(request)
   }

@@ -1,22 +1,27 @@
 // Updates: runs the calls of `update` on one key one after the other. Side by side, each would spoil the attempts of the others.
 
-import { noop, onAbort } from '../../lib/internal/base.ts'
+import { afterAnyTime, type Cancel, type Clock, noop, onAbort } from '../../lib/internal/base.ts'
 import { aborted, ClientError } from './errors.ts'
 
 interface Queue {
   /** Resolves when the last call has ended. */
   last: Promise<unknown>
-  /** When the server last answered a call of the queue. */
-  answeredMs: number
+  /** When a call of the queue last succeeded. */
+  succeededMs: number
+}
+
+interface Limits {
+  readonly timeoutMs: number
+  readonly signal: AbortSignal | undefined
 }
 
 export class Updates {
-  readonly #monotonicMs: () => number
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>
   /** By the key as latin1 text. */
   readonly #queues = new Map<string, Queue>()
 
-  constructor(monotonicMs: () => number) {
-    this.#monotonicMs = monotonicMs
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>) {
+    this.#clock = clock
   }
 
   /**
@@ -25,29 +30,47 @@ export class Updates {
    */
   run<Result>(
     key: string,
-    { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
+    { timeoutMs, signal }: Limits,
     update: (timeoutMs: number) => Promise<Result>
   ): Promise<Result> {
-    const calledMs = this.#monotonicMs()
-    const earlier = this.#queues.get(key)
-    const queue = earlier ?? { last: Promise.resolve(), answeredMs: calledMs }
+    const { monotonicMs } = this.#clock
+    const calledMs = monotonicMs()
+    const earlier = this.#queues.get(key)?.last
+    const queue = this.#queues.get(key) ?? { last: Promise.resolve(), succeededMs: calledMs }
+    const leftMs = (): number => timeoutMs - (monotonicMs() - Math.max(calledMs, queue.succeededMs))
+    const begin = async (): Promise<Result> => {
+      const result = await update(leftMs())
+      queue.succeededMs = monotonicMs()
+      return result
+    }
+    const result = earlier === undefined ? begin() : this.#wait(earlier, leftMs, signal).then(begin)
+    // A call that gives up must not let the next one overtake the earlier ones.
+    const last: Promise<void> = Promise.all([earlier, result.catch(noop)]).then(() => {
+      if (queue.last === last) this.#queues.delete(key)
+    })
+    queue.last = last
     this.#queues.set(key, queue)
-    return new Promise((resolve, reject) => {
-      const stopListening = signal === undefined ? noop : onAbort(signal, () => reject(aborted(signal)))
-      const begin = async (): Promise<void> => {
-        // From here on, only the request can tell whether an abort has prevented the write.
-        stopListening()
-        if (signal?.aborted === true) throw aborted(signal)
-        const leftMs = timeoutMs - (this.#monotonicMs() - Math.max(calledMs, queue.answeredMs))
-        if (leftMs <= 0)
-          throw new ClientError('TIMEOUT', 'Earlier updates of the key took too long. Nothing was written.')
-        resolve(await update(leftMs))
-        queue.answeredMs = this.#monotonicMs()
+    return result
+  }
+
+  #wait(earlier: Promise<unknown>, leftMs: () => number, signal: AbortSignal | undefined): Promise<unknown> {
+    let cancelTimer: Cancel = noop
+    let stopListening: Cancel = noop
+    const waited = new Promise((resolve, reject) => {
+      const timeOut = (): void =>
+        reject(new ClientError('TIMEOUT', 'Earlier updates of the key took too long. Nothing was written.'))
+      const watch = (): void => {
+        if (leftMs() > 0) cancelTimer = afterAnyTime(this.#clock, leftMs(), watch)
+        else timeOut()
       }
-      const last = (earlier === undefined ? begin() : queue.last.then(begin)).catch(reject).then(() => {
-        if (queue.last === last) this.#queues.delete(key)
-      })
-      queue.last = last
+      watch()
+      if (signal?.aborted === true) reject(aborted(signal))
+      else if (signal !== undefined) stopListening = onAbort(signal, () => reject(aborted(signal)))
+      void earlier.then(() => (leftMs() > 0 ? resolve(undefined) : timeOut()))
+    })
+    return waited.finally(() => {
+      cancelTimer()
+      stopListening()
     })
   }
 

@@ -1,6 +1,7 @@
 // LiveIndex: an index that this process has declared, or has read from the record of an index by field. Every write
 // maintains it from then on.
 
+import native from '#native'
 import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
@@ -12,14 +13,14 @@ import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spac
 import type { Definition } from '../model/definition.ts'
 import { LeftOutWarnings } from '../model/left-out.ts'
 import { type IndexRecord, noteDuplicates, putNewIndex } from '../model/records.ts'
-import { mayHaveFlags, type StoredIndex } from '../model/stored-index.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates, oldDuplicatesError } from '../write/duplicates.ts'
 import { verifyIndex } from '../write/verify.ts'
 import { Build } from './build.ts'
 import { hasMark, markedAt } from './catalog.ts'
 import { IndexOrphanGc } from './orphan-gc.ts'
-import { readInSlices, report, StepRunner, warn } from './steps.ts'
+import { readInSlices, report, StepRunner, warnOfLeftOut } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 /** How an index recovers from an error of the disk or of another process. */
@@ -57,8 +58,6 @@ export class LiveIndex implements StoredIndex {
   isStored = true
   /** A number that changes with each write to the space. A bulk load uses it to notice that it is outdated. */
   writes = 0
-  /** Whether the index had flags when this process took it over. An earlier release may then have left orphans. */
-  mayHaveFlags = false
   readonly leftOut: LeftOutWarnings
   readonly orphanGc: IndexOrphanGc
   readonly #runner: StepRunner
@@ -78,7 +77,7 @@ export class LiveIndex implements StoredIndex {
     this.definition = definition
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
-    this.leftOut = new LeftOutWarnings((text) => warn(context, record.name, text, 'IndexWarning'))
+    this.leftOut = new LeftOutWarnings((text) => warnOfLeftOut(context, text))
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#runner = new StepRunner(context, space, () => {
       if (!this.#isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()
@@ -156,20 +155,15 @@ export class LiveIndex implements StoredIndex {
       return
     }
     this.completeSequence = markedAt(store, record.id, 'complete') as number
-    this.#lookForFlags()
     if (!hasMark(store, record.id, 'swept')) this.orphanGc.addWholeIndex()
     if (record.duplicates === 'found') this.#reportFailure()
   }
 
-  #lookForFlags(): void {
-    this.mayHaveFlags = mayHaveFlags(this, this.store.sourceOf(this.record.spaceId, true))
-  }
-
-  /** Takes the place of `build` if `stored`, the write of the record, has marked the index as complete. */
+  /** Takes the place of `build` if `stored`, the write of the record, has marked the index as complete. REQUIRES: that is the last write. */
   skipBuild(stored: Promise<void>): void {
     this.#await(stored.then(() => this.definition.onProgress?.(0, 0)))
     this.isComplete = true
-    this.resume()
+    this.completeSequence = native.visibleSequence(this.store.context.engine)
     this.#reportFailure()
   }
 
@@ -178,7 +172,6 @@ export class LiveIndex implements StoredIndex {
     const { id, name } = this.record
     const sequence = markedAt(this.store, id, 'complete')
     this.#isMarkedOrphanFree = hasMark(this.store, id, 'swept')
-    this.#lookForFlags()
     if (sequence !== undefined) this.completeSequence = sequence
     else
       this.failure ??= new VarveError(
@@ -281,7 +274,6 @@ export class LiveIndex implements StoredIndex {
     if (this.refusal === undefined) {
       store.context.writer.checkOpen()
       this.completeSequence = markedAt(store, record.id, 'complete') ?? 0
-      if (this.isInherited) this.#lookForFlags()
     }
     this.isComplete = true
     this.diskFault = undefined

@@ -12,7 +12,7 @@ import type { CollectionsOption } from '../../engine/read/iterator.ts'
 import type { LiveIndex } from '../local/live-index.ts'
 import { warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
-import { pageFor, positionIn } from '../model/page-cursors.ts'
+import { pageFor } from '../model/page-cursors.ts'
 import { everything, intersection, keySpanOf } from '../model/spans.ts'
 import type { Explanation, QueryPage } from '../model/types.ts'
 import { type AnyQuery, cursorAfter, plannedOf } from '../query/options.ts'
@@ -68,12 +68,8 @@ function read<Result>(
     return live
   }
   const encodings = encodingsOf(query, scope.encodings)
-  let planned = plannedOf(query, named, encodings.keyEncoding)
+  const planned = plannedOf(query, named, encodings.keyEncoding)
   const { snapshot, signal, filter } = query
-  const entriesMax = returnsEntries ? scope.transaction?.attempt.readSet.entriesMax : undefined
-  // A result that is too large for the transaction must fail before it fills the heap.
-  if (entriesMax !== undefined && (planned.limit as number) > entriesMax)
-    planned = { ...planned, limit: entriesMax + 1 }
   const work = LocalReader.open(scope, indexes, { snapshot, signal, encodings, isQuery: true }).then(async (reader) => {
     try {
       const result = await reader
@@ -106,8 +102,18 @@ const onDecoded =
     return passes(filter(entry[1], entry[0]))
   }
 
+/** A result that is too large for a transaction fails before it fills the heap. */
+function* matchesOf(reader: LocalReader, planned: PlannedQuery): Steps<Match[]> {
+  // A page reads one more entry than it returns.
+  const limit = reader.resultsMax + 2
+  const isBounded = (planned.limit as number) >= limit
+  const { matches } = yield* runQuery(reader, isBounded ? { ...planned, limit } : planned)
+  if (isBounded && matches.length === limit) reader.refuseResult()
+  return matches
+}
+
 function* entriesOf(reader: LocalReader, planned: PlannedQuery): Steps<Decoded[]> {
-  const entries = yield* decodeAll(reader, (yield* runQuery(reader, planned)).matches)
+  const entries = yield* decodeAll(reader, yield* matchesOf(reader, planned))
   return planned.isBackwards === true ? entries.reverse() : entries
 }
 
@@ -117,8 +123,8 @@ function* pageOf(
   limit: number,
   cursor: string | undefined
 ): Steps<QueryPage<unknown, unknown>> {
-  const { matches } = yield* runQuery(reader, planned)
-  const first = positionIn(cursor) === undefined ? undefined : matches[0] && cursorAfter(planned, matches[0])
+  const matches = yield* matchesOf(reader, planned)
+  const first = planned.isBackwards === true ? matches[0] && cursorAfter(planned, matches[0]) : undefined
   const last = matches.length > limit ? cursorAfter(planned, matches[limit - 1] as Match) : undefined
   return pageFor(cursor, { entries: yield* decodeAll(reader, matches.slice(0, limit)), first, last })
 }

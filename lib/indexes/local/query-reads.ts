@@ -7,13 +7,18 @@
 // - With one condition and no order, the checked range of the index decides the result. For example, an entry that
 //   comes behind the limit of `{ where: { seen: { lt: 5 } }, limit: 10 }` stays there, whatever its value becomes.
 // - Otherwise all entries between the first and the last examined key have to stay unchanged.
+//
+// A query that looks up very many single index entries gives up its scans too, and depends on the whole space.
 
 import { bytesOf } from '../../base/key-text.ts'
 import type { Entry } from '../../base/source.ts'
 import type { TransactionAttempt } from '../../engine/write/transactions/attempt.ts'
-import type { Span } from '../model/spans.ts'
+import { everything, type Span } from '../model/spans.ts'
 import type { IndexStore } from './store.ts'
 import { TrackedScan } from './tracked-scan.ts'
+
+/** The most scans that a query keeps, as a multiple of the entries that its transaction may read. */
+const scansFactor = 8
 
 type Version = Pick<Entry, 'sequence' | 'expiresAt'>
 
@@ -25,7 +30,8 @@ export class QueryReads {
   #isCut = false
   /** The span of all examined keys. */
   #span: Span | undefined
-  #scans: TrackedScan[] = []
+  /** Undefined if they were too many. */
+  #scans: TrackedScan[] | undefined = []
 
   constructor(attempt: TransactionAttempt, space: number) {
     this.#attempt = attempt
@@ -41,7 +47,7 @@ export class QueryReads {
   }
 
   noteScan(scan: TrackedScan): void {
-    this.#scans.push(scan)
+    if ((this.#scans?.push(scan) ?? 0) > scansFactor * this.#attempt.readSet.entriesMax) this.#scans = undefined
   }
 
   /** `read` looks the entry up again, and may throw a CacheMiss. */
@@ -65,15 +71,21 @@ export class QueryReads {
   ): Promise<void> {
     const { readSet, snapshot } = this.#attempt
     const space = this.#space
-    for (const scan of this.#scans) readSet.noteScan(scan)
+    const scans = this.#scans
+    for (const scan of scans ?? []) readSet.noteScan(scan)
     const keys = [...this.#examined].filter(([key]) => !readSet.hasKey(space, key))
-    if (!this.#isCut && keys.length <= readSet.uncountedRoom) {
+    if (scans !== undefined && !this.#isCut && keys.length <= readSet.uncountedRoom) {
       for (const [key, entry] of keys)
         readSet.noteUncounted(space, key, bytesOf(key), entry?.sequence, entry?.expiresAt !== undefined)
       return
     }
-    if (query.isDecidedByIndex || this.#scans.some(({ index }) => index === undefined)) return
-    const all = { space, span: this.#span as Span, snapshot, collections: query.withHeads }
+    if (scans !== undefined && (query.isDecidedByIndex || scans.some(({ index }) => index === undefined))) return
+    const all = {
+      space,
+      span: scans === undefined ? everything : (this.#span as Span),
+      snapshot,
+      collections: query.withHeads
+    }
     const scan = new TrackedScan(all, snapshot.sequence, undefined)
     // Until its entries are counted, the check fails.
     scan.end()

@@ -6,7 +6,7 @@ import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
-import type { Encodings } from '../../bytes/encodings.ts'
+import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { RangeCheck } from '../../engine/write/checks.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -23,7 +23,7 @@ import { noTerms } from '../model/attribute.ts'
 import { type Document, documentOf, type HashDocument, type IndexSource, ValueDocument } from '../model/document.ts'
 import { markKey } from '../model/records.ts'
 import { beyond, contains, type Span } from '../model/spans.ts'
-import { mayHaveFlags, primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { Condition } from '../query/query.ts'
 import {
   awaited,
@@ -151,6 +151,16 @@ export class LocalReader implements QueryReader {
     return this.#transaction !== undefined
   }
 
+  /** The most entries that a query can return. The writes of a transaction do not count towards its limit. */
+  get resultsMax(): number {
+    return (this.#transaction?.attempt.readSet.entriesMax ?? Number.POSITIVE_INFINITY) + (this.#own?.size ?? 0)
+  }
+
+  /** Throws the error for more than `resultsMax` entries. */
+  refuseResult(): void {
+    this.#transaction?.attempt.readSet.refuse()
+  }
+
   get hasOwnWrites(): boolean {
     return this.#own?.isEmpty === false
   }
@@ -218,7 +228,7 @@ export class LocalReader implements QueryReader {
 
   track(extent: Extent, reverse: boolean): TrackedScan | undefined {
     if (this.#transaction === undefined) return undefined
-    const index = extent.index && scannedIndex(this.store, this.#knownSpace, extent.index)
+    const index = extent.index && scannedIndex(this.store, this.#knownSpace, extent.index, this.snapshot)
     const tracked = new TrackedScan(this.#scanOf(extent, reverse), this.snapshot.sequence, index)
     const reads = this.#queryReads ?? this.#transaction.attempt.readSet
     reads.noteScan(tracked)
@@ -250,10 +260,9 @@ export class LocalReader implements QueryReader {
     const live = index as LiveIndex
     const key = bytesOf(markKey(live.record.id, 'swept'))
     const mark = yield* fetched(this, () => this.source.source.get(systemSpace, key, false))
-    const isExact = mark !== undefined && !(yield* fetched(this, () => mayHaveFlags(index, this.source)))
     live.check()
     this.checkIndexes()
-    return isExact
+    return mark !== undefined
   }
 
   count({ record }: StoredIndex, span: Span): Steps<number> {
@@ -341,7 +350,7 @@ function noteIndex(attempt: TransactionAttempt, live: LiveIndex): void {
     attempt.readSet.noteUncounted(systemSpace, key, bytesOf(key), live.completeSequence, false)
 }
 
-function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex): ScannedIndex {
+function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex, snapshot: Snapshot): ScannedIndex {
   const keysIn = async ({ space, start, end }: RangeCheck): Promise<string[]> => {
     const span = { start: start === null ? '' : textOf(start), end: end === null ? undefined : textOf(end) }
     const keys: string[] = []
@@ -360,5 +369,9 @@ function scannedIndex(store: IndexStore, space: KnownSpace, index: StoredIndex):
       return false
     }
   }
-  return { space, keysIn, wouldList }
+  const hasListed = async (key: string, part: Span): Promise<boolean> => {
+    const value = await store.get(store.reader(space.id), key, valueEncodingOf('buffer'), snapshot)
+    return value !== undefined && wouldList(key, value as Buffer, part)
+  }
+  return { space, keysIn, wouldList, hasListed }
 }

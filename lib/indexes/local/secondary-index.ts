@@ -86,7 +86,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const live = this.#live
     const { store } = live
     live.check()
-    if (!live.isComplete || !live.isOrphanFree || live.mayHaveFlags || mayBeDelayed(live.space)) return diskNeeded
+    if (!live.isComplete || !live.isOrphanFree || mayBeDelayed(live.space)) return diskNeeded
     if (store.context.writer.drain() !== undefined) return diskNeeded
     const term = this.#termOf(key)
     if (term === undefined) return diskNeeded

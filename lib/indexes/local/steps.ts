@@ -132,10 +132,19 @@ export function report(context: IndexContext, what: string, cause: unknown): voi
 }
 
 /** Warns after the present write, in which no listener may run. Under a server it emits an event, which the server logs. */
-export function warn(context: IndexContext, name: string, text: string, type?: string): void {
-  const emit = (): void => {
+export function warn(context: IndexContext, name: string, text: string): void {
+  afterWrite(() => {
     if (context.skipsUnbuiltIndexes) report(context, `maintaining the index '${name}'`, invalid(text))
-    else logWarning(context.settings, text, type)
-  }
-  Promise.resolve().then(emit).catch(noop)
+    else logWarning(context.settings, text)
+  })
 }
+
+/** `warn` for a cause that is no failure. */
+export function warnOfLeftOut(context: IndexContext, message: string): void {
+  afterWrite(() => {
+    if (context.skipsUnbuiltIndexes) context.emit('index-warning', { message })
+    else logWarning(context.settings, message, 'IndexWarning')
+  })
+}
+
+const afterWrite = (call: () => void): void => void Promise.resolve().then(call).catch(noop)

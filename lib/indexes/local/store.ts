@@ -232,7 +232,11 @@ export class IndexStore {
   }
 }
 
-export function logWarning({ logger }: Pick<IndexContext['settings'], 'logger'>, text: string, type?: string): void {
-  if (logger === undefined) process.emitWarning(`varve: ${text}`, type)
+export function logWarning(
+  { logger }: Pick<IndexContext['settings'], 'logger'>,
+  text: string,
+  ...type: [type?: string]
+): void {
+  if (logger === undefined) process.emitWarning(`varve: ${text}`, ...type)
   else logger.warn(`varve: ${text}`)
 }

@@ -42,7 +42,12 @@ export const isOutdatedIn = (source: Source, system: number, id: number): boolea
   (markIn(source, system, id, 'complete') ?? markIn(source, system, id, 'build')) === undefined
 
 /** Returns the indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
-export function readCatalog(source: Source, system: number, earlier: readonly StoredIndex[] = []): StoredIndex[] {
+export function readCatalog(
+  source: Source,
+  system: number,
+  earlier: readonly StoredIndex[] = [],
+  warn?: (text: string) => void
+): StoredIndex[] {
   const known = new Map(earlier.map((index) => [index.record.id, index]))
   return recordsIn(source, system).flatMap((record) => {
     const { id, name, definition: declaration } = record
@@ -50,7 +55,7 @@ export function readCatalog(source: Source, system: number, earlier: readonly St
     const isComplete = markIn(source, system, id, 'complete') !== undefined
     const isOrphanFree = markIn(source, system, id, 'swept') !== undefined
     const progress = isComplete ? undefined : buildStateIn(source, system, id)
-    const { definition: kept, leftOut = new LeftOutWarnings() } = known.get(id) ?? {}
+    const { definition: kept, leftOut = warn && new LeftOutWarnings(warn) } = known.get(id) ?? {}
     const definition =
       kept?.name === name && isBuiltFor(record, kept.fingerprint) ? kept : Definition.of(name, declaration)
     return { record, definition, isComplete, isOrphanFree, progress, leftOut }

@@ -31,6 +31,6 @@ export function warnOfNull(name: string, wanted: unknown, isByField: boolean): v
     name,
     'IndexWarning',
     () =>
-      `The index '${name}' has no key with null, so a condition on null finds nothing. For the entries without a key in it, query { where: { ${name}: { missing: true } } }`
+      `The index '${name}' has no key with null, so null in a condition matches no entry. For the entries without a key in it, query { where: { ${name}: { missing: true } } }`
   )
 }

@@ -8,7 +8,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
-import { decodeBytes } from '../../bytes/codec.ts'
+import { decodeBytes, isWellFormed } from '../../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../../bytes/explained.ts'
 import { compiledOf } from '../schema/attributes.ts'
@@ -27,7 +27,7 @@ import { needsDigits } from './exact-terms.ts'
 import { type FieldProblem, type KeySource, keysOfFields, problemsOfFields, vectorAttribute } from './fields.ts'
 import { checkTermCount, DocumentTooLarge } from './heap-bound.ts'
 import { contains, everything, type Span, termOf } from './spans.ts'
-import { flagOf, storableKeyOf } from './stand-ins.ts'
+import { flagOf, flagPrefix, storableKeyOf } from './stand-ins.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
@@ -211,10 +211,14 @@ export class Definition implements Coverage {
       } catch (error) {
         throw this.#errorOf(document, error)
       }
-      counter.spend(1 + ((length - before) >>> 7))
+      counter.spend((terms.has(flagPrefix) ? standInUnits : 1) + ((length - before) >>> 7))
       if (counter.isSliceOver) yield
     }
-    return terms
+    try {
+      return terms.has(flagPrefix) ? this.#withFlag(document.key, terms) : terms
+    } catch (error) {
+      throw this.#errorOf(document, error)
+    }
   }
 
   #termsOf(primary: string, keys: readonly unknown[]): ReadonlySet<string> {
@@ -225,9 +229,17 @@ export class Definition implements Coverage {
     const terms = new Set<string>()
     let length = 0
     for (const one of keys) length = this.#addTerm(terms, length, primary, one)
-    // The flag of a stand-in depends on the document's key.
-    if (typeof only === 'string' && terms.size === 1) this.#last = { key: only, primaryBytes: primary.length, terms }
+    if (terms.has(flagPrefix)) return this.#withFlag(primary, terms)
+    if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
     return terms
+  }
+
+  /** Replaces `flagPrefix`, by which `#addTerm` has noted a stand-in, with the flag of the document. */
+  #withFlag(primary: string, terms: Set<string>): ReadonlySet<string> {
+    terms.delete(flagPrefix)
+    const flag = flagOf(primary, terms)
+    if (flag.length > this.roomFor(primary)) refuseKey(null)
+    return terms.add(flag)
   }
 
   /** `length` is that of all terms together. Returns the new length. */
@@ -238,9 +250,7 @@ export class Definition implements Coverage {
     if (term === undefined) {
       const storable = storableKeyOf(key, roomBytes)
       term = termWithin(storable, roomBytes) ?? refuseKey(storable)
-      const flag = flagOf(primary, term)
-      if (flag.length > roomBytes) refuseKey(storable)
-      terms.add(flag)
+      terms.add(flagPrefix)
     }
     const sum = terms.size < terms.add(term).size ? length + term.length : length
     checkTermCount(primary, terms.size, sum)
@@ -268,11 +278,15 @@ export class Definition implements Coverage {
   }
 }
 
+const standInUnits = 8
+
 /** The longest key that a schema covers. A longer one would leave no room for the term in the key of an index entry. */
 const schemaKeyBytesMax = keyBytesMax - 1024
 
 /** Returns undefined if the index key is too long, or has no term. */
 function termWithin(key: unknown, roomBytes: number): string | undefined {
+  // An error takes far longer than this test.
+  if (typeof key === 'string' && !isWellFormed(key)) return undefined
   try {
     const term = termOf(key)
     return term.length <= roomBytes ? term : undefined

@@ -7,7 +7,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
 import type { Attribute } from './attribute.ts'
 import type { Document } from './document.ts'
-import { behind, type Span, type TermCoder, termBytesOf, termOf, termPrefixOf } from './spans.ts'
+import { behind, depthMax, type Span, type TermCoder, termBytesOf, termOf, termPrefixOf } from './spans.ts'
 
 const tags = { number: 0x30, string: 0x40, bytes: 0x50, array: 0x60 } as const
 const arrayTag = '\x60'
@@ -15,8 +15,6 @@ const digitsEnd = '\x01'
 const floatBytes = 9
 /** The first two bytes of the encoded floats 2^53 and Infinity. Those of the negative ones are their complements. */
 const longFloats = { start: 0xc340, end: 0xfff0 } as const
-/** The encoding 'ordered' refuses deeper arrays. */
-const depthMax = 64
 
 /** Whether an index key, or a list of them, has a bigint or a long float. */
 export const needsDigits = (key: unknown, depth = 0): boolean =>

@@ -7,7 +7,7 @@ export class LeftOutWarnings {
   readonly #causes = new Set<string>()
   readonly #warn: (text: string) => void
 
-  constructor(warn = (text: string): void => process.emitWarning(`varve: ${text}`, 'IndexWarning')) {
+  constructor(warn: (text: string) => void) {
     this.#warn = warn
   }
 

@@ -51,7 +51,7 @@ export const asciiTermOf = (key: unknown): string | undefined =>
 /** The largest distance of a Date from 1970. */
 const dateMsMax = 8.64e15
 /** The deepest nesting of arrays that the encoding 'ordered' accepts. */
-const depthMax = 64
+export const depthMax = 64
 
 // Replaces each Date by its text in JSON, so that it matches the values in which JSON has stored one. That text is in
 // the order of time only for the years 0 to 9999. Other years get texts that sort before and after them.

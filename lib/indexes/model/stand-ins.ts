@@ -8,8 +8,9 @@
 // (query/checked-range.ts).
 //
 // varve 0.7.0 computes no terms for a document that needs a stand-in. When it overwrites or deletes one, it leaves all index
-// entries of that document behind without noticing. So each stand-in comes with a *flag*, which is a further term behind
-// all index keys. While an index has a flag, counts and lookups do not trust its entries, but read the documents.
+// entries of that document behind without noticing. So such a document has a *flag*, which is a further term behind all
+// index keys. When 0.7.0 opens a directory, its sample (local/sample.ts) meets the last flag, and it builds the index again.
+// A cluster takes no sample. There, a flag that has lost its document tells this version that the index has orphans.
 //
 // Stand-ins and flags are a storage format.
 
@@ -19,7 +20,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { isWellFormed } from '../../bytes/codec.ts'
 import { rounded } from './exact-terms.ts'
-import { termOf } from './spans.ts'
+import { depthMax, termOf } from './spans.ts'
 
 type Text = string | Uint8Array
 
@@ -35,8 +36,7 @@ export const signBytes = '\xef\xbf\xbd\xf4\x8f'
 const signs = /\ufffd[\u{10f000}-\u{10ffff}]/u
 /** The first byte of each flag. No index key begins with it. */
 export const flagPrefix = '\xff'
-/** The encoding 'ordered' refuses deeper arrays. */
-const depthMax = 64
+const flaggedTermsMax = 64
 
 const isText = (key: unknown): key is Text => typeof key === 'string' || key instanceof Uint8Array
 
@@ -70,8 +70,12 @@ export function storableKeyOf(key: unknown, roomBytes: number): unknown {
   return termBytesOf(whole) <= Math.max(roomBytes, shortenedBytesMin) ? whole : mapTexts(key, shortened)
 }
 
-export const flagOf = (primary: string, term: string): string =>
-  flagPrefix + termOf(digestOf([bytesOf(term), bytesOf(primary)]))
+/** It depends on the other terms, so a later write of the same string does not replace a flag that is left behind. */
+export function flagOf(primary: string, terms: ReadonlySet<string>): string {
+  const parts = [bytesOf(`${terms.size} ${primary}`)]
+  for (const term of terms) if (parts.push(bytesOf(term)) > flaggedTermsMax) break
+  return flagPrefix + termOf(digestOf(parts))
+}
 
 export const standInOfSurrogate = (surrogate: string): string =>
   `\ufffd${String.fromCodePoint(0x10f800 + surrogate.charCodeAt(0) - 0xd800)}`

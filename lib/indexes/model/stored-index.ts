@@ -1,6 +1,6 @@
 // StoredIndex: an index in one state of the database, and the keys of its entries (records.ts).
 
-import { bytesOf } from '../../base/key-text.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
 import { allocateKey } from '../../base/slab-buffer.ts'
 import { unsliced, type WorkCounter } from '../../base/slices.ts'
 import { atOnce, type Steps } from '../../base/source.ts'
@@ -25,12 +25,21 @@ export interface StoredIndex {
   readonly leftOut?: LeftOutWarnings | undefined
 }
 
-/** Whether the index may have the flag of a stand-in, and so orphans that its marks do not tell of. It may throw a CacheMiss. */
-export function mayHaveFlags({ definition, record }: StoredIndex, at: IndexSource): boolean {
-  if (definition.attributes[0]?.wholeKeysOf === undefined) return false
-  const flags = { gte: bytesOf(flagPrefix), values: false }
-  const { entries, rest } = at.source.page(at.entriesOf(record.id), flags, { entriesMax: 1, bytesMax: 1 })
-  return entries.length > 0 || rest !== undefined
+/** Beyond these, flags are not compared with their documents, because that would take too long. */
+const checkedFlagsMax = { count: 8, documentBytes: 2 ** 17 } as const
+
+/** Whether an earlier release may have left orphans of which no mark tells (stand-ins.ts). It may throw a CacheMiss. */
+export function mayHaveLostFlag(index: StoredIndex, at: IndexSource): boolean {
+  if (index.definition.attributes[0]?.wholeKeysOf === undefined) return false
+  const limits = { entriesMax: checkedFlagsMax.count, bytesMax: 2 ** 16 }
+  const { entries, rest } = at.source.page(at.entriesOf(index.record.id), { gte: bytesOf(flagPrefix) }, limits)
+  const isLost = ([key, value]: (typeof entries)[number]): boolean => {
+    const primary = textOf(value)
+    const document = documentAt(at, primary)
+    const flag = termIn(index, textOf(key), primary)
+    return (document?.size ?? 0) > checkedFlagsMax.documentBytes || !termsBeside(index, document, flag).has(flag)
+  }
+  return rest !== undefined || entries.some(isLost)
 }
 
 /** Whether the key of an index entry is only its term, except for neighbours. */

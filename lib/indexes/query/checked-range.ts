@@ -7,7 +7,7 @@
 import { textOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { exactTerms, rounded, storedSpanOf } from '../model/exact-terms.ts'
-import { behind, contains, type Span, type TermCoder, termOf, termSpanOf } from '../model/spans.ts'
+import { behind, contains, depthMax, type Span, type TermCoder, termOf, termSpanOf } from '../model/spans.ts'
 import {
   flagPrefix,
   hasText,
@@ -20,9 +20,6 @@ import {
   storableKeyOf
 } from '../model/stand-ins.ts'
 import type { IndexRange } from '../model/types.ts'
-
-/** The encoding 'ordered' refuses deeper arrays. */
-const depthMax = 64
 
 export function needsCheck({ eq, in: listed, gt, gte, lt, lte, prefix }: IndexRange): boolean {
   if (eq !== undefined && mayMeetStandIn(eq)) return true
@@ -40,7 +37,7 @@ export class CheckedRange {
   readonly isSingle: boolean
   readonly #span: Span
   readonly #listed: ReadonlySet<string> | undefined
-  /** The longest of its own whole terms. What a text has beyond that cannot change a comparison. */
+  /** The length of its longest bound or key. What a text has beyond that cannot change a comparison. */
   readonly #length: number
 
   constructor(range: IndexRange, listed: readonly unknown[] | undefined) {

@@ -4,11 +4,11 @@
 import type { Steps } from '../../base/source.ts'
 import { groupOf, isShared, storedTermOf } from '../model/exact-terms.ts'
 import { behind, intersection, isEmpty } from '../model/spans.ts'
-import type { Condition, Ranked } from './query.ts'
+import type { Condition, IndexPosition, Ranked } from './query.ts'
 import { fetched, type QueryReader } from './reader.ts'
 import { Ranking } from './results.ts'
 import { type Candidates, type Ranges, Scan } from './scan.ts'
-import type { Candidate } from './selection.ts'
+import { type Candidate, isBehind } from './selection.ts'
 
 /** The most candidates that are held if the reader has limits. A larger group is read again for the next ones. */
 const heldMax = 4_096
@@ -16,8 +16,8 @@ const heldMax = 4_096
 interface ExactOptions {
   readonly reverse: boolean
   readonly earlier?: readonly Condition[] | undefined
-  /** The rank of a cursor. Candidates up to it may be left out. */
-  readonly after?: string | undefined
+  /** The position of a cursor. Candidates that are not behind it may be left out. */
+  readonly after?: IndexPosition | undefined
 }
 
 export class ExactScan implements Candidates {
@@ -30,7 +30,7 @@ export class ExactScan implements Candidates {
   #next: Candidate | undefined
   /** The rest of a group, with the first candidate at the end. */
   #sorted: Ranked[] = []
-  #after: string | undefined
+  #after: IndexPosition | undefined
 
   /** REQUIRES: the ranges are those of a condition. */
   constructor(reader: QueryReader, ranges: Ranges, options: ExactOptions) {
@@ -90,7 +90,7 @@ export class ExactScan implements Candidates {
     return [...terms]
       .filter((exact) => condition.accepts(exact) && storedTermOf(exact) === term)
       .map((exact) => ({ rank: exact + key, key }))
-      .filter(({ rank }) => after === undefined || (this.#options.reverse ? rank < after : rank > after))
+      .filter(({ rank }) => isBehind(after, rank, this.#options.reverse))
   }
 
   // Begins the scan again at a group, for its candidates behind a rank.
@@ -100,6 +100,6 @@ export class ExactScan implements Candidates {
     const spans = this.#ranges.spans.map((span) => intersection(span, rest)).filter((span) => !isEmpty(span))
     this.#scan = new Scan(this.#reader, { ...this.#ranges, spans }, reverse, earlier)
     this.#next = undefined
-    this.#after = after
+    this.#after = { term: after, key: '' }
   }
 }

@@ -15,10 +15,17 @@ import { coveredBy } from '../model/stored-index.ts'
 import type { Explanation } from '../model/types.ts'
 import { bytesOfVector, type VectorOptions } from '../model/vector.ts'
 import { type Cover, explanationOf, Plans, Search } from './planner.ts'
-import { isIndexed, type Match, type PlannedNearest, type PlannedQuery, type QueryResult } from './query.ts'
+import {
+  type IndexPosition,
+  isIndexed,
+  type Match,
+  type PlannedNearest,
+  type PlannedQuery,
+  type QueryResult
+} from './query.ts'
 import { awaited, fetched, longWork, type QueryReader } from './reader.ts'
 import { Results } from './results.ts'
-import { type Candidate, Selection } from './selection.ts'
+import { type Candidate, isBehind, Selection } from './selection.ts'
 
 type Account = Omit<Explanation, 'sorts' | 'results'>
 
@@ -182,7 +189,7 @@ class TopK {
   /** The number of matches that the query needs. Once it has them, only nearer ones are of interest. */
   readonly #enough: number
   readonly #radius: number
-  readonly #cursorRank: string | undefined
+  readonly #after: IndexPosition | undefined
   /** The rank of the document that was tested last. */
   #rank = ''
 
@@ -198,7 +205,7 @@ class TopK {
     this.results = new Results(this.selection, true)
     // A previous page has the farthest matches before its cursor, so all nearer ones are tested.
     this.#enough = query.wantsTotal === true || (isBackwards && limit > 0) ? nearest.count : window.offset + limit
-    this.#cursorRank = after && after.term + after.key
+    this.#after = after
     const cursorDistance = isBackwards && after?.term.length === bits.length ? distanceIn(after.term) : unlimited
     this.#radius = Math.min(Math.fround(nearest.distanceMax ?? unlimited), cursorDistance)
   }
@@ -275,7 +282,7 @@ class TopK {
   }
 
   #isBehindCursor(rank: string): boolean {
-    return this.#cursorRank === undefined || this.selection.precedes(this.#cursorRank, rank)
+    return isBehind(this.#after, rank, this.selection.reverse)
   }
 }
 

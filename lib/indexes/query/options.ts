@@ -12,7 +12,7 @@ import type { CallEncodings, KeyEncoding, ValueEncoding } from '../../bytes/enco
 import { shown } from '../../bytes/explained.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
 import { asksForMissing } from '../model/conditions.ts'
-import { positionIn, readsBackwards } from '../model/page-cursors.ts'
+import { includesPosition, positionIn, readsBackwards } from '../model/page-cursors.ts'
 import { keySpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Query } from '../model/types.ts'
@@ -63,7 +63,7 @@ export function plannedOf(
     isBackwards,
     limit: limitOf(query.limit)
   }
-  return position === undefined ? planned : { ...planned, after: placeOf(planned, position) }
+  return position === undefined ? planned : { ...planned, after: placeOf(planned, position, includesPosition(cursor)) }
 }
 
 function nearestOf(
@@ -101,9 +101,10 @@ function orderNameOf(query: PlannedQuery): string {
 export const cursorAfter = (query: PlannedQuery, { rank, key }: Ranked): string =>
   Buffer.from(JSON.stringify([orderNameOf(query), rank.slice(0, rank.length - key.length), key])).toString('base64url')
 
-function placeOf(query: PlannedQuery, cursor: unknown): IndexPosition {
+function placeOf(query: PlannedQuery, cursor: unknown, isIncluded: boolean): IndexPosition {
   const [found, term, key] = decodeFields(cursor)
-  if (found === orderNameOf(query) && typeof term === 'string' && typeof key === 'string') return { term, key }
+  if (found === orderNameOf(query) && typeof term === 'string' && typeof key === 'string')
+    return { term, key, isIncluded }
   throw invalid(
     `The cursor ${shown(cursor)} does not belong to this query. Pass what page() has returned for the same ${query.nearest ? 'nearest' : 'orderBy and reverse'}.`
   )

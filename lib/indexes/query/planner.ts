@@ -132,7 +132,7 @@ export class Plans {
     const { reader, reverse, order, query } = this.#selection
     if (order?.attribute.exactKeysOf === undefined || ranges.condition !== order)
       return new Scan(reader, ranges, reverse, earlier)
-    return new ExactScan(reader, ranges, { reverse, earlier, after: query.after && query.after.term + query.after.key })
+    return new ExactScan(reader, ranges, { reverse, earlier, after: query.after })
   }
 
   candidatesInOrder(): Candidates {

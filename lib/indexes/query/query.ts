@@ -227,6 +227,8 @@ export interface Order {
 export interface IndexPosition {
   readonly term: string
   readonly key: string
+  /** Whether the document at this position counts as behind it. */
+  readonly isIncluded?: boolean | undefined
 }
 
 export interface PlannedNearest {

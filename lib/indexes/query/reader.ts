@@ -7,7 +7,7 @@ import { CacheMiss, type Page, type PageRange, type Steps } from '../../base/sou
 import { countRanges } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
-import { coveredBy, indexedTermsOf, mayHaveFlags, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
+import { coveredBy, indexedTermsOf, mayHaveLostFlag, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
 import { costOf, rangeOf } from '../write/slices.ts'
 import type { Condition } from './query.ts'
 
@@ -212,7 +212,7 @@ class SourceReader implements QueryReader {
 
   *isExact(index: StoredIndex): Steps<boolean> {
     if (this.spend(1)) yield
-    return index.isOrphanFree && !(yield* fetched(this, () => mayHaveFlags(index, this.source)))
+    return index.isOrphanFree && !(yield* fetched(this, () => mayHaveLostFlag(index, this.source)))
   }
 
   document(key: string): Document | undefined {

@@ -7,7 +7,15 @@ import type { Document } from '../model/document.ts'
 import { storedTermOf } from '../model/exact-terms.ts'
 import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
 import { LongTest, Pause } from './long-test.ts'
-import { Condition, conditionsIn, conjunctsOf, type Match, type PlannedQuery, type Predicate } from './query.ts'
+import {
+  Condition,
+  conditionsIn,
+  conjunctsOf,
+  type IndexPosition,
+  type Match,
+  type PlannedQuery,
+  type Predicate
+} from './query.ts'
 import type { QueryReader, Stored } from './reader.ts'
 
 /** A document that may belong to the result, and the index entry through which it was found. */
@@ -24,6 +32,18 @@ export interface Candidate {
 /** Returns the condition on the attribute of the order, if `where` requires one. */
 export const requiredOrderOf = ({ order }: PlannedQuery, conjuncts: readonly Predicate[]): Condition | undefined =>
   order && conjuncts.find((one): one is Condition => one instanceof Condition && one.attribute === order.attribute)
+
+/** Whether a read in this direction reaches the rank from the position. */
+export function isBehind(after: IndexPosition | undefined, rank: string, reverse: boolean): boolean {
+  if (after === undefined) return true
+  const position = after.term + after.key
+  return rank === position ? after.isIncluded === true : rank < position === reverse
+}
+
+function keysFrom({ key, isIncluded }: IndexPosition, reverse: boolean): Span {
+  if (isIncluded !== true) return beyond(everything, key, reverse)
+  return reverse ? { start: '', end: `${key}\0` } : { start: key, end: undefined }
+}
 
 /** The test of a longer document can pause from its beginning. */
 const shortBytesMax = 2 ** 14
@@ -73,7 +93,7 @@ export class Selection {
       else conjuncts.push(order.isUnindexed === true ? { test: (document) => this.#holds(any, document) } : any)
     }
     const isAfterKey = after !== undefined && this.order === undefined
-    this.keys = isAfterKey ? intersection(keys, beyond(everything, after.key, this.reverse)) : keys
+    this.keys = isAfterKey ? intersection(keys, keysFrom(after, this.reverse)) : keys
     if (conjuncts.length > 2 || !conjuncts.every((one) => one instanceof Condition)) this.#terms = new Map()
   }
 
@@ -158,8 +178,7 @@ export class Selection {
   }
 
   #isAfterCursor(rank: string): boolean {
-    const { after } = this.query
-    return after === undefined || this.precedes(after.term + after.key, rank)
+    return isBehind(this.query.after, rank, this.reverse)
   }
 
   #holds(predicate: Predicate, document: Document): boolean {

@@ -7,7 +7,7 @@ import { type Attribute, termsInSteps } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import { exactKeyOf, rounded } from '../model/exact-terms.ts'
-import { mayHaveFlags, primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import { mayHaveLostFlag, primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates } from './duplicates.ts'
 import { entriesOfTerms, isStored } from './entries.ts'
@@ -80,7 +80,7 @@ export function* compareIndex(
     { source, space: at.entriesOf(record.id), range: { values: acceptsKey !== undefined }, visit: count },
     counter
   )
-  // Extra index entries are expected until the sweep has ended, and beside stand-ins. Reads skip them.
-  const isExact = extra === 0 || !isOrphanFree || (yield* retried(() => mayHaveFlags(index, at)))
+  // Extra index entries are expected until the sweep has ended, and beside a lost flag. Reads skip them.
+  const isExact = extra === 0 || !isOrphanFree || (yield* retried(() => mayHaveLostFlag(index, at)))
   return { ok: missing === 0 && isExact, entries, missing, extra, ...(leftOut > 0 && { leftOut }) }
 }

@@ -4,6 +4,7 @@ import { passes, withInherited } from '../../../lib/internal/base.ts'
 import {
   cursorBefore,
   type Explanation,
+  includesPosition,
   pageFor,
   positionIn,
   type QueryPage,
@@ -64,7 +65,7 @@ export class RemoteQuery {
     }
     const { filter, cursor } = this.#query
     if (filter === undefined) {
-      const read = await this.#each(limit, add, positionIn(cursor) === undefined ? [] : ['WITHCURSORS'])
+      const read = await this.#each(limit, add, readsBackwards(cursor) ? ['WITHCURSORS'] : [])
       return pageFor(cursor, { entries, first: positions[0], last: read.cursor })
     }
     // One more entry shows whether there is a further page.
@@ -114,15 +115,17 @@ export class RemoteQuery {
   ): Promise<{ results: number; tested: number; cursor: string | undefined }> {
     const { filter, orderBy, nearest } = this.#query
     const isBackwards = readsBackwards(this.#query.cursor)
-    let cursor = positionIn(this.#query.cursor)
+    let cursor: string | undefined
+    let next = this.#query.cursor
     let results = 0
     let tested = 0
     // A write between two pages can move an entry behind the cursor, unless the order is that of the keys.
     const seen = new Set<string>()
     do {
       const surplus = filter === undefined ? 0 : Math.max(filteredEntriesMin, tested)
-      const page = await this.fetch(limit - results + surplus, isBackwards ? cursorBefore(cursor) : cursor, words)
+      const page = await this.fetch(limit - results + surplus, next, words)
       cursor = page.cursor
+      next = isBackwards && cursor !== undefined ? cursorBefore(cursor) : cursor
       for (const found of page.found) {
         if (results === limit) break
         tested++
@@ -146,8 +149,8 @@ export class RemoteQuery {
     const args = [command, ...this.#clauses, ...words]
     if (Number.isFinite(limit)) args.push('LIMIT', limit)
     const position = positionIn(cursor)
-    if (readsBackwards(cursor)) args.push('BEFORE', position ?? '')
-    else if (position !== undefined) args.push('CURSOR', position)
+    if (position !== undefined) args.push(readsBackwards(cursor) ? 'BEFORE' : 'CURSOR', position)
+    if (includesPosition(cursor)) args.push('INCLUSIVE')
     return this.#catalog.read(args, this.#indexes, this.#query)
   }
 }

@@ -16,7 +16,8 @@ import {
   crashGuardOf,
   idReserverOf,
   type SourceOptions,
-  type StoredSource
+  type StoredSource,
+  warnOfIndex
 } from '../../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { countExpiringHashes } from './expiring-hashes.ts'
@@ -138,6 +139,10 @@ export class Databases {
 
   flush(): Promise<void> {
     return this.#engine.flush()
+  }
+
+  warnOfIndex(message: string): void {
+    warnOfIndex(this.#engine, message)
   }
 
   get crashGuard(): CrashGuard {

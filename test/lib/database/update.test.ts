@@ -58,6 +58,16 @@ describe.each(modes)('in %s', (mode) => {
   })
 })
 
+test('the types take a changed literal, and tell whether there is a result', async () => {
+  const { db } = await openAs('the owner')
+  const tasks = db.space<string, { state: 'open' | 'done' }>('tasks', { valueEncoding: 'json' })
+  const { state } = await tasks.update('k', () => ({ state: 'open' }))
+  const done = await db.transaction((tx) => tx.space(tasks).update('k', (task) => task && { ...task, state: 'done' }))
+  const open = await tasks.update('k', (task) => task && { ...task, state: 'open' }, { ttl: 60_000 })
+  // @ts-expect-error: The function may have returned undefined.
+  expect([state, done?.state, open.state]).toEqual(['open', 'done', 'open'])
+})
+
 test('the calls of a transaction see its writes in their order', async () => {
   const { db } = await openAs('the owner', { clock })
   await db.put('stored', 1, { ttl: 20 })

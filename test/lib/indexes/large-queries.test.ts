@@ -62,9 +62,36 @@ test('the limit holds for the results of all queries, and not for counts', async
   expect(await read((tx) => tx.query({ orderBy: 'seen', limit: entriesMax + 1 }))).toBe('VARVE_TRANSACTION_TOO_LARGE')
   let tested = 0
   expect(await read((tx) => tx.query({ filter: () => ++tested > 0 }))).toBe('VARVE_TRANSACTION_TOO_LARGE')
-  expect(tested).toBe(entriesMax + 1)
+  expect(tested).toBe(entriesMax + 2)
   const both = async (tx: Tx) => [await tx.query({ limit: 30 }), await tx.query({ limit: 30, reverse: true })]
   expect(await read(both)).toBe('VARVE_TRANSACTION_TOO_LARGE')
+})
+
+test('a result is never cut, whatever the transaction has written or examined before', async () => {
+  const { db } = await filled()
+  const withOwn = (tx: Tx) => {
+    for (let i = 0; i < 2 * entriesMax; i++) tx.put(`own${i}`, { seen: -1 })
+    return tx.query({ where: { seen: { lt: 10 } } })
+  }
+  expect(await db.transaction(withOwn)).toHaveLength(2 * entriesMax + 10)
+  const afterCount = async (tx: Tx) => [await tx.count({ range: { lt: 'k040' } }), await tx.query({})]
+  await expect(db.transaction(afterCount)).rejects.toMatchObject({ code: 'VARVE_TRANSACTION_TOO_LARGE' })
+  const withoutRoom = async (tx: Tx) => [
+    await tx.count({ range: { lt: 'k050' } }),
+    await tx.count({ where: { group: 7 } })
+  ]
+  expect(await db.transaction(withoutRoom)).toEqual([50, 0])
+})
+
+test('a write outside of the transaction to an entry behind the limit is a conflict with itself', async () => {
+  const { db } = await filled()
+  const keys = (await db.query({ where: { seen: { lt: 100 } } })).map(([key]) => key)
+  const work = async (tx: Tx) => {
+    await tx.query({ where: { seen: { lt: 100 } }, limit: entriesMax })
+    await db.del(keys.pop() as string)
+    tx.put('done', {})
+  }
+  await expect(db.transaction(work)).rejects.toMatchObject({ code: 'VARVE_SELF_CONFLICT' })
 })
 
 test('a query by one range does not conflict with the values of entries behind its limit', async () => {

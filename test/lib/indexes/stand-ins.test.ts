@@ -10,8 +10,10 @@ const long = 'x'.repeat(70_000)
 
 test('stand-ins and flags are a storage format', () => {
   expect(storableKeyOf(['a\ud83c', 1], 100)).toEqual(['a\ufffd\u{10f83c}', 1])
-  expect(String(storableKeyOf(long, 65_535)).slice(1_020)).toMatchInlineSnapshot(`"xxxx�􏟿l1AYvsiPc54DcdypXqAsLR"`)
-  expect(Buffer.from(flagOf('key', termOf('a')), 'latin1').toString('hex')).toMatchInlineSnapshot(`"ff4045436d30695751763645516d46577736556c5356784500"`)
+  expect(String(storableKeyOf(long, 65_535)).slice(1_020)).toBe('xxxx\ufffd\u{10f7ff}l1AYvsiPc54DcdypXqAsLR')
+  expect(Buffer.from(flagOf('key', new Set([termOf('a')])), 'latin1').toString('hex')).toBe(
+    'ff40594278477a583342614a625f6d554d6947686768694a00'
+  )
   expect(storableKeyOf(long.slice(0, 65_533), 65_535)).toHaveLength(65_533)
 })
 

@@ -20,7 +20,6 @@ async function overwrite(db: Posts): Promise<void> {
   await db.put('a', { title: 'mended' })
   await db.del('b')
   await db.put('c', { title: 'changed' })
-  if ((await db.query({ where: { title: 'other' } })).length !== 1) throw new Error('The index does not answer.')
 }
 
 async function expectOverwritten(db: Posts): Promise<void> {
@@ -52,6 +51,7 @@ test.each([false, true])('0.7.0 overwrites and deletes such entries in a directo
   await inRelease(`await (${overwrite})(db)`)
   await using third = await open<string, Post>(path, { valueEncoding: 'json' })
   await expectOverwritten(third as unknown as Posts)
+  expect(await third.index('title').verify()).toMatchObject({ extra: 0 })
   await third.close()
   expect(await verify(path)).toMatchObject({ ok: true })
 })
@@ -65,11 +65,13 @@ test('leaders of both versions take turns', async () => {
   await lead(cluster, old)
   await cluster.end(updated, 'SIGTERM')
   await cluster.restart(updated, program)
-  const addresses = cluster.nodes.map(({ port }) => `127.0.0.1:${port}`)
-  const connect = () => Client.connect<string, Post>({ addresses, valueEncoding: 'json', timeoutMs: 120_000 })
   const under = async (leader: Node, work: (client: Client<string, Post>) => Promise<unknown>): Promise<void> => {
     await lead(cluster, leader)
-    await using client = await connect()
+    await using client = await Client.connect<string, Post>({
+      port: leader.port,
+      valueEncoding: 'json',
+      timeoutMs: 120_000
+    })
     await work(client)
   }
   await under(old, async (client) => {
@@ -85,5 +87,8 @@ test('leaders of both versions take turns', async () => {
     expect.poll(() => client.index('title').verify()).toMatchObject({ ok: true, entries: 5 })
   )
   await under(old, overwrite)
+  await under(updated, (client) =>
+    client.put('c', { title: 'c\ud83c' }).then(() => client.put('c', { title: 'changed' }))
+  )
   await under(updated, expectOverwritten)
 })

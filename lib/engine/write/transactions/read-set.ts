@@ -19,6 +19,8 @@ export interface ScannedIndex {
   keysIn(part: RangeCheck): Promise<string[]>
   /** Whether a put of this value would make an entry in a part of the index. */
   wouldList(key: string, value: string | Uint8Array, part: DeletedRange): boolean
+  /** Whether the entry with this key was in a part of the index at the snapshot of the transaction. */
+  hasListed(key: string, part: DeletedRange): Promise<boolean>
 }
 
 export class ReadSet {
@@ -58,7 +60,7 @@ export class ReadSet {
 
   /** The number of further keys that callers should pass to `noteUncounted`. */
   get uncountedRoom(): number {
-    return this.entriesMax - this.#uncounted
+    return Math.max(0, this.entriesMax - this.#uncounted)
   }
 
   /** `noteKey` for an entry that a query has read but does not return. REQUIRES: the key is new. */
@@ -78,7 +80,10 @@ export class ReadSet {
 
   noteEntries(count: number): void {
     this.#entries += count
-    if (this.#entries <= this.entriesMax) return
+    if (this.#entries > this.entriesMax) this.refuse()
+  }
+
+  refuse(): never {
     throw new VarveError(
       'VARVE_TRANSACTION_TOO_LARGE',
       `A transaction may read ${this.entriesMax} entries (limits.checkedEntriesMax). Split it, or read at a snapshot outside of it.`

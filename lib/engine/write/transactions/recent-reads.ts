@@ -121,6 +121,7 @@ export class RecentReads {
   }
 
   // A transaction reads the entries that it finds in an index. So only new values have to be compared with the index.
+  // If a query has found too many to keep their keys, its conflicts go on until `coversSpaces` is set.
   #meetIn({ keys, ranges, indexRanges }: SpaceReads, { key, value, range }: Write): Verdict {
     const otherwise = this.coversSpaces ? 'maybe' : 'no'
     if (!this.#spend(ranges.length + (range === undefined ? 0 : keys.size))) return 'maybe'

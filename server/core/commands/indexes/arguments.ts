@@ -2,7 +2,7 @@
 // VARVE.COUNT and VARVE.EXPLAIN become a query of the library.
 import { isUtf8 } from 'node:buffer'
 import { messageOf, nearest, VarveError } from '../../../../lib/internal/base.ts'
-import { cursorBefore } from '../../../../lib/internal/client.ts'
+import { cursorBefore } from '../../../../lib/internal/indexes.ts'
 import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
 import { beginningOf, printable } from '../../../base/protocol/printable.ts'
 import { type Operator, operators, parseIndexKey, queryLimits } from '../../../base/protocol/queries.ts'
@@ -93,7 +93,7 @@ export function readValue(
 
 export const clausesUsage =
   '[WHERE index operator value ...] [FROM key] [TO key] [PREFIX key] [ORDERBY index [EACH]] [REV] ' +
-  '[NEAREST index vector [WITHIN distance]] [LIMIT n] [CURSOR cursor | BEFORE cursor] [KEYS] [WITHCURSORS]'
+  '[NEAREST index vector [WITHIN distance]] [LIMIT n] [CURSOR cursor | BEFORE cursor [INCLUSIVE]] [KEYS] [WITHCURSORS]'
 
 export interface Clauses {
   readonly query: {
@@ -174,7 +174,7 @@ const parsers = new Map(
       query.cursor = readText(reader, 'a cursor')
     },
     BEFORE(reader, { query }) {
-      query.cursor = cursorBefore(readText(reader, 'a cursor'))
+      query.cursor = cursorBefore(readText(reader, 'a cursor'), reader.take('INCLUSIVE') !== undefined)
     },
     KEYS(_, clauses) {
       clauses.hasValues = false

@@ -3,7 +3,6 @@
 
 import type { Explanation } from '../../../../lib/index.ts'
 import { bytesOf } from '../../../../lib/internal/base.ts'
-import { readsBackwards } from '../../../../lib/internal/client.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import {
   type AnyQuery,
@@ -16,6 +15,7 @@ import {
   plannedOf,
   type QueryReader,
   readerOn,
+  readsBackwards,
   runQuery,
   type StoredIndex,
   totalOf

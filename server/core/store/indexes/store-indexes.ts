@@ -71,7 +71,10 @@ const briefUnitsMax = 16_000
 export class StoreIndexes implements Indexes {
   units = 0
   readonly #context: IndexesContext
-  readonly #cache = new CatalogCache((position) => this.#context.databases.storedIdAt(position))
+  readonly #cache = new CatalogCache(
+    (position) => this.#context.databases.storedIdAt(position),
+    (text) => this.#context.databases.warnOfIndex(text)
+  )
   /** The catalogs beneath workspaces. */
   readonly #beneath = new WeakMap<Workspace, Catalog>()
   readonly #unlimited: WorkCounter = {

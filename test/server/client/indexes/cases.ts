@@ -307,7 +307,12 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
       const pages = [await page()]
       while (pages.at(-1)?.cursor !== undefined) pages.push(await page(pages.at(-1)?.cursor))
       expect([pages.length >= 4, pages[0]?.previous]).toEqual([true, undefined])
-      for (let i = 1; i < pages.length; i++) expect(await page(pages[i]?.previous)).toEqual(pages[i - 1])
+      let back = pages.at(-1)
+      for (const { entries, cursor } of pages.slice(0, -1).reverse()) {
+        back = await page(back?.previous)
+        expect(back).toMatchObject({ entries, cursor })
+      }
+      expect(back).not.toHaveProperty('previous')
       const before = pages.slice(-3, -1).flatMap(({ entries }) => entries)
       expect(await db.query({ ...query, limit: 2, cursor: pages.at(-1)?.previous })).toEqual(before)
     }
@@ -320,8 +325,7 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
     for (const key of ['ada', 'alan', 'nobody']) await db.del(key)
     const [before, behind] = [await page(middle.previous), await page(middle.cursor)]
     expect([before.entries, before.previous, behind.entries, behind.cursor]).toEqual([[], undefined, [], undefined])
-    for (const cursor of [before.cursor, behind.previous])
-      expect(await page(cursor)).toEqual({ entries: middle.entries, cursor: undefined })
+    for (const cursor of [before.cursor, behind.previous]) expect((await page(cursor)).entries).toEqual(middle.entries)
   },
 
   async 'update changes an entry and its index keys, and keeps its expiry'(db) {
