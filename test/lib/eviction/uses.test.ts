@@ -35,6 +35,7 @@ const ofSpace: Methods = {
     getInto: [used, Buffer.alloc(100)],
     getIntoSync: [used, Buffer.alloc(100)],
     decide: [[used], () => ({ result: 0 })],
+    update: [used, () => undefined],
     ...queries
   },
   others: {
@@ -52,8 +53,8 @@ const ofSpace: Methods = {
     getRespEncoded storedEntry countsInTables bytesInTables scan access putZeroCopy delAtOwner`
 }
 const ofTransaction: Methods = {
-  uses: { get: [used], getMany: [[used]], ...queries },
-  others: { has: [used], type: [used], ...scans },
+  uses: { get: [used], getEntry: [used], getMany: [[used]], update: [used, () => undefined], ...queries },
+  others: { has: [used], ttl: [used], type: [used], ...scans },
   uncalled: `${handles} space put del deleteRange increment touch persist`
 }
 const ofIndexReads: Methods = { uses: { get: [1] }, others: { iterator: [], count: [] }, uncalled: '' }

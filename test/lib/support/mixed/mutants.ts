@@ -83,7 +83,7 @@ export const mixedMutants: readonly Mutant[] = [
   mutant(
     'does not check the index ranges that a transaction has read',
     'lib/indexes/local/reader.ts',
-    'this.#transaction.attempt.readSet.noteScan(tracked)',
+    'reads.noteScan(tracked)',
     'void 0'
   ),
   mutant(
