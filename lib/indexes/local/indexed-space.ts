@@ -377,12 +377,12 @@ export class IndexedSpace implements Derived {
       if (isComplete) noteComplete(sinkOf(batch), systemSpace, record.id)
     })
     const live = new LiveIndex(store, space, record, definition)
-    if (isComplete && isWritten) live.skipBuild(done)
-    else live.build(hasFormat ? done : live.storeLater(done))
+    if (!isComplete || !isWritten) live.build(hasFormat ? done : live.storeLater(done))
     if (!isWritten) return live
     this.#remove(name)
     this.#add(record)
     this.#live.set(name, live)
+    if (isComplete) live.skipBuild(done)
     return this.#guarded(live)
   }
 

@@ -1,7 +1,6 @@
 // LiveIndex: an index that this process has declared, or has read from the record of an index by field. Every write
 // maintains it from then on.
 
-import native from '#native'
 import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
@@ -159,11 +158,11 @@ export class LiveIndex implements StoredIndex {
     if (record.duplicates === 'found') this.#reportFailure()
   }
 
-  /** Takes the place of `build` if `stored`, the write of the record, has marked the index as complete. REQUIRES: that is the last write. */
+  /** Takes the place of `build` if `stored`, the write of the record, has marked the index as complete. */
   skipBuild(stored: Promise<void>): void {
     this.#await(stored.then(() => this.definition.onProgress?.(0, 0)))
     this.isComplete = true
-    this.completeSequence = native.visibleSequence(this.store.context.engine)
+    this.resume()
     this.#reportFailure()
   }
 

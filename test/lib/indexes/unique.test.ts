@@ -1,6 +1,7 @@
 // A unique index while it is built, and over duplicates from the time before it.
 import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
+import type { Transaction } from '../../../lib/index.ts'
 import { hasMark } from '../../../lib/indexes/local/catalog.ts'
 import { failureOf, openMemory } from '../support/databases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, type Users, users } from '../support/users.ts'
@@ -114,6 +115,8 @@ test('an index of an empty space is complete with its record, so the next run ca
     expect(hasMark(live.store, live.record.id, 'complete')).toBe(true)
     db.putSync(`user${run}`, { email: `${run}` } as never)
     expect(() => db.putSync('twin', { email: '0' } as never)).toThrow('cannot both have')
+    const count = async (tx: Transaction) => tx.put('count', await tx.index('email').count())
+    await db.transaction(count, { retries: 0 })
     await db.close()
   }
 })
