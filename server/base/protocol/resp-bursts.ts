@@ -5,7 +5,7 @@
 //   "*2\r\n$3\r\nGET\r\n$5\r\nhello\r\n*2\r\n$3\r\nGET\r\n…"  →  GET, 2 items, spans [17, 5, 41, …]
 //
 // Requests in any other form, and those that continue in the next chunk, are left to the codec (resp.ts).
-import { copy, keyBytesMax } from '../../../lib/internal/base.ts'
+import { keyBytesMax } from '../../../lib/internal/base.ts'
 import { carriageReturn, lineFeed } from './line-ends.ts'
 import type { Decoded, RequestLimits } from './request.ts'
 
@@ -144,41 +144,23 @@ export function joinedSets(items: Decoded[]): Decoded[] {
   const count = items.reduce((sum, item) => sum + (item.kind === 'burst' ? item.count - item.from : 1), 0)
   if (count > burstItemsMax || !items.every(isPlainSet))
     return items.flatMap<Decoded>((item) => (item.kind === 'burst' && item.name === 'SET' ? requestsOf(item) : item))
-  return [joinedBursts(items.map((item) => (item.kind === 'burst' ? item : burstOf(item))))]
-}
-
-/** Copies bursts of the same command into one. */
-export function joinedBursts(bursts: readonly Burst[]): Burst {
-  const { name } = bursts[0] as Burst
-  const width = name === 'GET' ? 2 : 4
-  let bytes = 0
-  let count = 0
-  for (const burst of bursts) {
-    bytes += endOf(burst, width) - startOf(burst, width)
-    count += burst.count - burst.from
-  }
-  const { buffer, byteOffset } = Buffer.allocUnsafe(4 * width * count)
-  const spans = new Uint32Array(buffer, byteOffset, width * count)
-  const source = Buffer.allocUnsafe(bytes)
-  let copied = 0
+  const bursts = items.map((item) => (item.kind === 'burst' ? item : burstOf(item)))
+  const spans = new Uint32Array(4 * count)
+  const parts: Buffer[] = []
   let filled = 0
-  for (const burst of bursts) {
-    const start = startOf(burst, width)
-    for (let at = width * burst.from; at < width * burst.count; at += 2) {
-      spans[filled++] = copied + (burst.spans[at] as number) - start
-      spans[filled++] = burst.spans[at + 1] as number
+  let bytes = 0
+  for (const { source, spans: own, from, count: end } of bursts) {
+    const start = Math.max(0, (own[4 * from] as number) - headBytes - digitsMax)
+    const part = source.subarray(start, (own[4 * end - 2] as number) + (own[4 * end - 1] as number))
+    for (let at = 4 * from; at < 4 * end; at += 2) {
+      spans[filled++] = bytes + (own[at] as number) - start
+      spans[filled++] = own[at + 1] as number
     }
-    copied = copy(burst.source, start, endOf(burst, width), source, copied)
+    parts.push(part)
+    bytes += part.length
   }
-  return { kind: 'burst', name, source, spans, from: 0, count }
+  return [{ kind: 'burst', name: 'SET', source: Buffer.concat(parts), spans, from: 0, count }]
 }
-
-/** The part of its source that a burst needs. It begins early enough for the name of the first request. */
-const startOf = ({ spans, from }: Burst, width: number): number =>
-  Math.max(0, (spans[width * from] as number) - headBytes - digitsMax)
-/** It includes the last line end, if the source has it, because a whole chunk is copied faster than a part. */
-const endOf = ({ source, spans, count }: Burst, width: number): number =>
-  Math.min(source.length, (spans[width * count - 2] as number) + (spans[width * count - 1] as number) + 2)
 
 /** A plain SET that began in one chunk and ended in another. Its source has only what `requestsOf` reads. */
 function burstOf({ spelt = 'SET', args }: Plain): Burst {

@@ -3,9 +3,9 @@
 // knows no single feature.
 
 import { performance } from 'node:perf_hooks'
-import { copy, noBytes, SlabBuffer, type Spans } from '../../../lib/internal/base.ts'
+import { copy, copyAll, noBytes, SlabBuffer, type Spans } from '../../../lib/internal/base.ts'
 import { missing, ok, type Reply } from '../../base/protocol/reply.ts'
-import { type Burst, burstItemsMax, joinedBursts, requestsOf } from '../../base/protocol/resp-bursts.ts'
+import { type Burst, burstItemsMax, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { ResolvedCommand } from '../commands/base/command.ts'
@@ -55,8 +55,8 @@ const joinedMax = { bytes: 64 * 2 ** 10, count: 1_024 } as const
 
 export const isShort = ({ source }: Burst): boolean => source.length <= joinedChunkBytesMax
 
-/** Calls `run` for the askers in groups, with the bursts of each group as one. */
-function inGroups(all: readonly Asker[], run: (askers: readonly Asker[], joined: Spans) => void): void {
+/** Calls `run` for the askers in groups, with the bursts of each group as one. `width` is the number of spans of an item. */
+function inGroups(all: readonly Asker[], width: 2 | 4, run: (askers: readonly Asker[], joined: Spans) => void): void {
   for (let start = 0, end = 0; start < all.length; start = end) {
     let bytes = 0
     let count = 0
@@ -67,8 +67,24 @@ function inGroups(all: readonly Asker[], run: (askers: readonly Asker[], joined:
       count += burst.count - burst.from
     }
     const askers = all.slice(start, end)
-    run(askers, askers.length === 1 ? (askers[0] as Asker).burst : joinedBursts(askers.map(({ burst }) => burst)))
+    run(askers, askers.length === 1 ? (askers[0] as Asker).burst : joined(askers, width, bytes, count))
   }
+}
+
+function joined(askers: readonly Asker[], width: number, bytes: number, count: number): Spans {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(4 * width * count)
+  const spans = new Uint32Array(buffer, byteOffset, width * count)
+  const source = Buffer.allocUnsafe(bytes)
+  let used = 0
+  let filled = 0
+  for (const { burst } of askers) {
+    for (let at = width * burst.from; at < width * burst.count; at += 2) {
+      spans[filled++] = used + (burst.spans[at] as number)
+      spans[filled++] = burst.spans[at + 1] as number
+    }
+    used = copyAll(burst.source, source, used)
+  }
+  return { source, spans, from: 0, count }
 }
 
 // ── GET ──────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -88,7 +104,7 @@ function lookupsIn(version: 2 | 3) {
   const alone = outputOf(targetBytes.alone)
   const several = outputOf(targetBytes.joined)
   const run = (all: readonly Asker[], reads: Reads): void =>
-    inGroups(all, (askers, keys) => {
+    inGroups(all, 2, (askers, keys) => {
       const beganMs = performance.now()
       const replies = lookUp(askers, keys, reads, askers.length === 1 ? alone : several)
       const micros = ((performance.now() - beganMs) * 1_000) / (keys.count - keys.from)
@@ -139,7 +155,7 @@ function lookUp(
 
 // ── SET ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const puts = new Gathering<Asker, Store>((all, store) => inGroups(all, (askers, spans) => put(askers, spans, store)))
+const puts = new Gathering<Asker, Store>((all, store) => inGroups(all, 4, (askers, spans) => put(askers, spans, store)))
 
 /** Stores the SETs. With `mayGather`, it waits until the turn has served its other connections. */
 export function storeSets(asker: Asker, store: Store, mayGather: boolean): void {
