@@ -89,7 +89,8 @@ import {
   expiryOf,
   type Operation,
   wordsOf,
-  wordsOfBatch
+  wordsOfBatch,
+  wordsOfPut
 } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry, rangeIterator } from './pages.ts'
@@ -454,9 +455,9 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     const make = ({ entries: [entry] }: Entries): Made<unknown> => {
       const result = checkedUpdate(change(this.#value<never>(entry?.value, options)), invalid)
       if (result === undefined) return { words: [], result }
-      const put = [keyed, this.#bytes(result, options)]
-      const expiry = keepsExpiry && entry?.expiresAt !== undefined ? { word: 'PXAT', ms: entry.expiresAt } : given
-      return { words: expiry === undefined ? ['PUT', ...put] : [`PUT${expiry.word}`, ...put, expiry.ms], result }
+      const expiry =
+        keepsExpiry && entry?.expiresAt !== undefined ? ({ word: 'PXAT', ms: entry.expiresAt } as const) : given
+      return { words: wordsOfPut(keyed, this.#bytes(result, options), expiry), result }
     }
     const { timeoutMs = this.#settings.timeoutMs, signal } = options
     if (!(timeoutMs > 0)) throw invalid(`timeoutMs must be a number of milliseconds above 0, not ${String(timeoutMs)}.`)

@@ -73,9 +73,12 @@ export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encod
     throw invalid(`An operation's type must be 'put', 'del' or 'deleteRange', not ${String(type)}.`)
   }
   const expiry = expiryOf(operation)
-  const entry = [encodeKey(keyEncoding, operation.key), encodeValue(valueEncoding, operation.value)]
-  return expiry === undefined ? ['PUT', ...entry] : [`PUT${expiry.word}`, ...entry, expiry.ms]
+  return wordsOfPut(encodeKey(keyEncoding, operation.key), encodeValue(valueEncoding, operation.value), expiry)
 }
+
+/** @internal */
+export const wordsOfPut = (key: RequestArgument, value: RequestArgument, expiry?: Expiry): RequestArgument[] =>
+  expiry === undefined ? ['PUT', key, value] : [`PUT${expiry.word}`, key, value, expiry.ms]
 
 /** @internal */
 export function conditionOf(key: unknown, condition: Condition<unknown>, encodings: Encodings): RequestArgument[] {

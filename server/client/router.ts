@@ -111,8 +111,11 @@ export class Router {
   async close(updates?: Promise<unknown>): Promise<void> {
     this.isClosed = true
     for (const end of this.feeds) end()
-    if (updates !== undefined) await Promise.all([this.#first.waits.close(), updates])
-    if (this.held?.isEmpty === false) await Promise.all([this.#first.waits.close(), this.held.emptied()])
+    if (updates !== undefined || this.held?.isEmpty === false) {
+      this.shards?.endWaits()
+      await Promise.all([this.#first.waits.close(), updates])
+      if (this.held?.isEmpty === false) await this.held.emptied()
+    }
     await Promise.all([this.#first.close(), this.shards?.close()])
     // The last replies may have been the first redirects.
     await this.shards?.close()

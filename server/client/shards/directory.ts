@@ -139,7 +139,11 @@ export class Directory {
   beginClosing(): void {
     this.#isClosing = true
     this.#stopPolling?.()
-    for (const group of this.#groups.values()) void (group.leader.isDown ? group : group.waits).close()
+    for (const group of this.#groups.values()) if (group.leader.isDown) void group.close()
+  }
+
+  endWaits(): void {
+    for (const group of this.#groups.values()) void group.waits.close()
   }
 
   async close(): Promise<void> {

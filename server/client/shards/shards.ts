@@ -54,6 +54,7 @@ export class Shards {
   readonly #lastEarlyWrite: number
   readonly #running = new Set<Promise<unknown>>()
   #lastOrder: number
+  #mayWait = true
 
   constructor(first: ServerGroup, firstId: string, target: Target, lastWrite: number) {
     this.#settings = first.settings
@@ -126,7 +127,7 @@ export class Shards {
   ): Promise<ReplyValue> {
     const { monotonicMs } = this.#settings.environment
     const slot = slotOfKey(firstKeyOf(argumentsFor(1)))
-    for (let tries = 0; !this.#queues.isClosing; tries++) {
+    for (let tries = 0; this.#mayWait; tries++) {
       let refusal: ClientError | undefined
       try {
         const waits = this.directory.ownerOf(slot)?.waits
@@ -153,7 +154,14 @@ export class Shards {
     return done
   }
 
+  /** Ends the calls that wait for an element. Other calls go on. */
+  endWaits(): void {
+    this.#mayWait = false
+    this.directory.endWaits()
+  }
+
   async close(): Promise<void> {
+    this.endWaits()
     this.#queues.isClosing = true
     this.directory.beginClosing()
     await this.#adopted

@@ -277,6 +277,18 @@ test('a change for all shards holds up no other call while one is down, and says
   expect(await (await connect(site.member('a'))).call(['FCALL', 'seven', 1, '{b}'])).toBe(7)
 })
 
+test('close ends a wait on one shard at once, while an update waits for another one', async () => {
+  const site = await halves()
+  const client = await connect(site.member('a'), { reconnect: { firstMs: 1, mostMs: 10 }, timeoutMs: 600_000 })
+  await site.member('b').stop()
+  const popped = client.list('{a}').shift({ waitMs: Number.POSITIVE_INFINITY })
+  const updated = client.update('{b}', () => 'stored')
+  const closed = client.close()
+  await expect(popped).rejects.toMatchObject({ code: 'CLOSED' })
+  await site.member('b').start()
+  expect(await Promise.all([updated, closed])).toEqual(['stored', undefined])
+})
+
 test('a feed from the start keeps the order of a key that has passed through a removed shard', async () => {
   const site = await ServedShards.start({ a: 1, b: 1, c: 1 })
   const client = await connect(site.member('a'))
