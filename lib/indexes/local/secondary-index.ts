@@ -19,7 +19,7 @@ import {
 import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
 import { mayBeDelayed } from '../../engine/write/spaces/spaces.ts'
-import { warnOfNull } from '../model/conditions.ts'
+import { isNull, warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
 import { needsDigits } from '../model/exact-terms.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
@@ -104,8 +104,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
       this.#live.definition.checkWanted(key)
       const ascii = asciiTermOf(key)
       if (ascii !== undefined && ascii.length <= keptLength) return ascii
-      const hasNull = key === null || (Array.isArray(key) && key.includes(null))
-      return hasNull || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
+      return isNull(key, true) || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
     } catch {
       return undefined
     }

@@ -20,12 +20,16 @@ export function asksForMissing(name: string, wanted: unknown, orderBy: string | 
   return true
 }
 
-/** Warns if a condition looks for null, which no entry has. Only a function can return it as one of several columns. */
+/** Whether no entry can have this index key, because of a null. Only a function can return null as one of several columns. */
+export const isNull = (key: unknown, isByField: boolean): boolean =>
+  key === null || (isByField && Array.isArray(key) && key.includes(null))
+
+/** Warns if a condition looks for null. */
 export function warnOfNull(name: string, wanted: unknown, isByField: boolean): void {
   if (typeof wanted !== 'object') return
-  const { eq, in: listed, prefix } = isRange(wanted) ? fieldsOf(wanted) : fieldsOf({ eq: wanted })
-  const isNull = (key: unknown): boolean => key === null || (isByField && Array.isArray(key) && key.includes(null))
-  if (!isNull(eq) && !isNull(prefix) && !(Array.isArray(listed) && listed.some(isNull))) return
+  const { eq, in: listed, prefix } = fieldsOf(isRange(wanted) ? wanted : { eq: wanted })
+  const isListed = Array.isArray(listed) && listed.some((key) => isNull(key, isByField))
+  if (!isListed && !isNull(eq, isByField) && !isNull(prefix, isByField)) return
   warnOnce(
     'a query for null',
     name,

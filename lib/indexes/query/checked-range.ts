@@ -42,9 +42,10 @@ export class CheckedRange {
 
   constructor(range: IndexRange, listed: readonly unknown[] | undefined) {
     const span = termSpanOf(range, wholeTerms)
-    const keys = listed?.filter((key) => contains(span, wholeTermOf(key)))
+    const within = listed?.map((key) => [wholeTermOf(key), key] as const).filter(([term]) => contains(span, term))
+    const keys = within?.map(([, key]) => key)
     this.#span = span
-    this.#listed = keys && new Set(keys.map((key) => wholeTermOf(key)))
+    this.#listed = within && new Set(within.map(([term]) => term))
     this.#length = [span.start, span.end ?? '', ...(this.#listed ?? [])].reduce(
       (max, one) => Math.max(max, one.length),
       0

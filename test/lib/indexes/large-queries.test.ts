@@ -83,6 +83,19 @@ test('a result is never cut, whatever the transaction has written or examined be
   expect(await db.transaction(withoutRoom)).toEqual([50, 0])
 })
 
+test('a query with very many lookups depends on its whole space', async () => {
+  const { db } = await filled()
+  const query = { where: { seen: { in: Array.from({ length: 9 * entriesMax }, (_, i) => 995 + 2 * i) } } }
+  let attempts = 0
+  const found = await db.transaction(async (tx) => {
+    const entries = await tx.query(query)
+    if (++attempts === 1) await db.put('late', { seen: 1001 })
+    tx.space(db.space('log')).put('done', 1)
+    return entries.length
+  })
+  expect([attempts, found]).toEqual([2, 4])
+})
+
 test('a write outside of the transaction to an entry behind the limit is a conflict with itself', async () => {
   const { db } = await filled()
   const keys = (await db.query({ where: { seen: { lt: 100 } } })).map(([key]) => key)

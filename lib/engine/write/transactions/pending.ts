@@ -57,6 +57,11 @@ export interface DeletedRange {
   readonly end: string | undefined
 }
 
+export const rangeOf = (start: Uint8Array | null, end: Uint8Array | null | undefined): DeletedRange => ({
+  start: start ? textOf(start) : '',
+  end: end ? textOf(end) : undefined
+})
+
 export const isIn = (key: string, { start, end }: DeletedRange): boolean =>
   key >= start && (end === undefined || key < end)
 

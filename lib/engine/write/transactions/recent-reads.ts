@@ -7,7 +7,7 @@ import { operationsOf } from '../../../bytes/batch-reader.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
 import type { Blockable, Target } from '../claims.ts'
 import { systemSpace } from '../spaces/space-records.ts'
-import { type DeletedRange, isIn, isPendingHead, type PendingWrites } from './pending.ts'
+import { type DeletedRange, isIn, isPendingHead, type PendingWrites, rangeOf } from './pending.ts'
 import type { ReadSet, ScannedIndex } from './read-set.ts'
 
 /** 'maybe': the operations are not known yet, or comparing them would hold the event loop. @internal */
@@ -151,11 +151,6 @@ function bySpace(readSet: ReadSet): Map<number, SpaceReads> {
     of(index.space.id).indexRanges.push([index, rangeOf(start, end)])
   return spaces
 }
-
-const rangeOf = (start: Uint8Array | null, end: Uint8Array | null | undefined): DeletedRange => ({
-  start: start ? textOf(start) : '',
-  end: end ? textOf(end) : undefined
-})
 
 /** @internal */
 export function* writesOfTarget({ space, keys, isOpen }: Target): Generator<Write> {

@@ -2,13 +2,13 @@
 // Such a transaction would repeat, and make that write, for ever.
 
 import { VarveError } from '../../../base/errors.ts'
-import { bytesOf, textOf } from '../../../base/key-text.ts'
+import { bytesOf } from '../../../base/key-text.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
 import { shownKey } from '../../../bytes/explained.ts'
 import { diskNeeded, tiers } from '../../read/reader.ts'
-import type { Check, Checker, RangeCheck } from '../checks.ts'
+import type { Check, Checker } from '../checks.ts'
 import type { KnownSpace } from '../spaces/spaces.ts'
-import { type DeletedRange, isIn } from './pending.ts'
+import { type DeletedRange, isIn, rangeOf } from './pending.ts'
 import type { ReadSet } from './read-set.ts'
 import { firstIn, type WrittenKeys } from './written-keys.ts'
 
@@ -38,7 +38,7 @@ export async function findSelfConflict(
       if (key !== undefined) return { space, key }
       // The entries of a large range are not among the keys that were read, and may have left it.
       for (const written of keys.keys())
-        if (await index.hasListed(written, rangeOf(check))) return { space, key: written }
+        if (await index.hasListed(written, rangeOf(check.start, check.end))) return { space, key: written }
     }
   }
   for (const [space, range] of own.ranges as readonly [KnownSpace, DeletedRange][]) {
@@ -50,18 +50,13 @@ export async function findSelfConflict(
   return undefined
 }
 
-const rangeOf = ({ start, end }: RangeCheck): DeletedRange => ({
-  start: start === null ? '' : textOf(start),
-  end: end ? textOf(end) : undefined
-})
-
 /** Where the range begins to cover the entries that a check has found. */
 function deletedOf(check: Check, range: DeletedRange): string | undefined {
   if (check.type === 'key') {
     const key = textOfKey(check.key)
     return check.expected !== 'absent' && isIn(key, range) ? key : undefined
   }
-  const read = rangeOf(check)
+  const read = rangeOf(check.start, check.end)
   const first = read.start > range.start ? read.start : range.start
   return check.entries > 0 && isIn(first, read) && isIn(first, range) ? first : undefined
 }

@@ -6,7 +6,7 @@ import { operationsOf } from '../../../bytes/batch-reader.ts'
 import { textOfKey } from '../../../bytes/codec.ts'
 import type { Bounds } from '../../read/bounds.ts'
 import type { Blockable, Target } from '../claims.ts'
-import type { DeletedRange } from './pending.ts'
+import { type DeletedRange, rangeOf } from './pending.ts'
 
 /** Further keys of a space are not listed. */
 const keysMax = 50_000
@@ -60,7 +60,7 @@ export class WrittenKeys {
       if (space === undefined) continue
       if (operation.type === 'deleteRange') {
         const { gte, lt } = operation.range
-        this.addRange(space, { start: textOf(gte), end: lt && textOf(lt) })
+        this.addRange(space, rangeOf(gte, lt))
       } else this.addTexts(space, [textOf(operation.key)])
     }
   }

@@ -319,6 +319,18 @@ test('the library reads it as a value, also at a snapshot and after a compaction
   expect(await db.decide(['k'], ([entry]) => ({ result: entry?.value.length }))).toBe(5_000)
 })
 
+test('update gets it as a value and keeps its expiry, also in a transaction', async () => {
+  const db = await opened()
+  const call = await callOf((await served({ db, port: 0 })).port as number)
+  const change = (old = '') => `${old}!`
+  for (const update of [() => db.update('k', change), () => db.transaction((tx) => tx.update('k', change))]) {
+    const value = await makeBitmap(call, 5_000)
+    await call('PEXPIREAT', 'k', 4e12)
+    expectSame([await update(), await call('GET', 'k')], [`${value}!`, `${value}!`])
+    expect(await call('PEXPIRETIME', 'k')).toBe(4e12)
+  }
+})
+
 test('an iterator reads it as bytes although the values before it have filled their slab', async () => {
   const db = await opened()
   const call = await callOf((await served({ db, port: 0 })).port as number)
