@@ -119,6 +119,8 @@ export interface Source {
   tableShare?(space: number, range: Range): TableShare | undefined
   /** The position that follows about so many entries of `tableShare`; undefined if it has fewer. @internal */
   tableBound?(space: number, range: Range, entries: number): Uint8Array | undefined
+  /** The keys of a range whose puts are not stored yet, so that a snapshot lacks them. It may throw a CacheMiss. @internal */
+  unstoredKeys?(space: number, range: Range): Uint8Array[]
   /**
    * Visits the first values of a range, much faster than a page returns them. Undefined if only a page can read the
    * first one, as when it needs the disk. REQUIRES: the space has no heads. @internal

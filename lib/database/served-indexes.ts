@@ -2,6 +2,7 @@
 // maintains their entries. The library builds and sweeps them.
 
 import { VarveError } from '../base/errors.ts'
+import type { Range } from '../base/source.ts'
 import type { Components } from '../components/components.ts'
 import { mayPass, Retry } from '../disk/retries.ts'
 import type { Spaces } from '../engine/write/spaces/spaces.ts'
@@ -29,6 +30,13 @@ export class ServedIndexes {
   existIn(spaceName?: string): boolean {
     if (this.#endRefusal !== undefined) return true
     return this.#components.spaces.hasDerived(spaceName === undefined ? this.#spaceNames : [spaceName])
+  }
+
+  /** Has to precede a batch that leaves the index entries of a deleted range to a sweep. */
+  sweepRange(spaceName: string, range: Range): void {
+    const { spaces, time } = this.#components
+    const { derived } = spaceName === '' ? spaces.default : spaces.of(spaceName)
+    if (derived instanceof IndexedSpace) derived.sweepRange(range, time.now())
   }
 
   /**

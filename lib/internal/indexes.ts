@@ -9,18 +9,22 @@ export { cursorBefore, readsBackwards } from '../indexes/model/page-cursors.ts'
 export {
   catalogKey,
   eraseIndex,
+  hasOnlyRanges,
   type IndexRecord,
   isBuiltFor,
   markKey,
   newRecord,
+  noteOnlyRanges,
   noteOrphans,
   noteOutdated,
+  noteSwept,
   putNewIndex,
   recordPrefix,
+  sweepPrefix,
   touchCatalog
 } from '../indexes/model/records.ts'
 export type { Sink } from '../indexes/model/sink.ts'
-export { termOf } from '../indexes/model/spans.ts'
+export { type Span, termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
 export { type BadVectors, badVectorsOf } from '../indexes/query/bad-vectors.ts'
@@ -58,7 +62,8 @@ export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { type BeforeNeighbours, Derivation } from '../indexes/write/derive.ts'
 export type { Unfinished } from '../indexes/write/document-build.ts'
 export { type IndexEntry, visitEntries } from '../indexes/write/entries.ts'
-export { rangeOf, retried, stepCounter, stepUnits } from '../indexes/write/slices.ts'
+export { RangeSweep } from '../indexes/write/range-sweep.ts'
+export { rangeOf, retried, spanOf, stepCounter, stepUnits } from '../indexes/write/slices.ts'
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'
 export { sweepStep } from '../indexes/write/sweep.ts'
 export { SweptTerms } from '../indexes/write/swept-terms.ts'

@@ -6,6 +6,7 @@ import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { features } from '../../base/features.ts'
 import { nearest } from '../../base/nearest.ts'
+import type { Range } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import { isFull } from '../../disk/fs.ts'
@@ -20,6 +21,7 @@ import { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
 import {
   eraseIndex,
+  hasOnlyRanges,
   type IndexRecord,
   isBuiltFor,
   newRecord,
@@ -140,6 +142,12 @@ export class IndexedSpace implements Derived {
       for (const record of indexed.#records.values()) indexed.#adopt(record)
   }
 
+  /** Schedules the sweep of a range that a server is about to delete, for the indexes that the server maintains. */
+  sweepRange(range: Range, nowMs: number): void {
+    for (const live of this.#live.values())
+      if (live.record.definition !== undefined && live.failure === undefined) live.orphanGc.addRange(range, nowMs)
+  }
+
   /** Calls `refuse` in each write of the program to these spaces, until the returned function is called. */
   static refuseWrites(context: IndexContext, names: readonly string[], refuse: () => never): () => void {
     const { spaces } = context
@@ -174,7 +182,8 @@ export class IndexedSpace implements Derived {
     const known = this.#live.get(name)
     if (definition === undefined || (known?.record.id === id && !known.isStored)) return
     if (known?.record.id === id && !isOutdatedIn(this.#latest().source, systemSpace, id)) {
-      if (!hasMark(this.store, id, 'swept')) known.orphanGc.addWholeIndex()
+      const isCovered = !known.orphanGc.isDone && hasOnlyRanges(this.#latest(), id)
+      if (!isCovered && !hasMark(this.store, id, 'swept')) known.orphanGc.addWholeIndex()
       return
     }
     if (known !== undefined) known.failure ??= droppedIndexError(name)

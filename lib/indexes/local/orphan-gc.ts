@@ -4,7 +4,6 @@
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
-import { textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
 import { mayPass, Retry } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
@@ -13,6 +12,7 @@ import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { RangeSweep } from '../write/range-sweep.ts'
+import { spanOf } from '../write/slices.ts'
 import { sweepEntries } from '../write/sweep.ts'
 import { SweptTerms } from '../write/swept-terms.ts'
 import { workOn } from '../write/work.ts'
@@ -61,8 +61,8 @@ export class IndexOrphanGc {
   }
 
   /** Schedules the sweep of a range, and takes its snapshot. REQUIRES: the delete of the range is not applied yet. */
-  addRange({ gte, lt }: Range, nowMs: number): void {
-    const span = { start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) }
+  addRange(range: Range, nowMs: number): void {
+    const span = spanOf(range)
     const { engine, pins } = this.#index.store.context
     const sequence = native.visibleSequence(engine)
     const last = this.#tasks.at(-1)

@@ -13,7 +13,8 @@
 //   index-complete:5   true     no index entry is missing
 //   index-swept:5      true     the index has no orphans: entries that are left over from a deleted range
 //   index-build:5      {"next":"k7","end":"k9","done":7}     the state of a build. Every write has maintained the index
-//   index-sweep:5      the key of the index entry at which a sweep continues
+//   index-sweep:5      the key of the index entry at which a sweep continues. An empty one also says that all orphans
+//                      come from deleted ranges, which a server may still have in memory
 //
 // The record of an index by field or a schema also has its declaration, such as
 // "definition":{"fields":"email","unique":true}. That of a unique index whose
@@ -26,6 +27,7 @@
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.
 
+import { noBytes } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { putFlags } from '../../base/source.ts'
@@ -76,6 +78,7 @@ export type Mark = (typeof marks)[number]
 export const formatVersion = 1
 export const catalogKey: Buffer = bytesOf('indexes')
 export const recordPrefix = 'index:'
+export const sweepPrefix = 'index-sweep:'
 export const newBuild: BuildState = { next: '', done: 0 }
 export const markKey = (id: number, mark: Mark): string => `index-${mark}:${id}`
 
@@ -108,6 +111,13 @@ export const noteOutdated = (sink: Sink, system: number, id: number): void =>
 /** Marks an index as having orphans. A sweep has to pass over all of it, even if one is already running. */
 export const noteOrphans = (sink: Sink, system: number, id: number): void =>
   deleteMarks(sink, system, id, 'swept', 'sweep')
+
+/** Has to follow `noteOrphans`. The next call of that withdraws it, and so does the first step of a sweep of the whole index. */
+export const noteOnlyRanges = (sink: Sink, system: number, id: number): void =>
+  sink.put(system, bytesOf(markKey(id, 'sweep')), noBytes, undefined, putFlags.shrinking)
+
+export const hasOnlyRanges = ({ source, system }: IndexSource, id: number): boolean =>
+  source.get(system, bytesOf(markKey(id, 'sweep')), true)?.value.length === 0
 
 export function noteSwept(sink: Sink, system: number, id: number): void {
   sink.del(system, bytesOf(markKey(id, 'sweep')))

@@ -74,6 +74,8 @@ export type BeforeNeighbours = (record: IndexRecord) => void
 export class Derivation {
   /** Whether a damaged hash, or a document that is too large, may have left index entries behind. */
   hasLeftOrphans = false
+  /** The ranges that `all` has left to a sweep. */
+  readonly leftRanges: Range[] = []
   readonly #indexes: readonly StoredIndex[]
   readonly #before: IndexSource
   readonly #after: IndexSource
@@ -169,11 +171,21 @@ export class Derivation {
     counter.spend(costOf(before) + costOf(after))
   }
 
-  /** Derives the index writes of the whole batch, in slices. A key may be listed several times. */
-  *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, counter: WorkCounter): Steps<void> {
+  /**
+   * Derives the index writes of the whole batch, in slices. A key may be listed several times. `unstoredIn` returns the keys
+   * of a range that a snapshot would lack. Its sweep cannot find them, so their index entries are removed here.
+   */
+  *all(
+    keys: Iterable<Uint8Array>,
+    ranges: Iterable<Range>,
+    unstoredIn: (range: Range) => Uint8Array[],
+    counter: WorkCounter
+  ): Steps<void> {
     const lists = [keys]
     for (const range of ranges) {
-      lists.push((yield* retried(() => this.range(range))) ?? [])
+      const listed = yield* retried(() => this.range(range))
+      if (listed === undefined) this.leftRanges.push(range)
+      lists.push(listed ?? (yield* retried(() => unstoredIn(range))))
       counter.spend(listedKeysMax)
       if (counter.isSliceOver) yield
     }

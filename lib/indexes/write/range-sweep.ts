@@ -23,7 +23,7 @@ export interface RangeStep {
 }
 
 export interface RangeEvents {
-  onDocument(): void
+  onDocument?(): void
   /** A document is too large for this heap, so only a sweep of the whole index can find its entries. */
   onUnknownTerms(): void
 }
@@ -58,7 +58,7 @@ export class RangeSweep {
       // After a CacheMiss this is not reached, and the next step repeats the deletes, which does no harm.
       this.#unfinished = this.#advance(resumed, keyBytes, step)
       hasPaused = this.#unfinished !== undefined
-      if (!hasPaused) this.#events.onDocument()
+      if (!hasPaused) this.#events.onDocument?.()
       return !hasPaused
     }
     const { source, documents } = step.before

@@ -2,7 +2,7 @@
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
-import { CacheMiss, type PageRange, type Source, type Steps } from '../../base/source.ts'
+import { CacheMiss, type PageRange, type Range, type Source, type Steps } from '../../base/source.ts'
 import type { Document } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
 
@@ -50,6 +50,11 @@ export class DocumentCounter implements WorkCounter {
 
 export const rangeOf = ({ start, end }: Span): PageRange =>
   end === undefined ? { gte: bytesOf(start) } : { gte: bytesOf(start), lt: bytesOf(end) }
+
+export const spanOf = ({ gte, lt }: Range): Span => ({
+  start: gte === undefined ? '' : textOf(gte),
+  end: lt && textOf(lt)
+})
 
 export interface Pass<Result = unknown> {
   readonly source: Source

@@ -210,9 +210,14 @@ export class SlicedExecution {
     const execution = new Execution(this.#job, new Workspace(source), 'locked')
     const isolation = source instanceof Isolation ? source : undefined
     let flushed: Snapshot | undefined
-    const commit = (workspace: Workspace): Promise<void> => {
-      checkCommitSize(workspace)
-      return storeWrites(workspace, !this.#isPartlyStored, this.#job.sync)
+    const commit = async (workspace: Workspace): Promise<void> => {
+      try {
+        checkCommitSize(workspace)
+        await storeWrites(workspace, !this.#isPartlyStored, this.#job.sync)
+      } catch (error) {
+        workspace.failed(error)
+        throw error
+      }
     }
     // A command with a very large result calls this to store its writes so far, and continues on a new snapshot.
     execution.flush = async () => {

@@ -3,6 +3,7 @@
 import { noop } from '../../../lib/internal/base.ts'
 import {
   buildStep,
+  type IndexRecord,
   needsBuild,
   rangeOf,
   type StoredIndex,
@@ -47,10 +48,17 @@ export class IndexBuilds {
   /** Looks for work. The store itself reports a lost leadership, a full disk and a damaged table; a later tick tries again. */
   tick(): void {
     if (this.#mayWrite) void this.#findTasks().then(() => this.#run(), noop)
+    else if (this.#pause.mode === undefined) this.#dropRanges()
   }
 
   close(): void {
     this.#isClosed = true
+    this.#dropRanges()
+  }
+
+  #dropRanges(kept: readonly IndexRecord[] = []): void {
+    const { deletedRanges } = this.#store.indexes
+    for (const id of deletedRanges?.ids ?? []) if (!kept.some((record) => record.id === id)) deletedRanges?.drop(id)
   }
 
   get #mayWrite(): boolean {
@@ -62,6 +70,7 @@ export class IndexBuilds {
 
   async #findTasks(): Promise<void> {
     const catalog = this.#store.indexes.applied()
+    this.#dropRanges(catalog.records)
     for (const database of databaseIndexes) {
       for (const index of catalog.of(database).filter(hasWork)) {
         if (this.#tasks.has(index.record.id)) continue
@@ -94,7 +103,11 @@ export class IndexBuilds {
     while (this.#tasks.size > 0) {
       for (const [id, task] of this.#tasks) {
         const decision = { keys: [], units: stepUnits, decide: (view: DecisionView) => this.#step(view, id, task) }
-        const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(() => false as const))
+        const fail = (): false => {
+          this.#store.indexes.deletedRanges?.drop(id)
+          return false
+        }
+        const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(fail))
         task.unfinished = typeof goesOn === 'object' ? goesOn : undefined
         if (!goesOn) this.#tasks.delete(id)
         else if (task.uncounted !== undefined) this.#count(task.uncounted, task).catch(noop)
@@ -105,6 +118,7 @@ export class IndexBuilds {
 
   /** Returns false if the index needs no work, or is not in this database any more. */
   #step({ workspace }: DecisionView, id: number, { database, total, unfinished, terms }: Task): Unfinished | boolean {
+    const { deletedRanges } = this.#store.indexes
     const indexes = this.#store.indexes.catalogIn(workspace).of(database)
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
@@ -113,8 +127,12 @@ export class IndexBuilds {
     const work = workOn(this.#store.databases.crashGuard, needsBuild(index) ? 'build' : 'sweep', index.record)
     if (needsBuild(index))
       return buildStep(index, at, new WorkspaceSink(workspace), { counter, work, total, unfinished }).unfinished ?? true
-    if (work.stopReason() !== undefined) return false
-    sweepStep(index, at, workspace, { terms, work }, counter)
+    if (work.stopReason() !== undefined) {
+      deletedRanges?.drop(id)
+      return false
+    }
+    if (deletedRanges?.step(id, at, workspace, counter) !== true)
+      sweepStep(index, at, workspace, { terms, work }, counter)
     return true
   }
 }

@@ -7,7 +7,7 @@ import { isHead, type Workspace, type Write } from '../../../lib/internal/worksp
 import { isLongArgument, valueBytesForMemory } from '../../base/protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
 import { Databases, type IdOf, spaceNames, swappedBy, writesAt } from './databases.ts'
-import { changesCatalog } from './indexes/catalog.ts'
+import { changesCatalog, notesOnlyRanges } from './indexes/catalog.ts'
 import { StoreIndexes } from './indexes/store-indexes.ts'
 import type { LibraryWrites } from './library-writes.ts'
 import type { DecidedBatch, QueuedDatabase } from './queue.ts'
@@ -16,6 +16,7 @@ import { databaseIndexes, type Key, systemDatabase } from './store.ts'
 import { Watches } from './watches.ts'
 
 const batchBytesMax = Math.min(64 * 2 ** 20, valueBytesForMemory() / 2)
+const noWrites: readonly Write[] = []
 
 export class DatabaseWrites implements QueuedDatabase {
   readonly databases: Databases
@@ -90,17 +91,16 @@ export class DatabaseWrites implements QueuedDatabase {
   async commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<void> {
     const prepared = this.#engine.prepareBatch()
     const long: Write[] = []
-    let isCatalogChanged = false
+    const forIndexes: Write[] = []
     const noteLong = (writes: readonly Write[]): readonly Write[] => {
-      isCatalogChanged ||= this.#changesCatalog(writes)
+      for (const write of this.#forIndexes(writes)) forIndexes.push(write)
       for (const write of writes) if (write.type === 'put' && isLongArgument(write.value)) long.push(write)
       return writes
     }
     const batch = await this.databases.encodeInSlices(workspace, () => this.#idOf(prepared.idOf), noteLong)
     const { written } = await this.#engine.runDecision(() => {
       check()
-      const stored = this.#own(() => prepared.write(batch, sync))
-      if (isCatalogChanged) this.#served.adopt()
+      const stored = this.#store(forIndexes, () => prepared.write(batch, sync))
       if (!workspace.isRead) this.#free(long)
       const emit = () => eachLogged(workspace, (writes) => this.changes.emit(changesOf(writes, workspace.nowMs)))
       return { written: this.#reports ? this.#report(stored, emit) : stored }
@@ -109,24 +109,30 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   #write({ writes, order, isRead }: DecidedBatch, sync: boolean): Promise<void> {
-    const written = this.#own(() =>
+    const written = this.#store(this.#forIndexes(writes), () =>
       this.#engine.writeBatch(
         (batch, idOf) => this.databases.encode(batch, [writes], order, this.#idOf(idOf)),
         sync,
         true
       )
     )
-    if (this.#changesCatalog(writes)) this.#served.adopt()
     if (!isRead) this.#free(writes)
     return written
   }
 
-  #changesCatalog(writes: readonly Write[]): boolean {
-    return this.indexes.mayExist && writes.some(changesCatalog)
+  /** The writes that concern the library, which builds and sweeps the indexes. */
+  #forIndexes(writes: readonly Write[]): readonly Write[] {
+    if (!this.indexes.mayExist) return noWrites
+    return writes.filter((write) => write.type === 'deleteRange' || changesCatalog(write) || notesOnlyRanges(write))
   }
 
-  #own(write: () => Promise<void>): Promise<void> {
-    return this.#library === undefined ? write() : this.#library.handle.own(write)
+  #store(forIndexes: readonly Write[], write: () => Promise<void>): Promise<void> {
+    for (const one of forIndexes.some(notesOnlyRanges) ? forIndexes : noWrites)
+      if (one.type === 'deleteRange' && one.space < systemDatabase)
+        this.#served.sweepRange(this.databases.nameOf(one.space), one.range)
+    const written = this.#library === undefined ? write() : this.#library.handle.own(write)
+    if (forIndexes.some(changesCatalog)) this.#served.adopt()
+    return written
   }
 
   /** A delete must not create a space: that would be a put, which a full disk refuses. */

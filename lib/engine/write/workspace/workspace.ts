@@ -223,6 +223,14 @@ export class Workspace implements Source {
     return { entries, rest: stored.rest }
   }
 
+  unstoredKeys(space: number, range: Range): Uint8Array[] {
+    const own = this.#inSource(space)
+    if (this.writes.length > 0 && !this.#set.sort(own)) throw unsorted
+    const keys = this.#source.unstoredKeys?.(own, range) ?? []
+    this.#set.visitPuts(own, range, ({ key }) => keys.push(key) > 0, this.#end)
+    return keys
+  }
+
   /** The part ends before the first put, which is left to a page. It may have entries that a write has deleted. */
   nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
     const own = this.#inSource(space)
@@ -242,7 +250,7 @@ export class Workspace implements Source {
    * The entries as they were before the write at a position, by default with all present and later writes. Its spaces
    * have the numbers that the writes carry. REQUIRES: `markIndexed` or `savepoint` was called at that position.
    */
-  upTo(end: number = never): Source {
+  upTo(end: number = never): Workspace {
     const view = new Workspace(this.#source, { writes: this.#set })
     view.#end = end
     return view

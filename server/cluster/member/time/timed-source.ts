@@ -125,6 +125,10 @@ export class TimedSource implements Snapshot {
     return this.#source.tableBound?.(space, range, entries)
   }
 
+  unstoredKeys(space: number, range: Range): Uint8Array[] {
+    return this.#source.unstoredKeys?.(space, range) ?? []
+  }
+
   boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {
     return this.#source.boundNear?.(space, range, rank)
   }

@@ -6,7 +6,8 @@ import {
   type IndexSource,
   recordPrefix,
   type Sink,
-  type StoredIndex
+  type StoredIndex,
+  sweepPrefix
 } from '../../../../lib/internal/indexes.ts'
 import { compareKeys, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { indexSpaceOf, systemDatabase } from '../space-numbers.ts'
@@ -79,10 +80,21 @@ export class WorkspaceSink implements Sink {
 export const changesCatalog = (write: Write): boolean =>
   write.space === systemDatabase && write.type === 'put' && compareKeys(write.key, catalogKey) === 0
 
+/** Whether the write is that of `noteOnlyRanges`. */
+export const notesOnlyRanges = (write: Write): boolean =>
+  write.space === systemDatabase &&
+  write.type === 'put' &&
+  write.value.length === 0 &&
+  startsWith(write.key, sweepPrefix)
+
 /** Whether it puts or deletes the record of an index. */
-export function isIndexRecord(write: Write): boolean {
-  if (write.space !== systemDatabase || (write.type !== 'put' && write.type !== 'del')) return false
-  for (let i = 0; i < recordPrefix.length; i++) if (write.key[i] !== recordPrefix.charCodeAt(i)) return false
+export const isIndexRecord = (write: Write): boolean =>
+  write.space === systemDatabase &&
+  (write.type === 'put' || write.type === 'del') &&
+  startsWith(write.key, recordPrefix)
+
+function startsWith(key: Uint8Array, prefix: string): boolean {
+  for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix.charCodeAt(i)) return false
   return true
 }
 

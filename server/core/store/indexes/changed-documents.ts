@@ -62,7 +62,8 @@ export function* deriveAll(
     while (taken < keys.length) yield keys[taken++] as Key
   }
   const { source } = workspace.beneath(systemDatabase)
-  for (const awaited of derivation.all(counted(), ranges, budget)) {
+  const unstoredIn = (range: Range): Key[] => workspace.upTo(workspace.indexedEnd).unstoredKeys(database, range)
+  for (const awaited of derivation.all(counted(), ranges, unstoredIn, budget)) {
     if (!(awaited instanceof DiskMiss) || taken <= prefetched) yield awaited
     else {
       prefetched = taken + keysAheadMax

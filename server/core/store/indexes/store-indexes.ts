@@ -22,11 +22,13 @@ import {
   catalogKey,
   Definition,
   eraseIndex,
+  hasOnlyRanges,
   type IndexRecord,
   isBuiltFor,
   isOutdatedIn,
   needsBuild,
   newRecord,
+  noteOnlyRanges,
   noteOutdated,
   putNewIndex,
   rangeOf,
@@ -46,6 +48,7 @@ import { type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
 import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
+import { DeletedRanges } from './deleted-ranges.ts'
 import type { DocumentWrites, Indexes } from './types.ts'
 
 export interface IndexesContext {
@@ -56,6 +59,7 @@ export interface IndexesContext {
   readonly member?: {
     readonly cluster: { readonly version?: number } | undefined
     readonly leadership: { readonly isReady: boolean }
+    status(): { readonly term: number }
   }
 }
 
@@ -70,6 +74,7 @@ const briefUnitsMax = 16_000
 
 export class StoreIndexes implements Indexes {
   units = 0
+  readonly deletedRanges: DeletedRanges | undefined
   readonly #context: IndexesContext
   readonly #cache = new CatalogCache(
     (position) => this.#context.databases.storedIdAt(position),
@@ -87,7 +92,14 @@ export class StoreIndexes implements Indexes {
   readonly #declaredIn = new Set<string>()
 
   constructor(context: IndexesContext) {
+    const { databases, member } = context
     this.#context = context
+    this.deletedRanges =
+      member &&
+      new DeletedRanges(
+        () => databases.source(true),
+        () => member.status().term
+      )
   }
 
   get isOffered(): boolean {
@@ -277,6 +289,14 @@ export class StoreIndexes implements Indexes {
       if (indexes.length === 0) continue
       const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours)
       yield* deriveAll(workspace, changed, derivation, budget)
+      if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans) continue
+      const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), changed.database)
+      for (const index of indexes) {
+        const { id } = index.record
+        if (!index.isOrphanFree && !(yield* retried(() => hasOnlyRanges(before, id)))) continue
+        noteOnlyRanges(workspace, systemDatabase, id)
+        for (const range of derivation.leftRanges) this.deletedRanges?.add(workspace, index, changed.database, range)
+      }
     }
   }
 

@@ -3,6 +3,7 @@ import type { Source, Steps, WorkCounter } from '../../../../lib/internal/base.t
 import type { Definition, StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import type { Catalog } from './catalog.ts'
+import type { DeletedRanges } from './deleted-ranges.ts'
 
 /** Writes of the server itself. They return their result, or the steps to it. After a thrown CacheMiss they run again. */
 export type DocumentWrites<Result> = (workspace: Workspace, counter: WorkCounter) => Steps<Result> | { result: Result }
@@ -10,6 +11,8 @@ export type DocumentWrites<Result> = (workspace: Workspace, counter: WorkCounter
 export interface Indexes {
   /** All work of `updateNow`, `runBriefly` and `declare` so far, in units of about a microsecond. */
   readonly units: number
+  /** Only in a cluster. Under a single server, the library keeps the snapshots of deleted ranges. */
+  readonly deletedRanges: DeletedRanges | undefined
   readonly isOffered: boolean
   /** If false, the next write has no index to maintain. */
   readonly mayExist: boolean

@@ -1,0 +1,99 @@
+// After a large range is deleted, a server reads only the deleted documents to remove their index entries.
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { SweptTerms } from '../../../../lib/indexes/write/swept-terms.ts'
+import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
+import { type Call, callOf, type Words } from '../../support/decoding-client.ts'
+import { declaring, pipeline, settled, transaction, withProbes } from '../../support/index-probes.ts'
+import { databaseStore, served } from '../../support/served.ts'
+
+const documents = (tenant: string, count: number, from = 0): Words[] =>
+  Array.from({ length: count }, (_, i) => [
+    'SET',
+    `${tenant}:${from + i}`,
+    JSON.stringify({ mail: `${from + i}@${tenant}`, tag: i % 7 })
+  ])
+const deleting = (tenant: string): Words => ['DELRANGE', `${tenant}:`, `${tenant};`]
+
+/** Returns the tenants whose documents sweeps have examined. */
+function watchSweeps(): () => string[] {
+  const spy = vi.spyOn(SweptTerms.prototype, 'beside')
+  onTestFinished(() => spy.mockRestore())
+  return () => [...new Set(spy.mock.calls.map(([, , { primary }]) => primary.split(':')[0] as string))].sort()
+}
+
+async function fill(call: Call, pass?: () => unknown): Promise<void> {
+  await pipeline(call, [declaring('mail', { fields: 'mail', unique: true }), declaring('tag', { fields: 'tag' })])
+  for (const tenant of ['a', 'b', 'kept']) await pipeline(call, documents(tenant, 400))
+  expect(await settled(call, pass)).toBe('mail:1200 tag:1200')
+}
+
+async function single() {
+  const call = await callOf((await served({ store: await databaseStore(), ...withProbes })).address.port)
+  await fill(call)
+  return { call, swept: () => settled(call) }
+}
+
+async function cluster() {
+  const { group, clock } = await startCluster(() => withProbes)
+  const call = await callOf(group.port(1))
+  await fill(call, () => clock.pass(1))
+  return { call, swept: (at = call) => settled(at, () => clock.pass(1)), group }
+}
+
+describe.each([
+  ['a single server', single],
+  ['a leader', cluster]
+])('%s', (_, start) => {
+  test('examines only the documents of the deleted ranges', async () => {
+    const { call, swept } = await start()
+    const examined = watchSweeps()
+    await pipeline(call, [deleting('a'), deleting('b'), ...documents('a', 3), ['SWAPDB', 0, 1], ['SELECT', 1]])
+    expect([await swept(), examined()]).toEqual(['mail:403 tag:403', ['a', 'b']])
+  })
+
+  test('also removes the index entries of documents that were written together with the delete', async () => {
+    const { call, swept } = await start()
+    const examined = watchSweeps()
+    await pipeline(call, [...documents('a', 20, 390), deleting('a')])
+    await transaction(call, [...documents('b', 20, 390), ['CHECK'], deleting('b')])
+    expect([await swept(), examined()]).toEqual(['mail:400 tag:400', ['a', 'b']])
+  })
+
+  test('keeps the index entries of a delete that was rolled back', async () => {
+    const { call, swept } = await start()
+    const duplicate = ['COPY', 'kept:1', 'other']
+    expect(await transaction(call, [deleting('a'), duplicate])).toMatch(/^-DUPLICATE/)
+    await call(...deleting('b'))
+    expect(await swept()).toBe('mail:800 tag:800')
+  })
+})
+
+test('a leader removes the index entries of documents that it has only proposed', async () => {
+  const { call, swept, group } = await cluster()
+  const other = await callOf(group.port(1))
+  const store = group.members.store(1)
+  const examined = watchSweeps()
+  group.members.isolate(1)
+  const decided = vi.spyOn(store.indexes, 'update')
+  // A distant leader decides a batch while the one before is under way.
+  const written = pipeline(other, documents('a', 20, 400))
+  await expect.poll(() => decided.mock.calls.length).toBe(20)
+  const stopHurrying = store.hurry()
+  const deleted = call(...deleting('a'))
+  await expect.poll(() => [...(store.indexes.deletedRanges?.ids ?? [])]).toHaveLength(2)
+  stopHurrying()
+  group.members.mend()
+  for (let i = 0; i < 5; i++) group.members.tick()
+  await Promise.all([written, deleted])
+  expect([await swept(), examined()]).toEqual(['mail:800 tag:800', ['a']])
+})
+
+test('the next leader sweeps the whole index, also if it deletes a further range first', async () => {
+  const { call, swept, group } = await cluster()
+  await call(...deleting('a'))
+  await lead(group, 2)
+  const atNext = await callOf(group.port(2))
+  await atNext(...deleting('b'))
+  expect(await swept(atNext)).toBe('mail:400 tag:400')
+  expect([...(group.members.store(1).indexes.deletedRanges?.ids ?? [])]).toEqual([])
+})
