@@ -19,6 +19,11 @@ import { TrackedScan } from './tracked-scan.ts'
 
 /** The most scans that a query keeps, as a multiple of the entries that its transaction may read. */
 const scansFactor = 8
+/**
+ * If ranges stand for the other keys anyway, these only tell which writes disturb the transaction (recent-reads.ts). The
+ * commit checks each of them in one step, so more would hold the event loop.
+ */
+const coveredKeysMax = 256
 
 type Version = Pick<Entry, 'sequence' | 'expiresAt'>
 
@@ -28,6 +33,7 @@ export class QueryReads {
   /** It stops growing at the limit of the transaction. */
   readonly #examined = new Map<string, Version | undefined>()
   #isCut = false
+  #results = 0
   /** The span of all examined keys. */
   #span: Span | undefined
   /** Undefined if they were too many. */
@@ -53,6 +59,7 @@ export class QueryReads {
   /** `read` looks the entry up again, and may throw a CacheMiss. */
   noteResult(key: string, read: () => Version | undefined): void {
     const entry = this.#examined.get(key) ?? read()
+    this.#results++
     this.#attempt.readSet.noteKey(this.#space, key, bytesOf(key), entry?.sequence, entry?.expiresAt !== undefined)
   }
 
@@ -73,13 +80,15 @@ export class QueryReads {
     const space = this.#space
     const scans = this.#scans
     for (const scan of scans ?? []) readSet.noteScan(scan)
+    const isCovered = scans !== undefined && (query.isDecidedByIndex || scans.some(({ index }) => index === undefined))
+    if (isCovered && this.#examined.size > this.#results + coveredKeysMax) return
     const keys = [...this.#examined].filter(([key]) => !readSet.hasKey(space, key))
     if (scans !== undefined && !this.#isCut && keys.length <= readSet.uncountedRoom) {
       for (const [key, entry] of keys)
         readSet.noteUncounted(space, key, bytesOf(key), entry?.sequence, entry?.expiresAt !== undefined)
       return
     }
-    if (scans !== undefined && (query.isDecidedByIndex || scans.some(({ index }) => index === undefined))) return
+    if (isCovered) return
     const all = {
       space,
       span: scans === undefined ? everything : (this.#span as Span),
