@@ -3,7 +3,7 @@
 // the whole index.
 
 import native from '#native'
-import { VarveError } from '../../base/errors.ts'
+import { isCorruption, VarveError } from '../../base/errors.ts'
 import type { Range } from '../../base/source.ts'
 import { mayPass, Retry } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
@@ -101,9 +101,11 @@ export class IndexOrphanGc {
       }
       this.#retry.reset()
     } catch (error) {
+      // The sweep of the whole index does not read the deleted documents.
+      const isInDeleted = isCorruption(error) && this.#tasks[0]?.snapshot !== undefined
       for (const { snapshot } of this.#tasks) snapshot?.close()
       if (!this.isDone) this.#tasks = [wholeIndex]
-      if (mayPass(error)) this.#retry.schedule()
+      if (mayPass(error) || isInDeleted) this.#retry.schedule()
       report(store.context, `sweeping the index '${record.name}'`, error)
     } finally {
       store.context.orphanGcPasses.delete(this.running as Promise<void>)

@@ -1,7 +1,7 @@
 // QueryReads: what one query of a transaction has read, on its way into the read set.
 //
 // A query may examine far more entries than it returns. Only those of its result count towards the limit of the
-// transaction. The others are checked one by one too while there is room. If there are too many, ranges stand for them:
+// transaction. The others are checked one by one too if they are few. Otherwise ranges stand for them:
 //
 // - A scan of the keys is checked anyway, and that check notices each change of an entry in it.
 // - With one condition and no order, the checked range of the index decides the result. For example, an entry that
@@ -20,8 +20,8 @@ import { TrackedScan } from './tracked-scan.ts'
 /** The most scans that a query keeps, as a multiple of the entries that its transaction may read. */
 const scansFactor = 8
 /**
- * If ranges stand for the other keys anyway, these only tell which writes disturb the transaction (recent-reads.ts). The
- * commit checks each of them in one step, so more would hold the event loop.
+ * The most keys besides the result that are noted although ranges stand for them. They only tell which writes disturb the
+ * transaction (recent-reads.ts), and the commit checks all of them in one step.
  */
 const coveredKeysMax = 256
 

@@ -112,7 +112,7 @@ export const noteOutdated = (sink: Sink, system: number, id: number): void =>
 export const noteOrphans = (sink: Sink, system: number, id: number): void =>
   deleteMarks(sink, system, id, 'swept', 'sweep')
 
-/** Has to follow `noteOrphans`. The next call of that withdraws it, and so does the first step of a sweep of the whole index. */
+/** Has to follow `noteOrphans`. A later `noteOrphans` withdraws this mark, and so does `sweepStep`. */
 export const noteOnlyRanges = (sink: Sink, system: number, id: number): void =>
   sink.put(system, bytesOf(markKey(id, 'sweep')), noBytes, undefined, putFlags.shrinking)
 

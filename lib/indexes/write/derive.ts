@@ -71,6 +71,9 @@ const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 /** Is called before an index gets its first neighbour, which needs data format 5. It may refuse, or throw a CacheMiss. */
 export type BeforeNeighbours = (record: IndexRecord) => void
 
+/** A delete of such a range clears the indexes too, and needs no sweep. */
+export const isEverything = ({ gte, lt }: Range): boolean => (gte?.length ?? 0) === 0 && lt === undefined
+
 export class Derivation {
   /** Whether a damaged hash, or a document that is too large, may have left index entries behind. */
   hasLeftOrphans = false
@@ -110,7 +113,7 @@ export class Derivation {
    */
   range(range: Range): Uint8Array[] | undefined {
     if (this.#isCleared) return []
-    if ((range.gte?.length ?? 0) === 0 && range.lt === undefined) {
+    if (isEverything(range)) {
       this.#isCleared = true
       for (const { record } of this.#indexes) this.#sink.deleteRange(this.#after.entriesOf(record.id), {})
       return []

@@ -24,7 +24,7 @@ export interface RangeStep {
 
 export interface RangeEvents {
   onDocument?(): void
-  /** A document is too large for this heap, so only a sweep of the whole index can find its entries. */
+  /** A document is damaged or too large for this heap, so only a sweep of the whole index can find its entries. */
   onUnknownTerms(): void
 }
 
@@ -82,7 +82,7 @@ export class RangeSweep {
       if (terms === undefined) {
         const old = this.#oldTerms.beside(index, before, place, counter, noop)
         if (old === undefined) return { primary, attribute, done }
-        if (old === unknownTerms) this.#events.onUnknownTerms()
+        if (old === unknownTerms || this.#oldTerms.hasReadDamaged) this.#events.onUnknownTerms()
         terms = [...old]
       }
       const kept = this.#presentTerms.beside(index, at, place, counter, noop)

@@ -5,7 +5,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { type Attribute, longUnits, noTerms } from '../model/attribute.ts'
-import { type Document, documentAt, type IndexSource } from '../model/document.ts'
+import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
 import { coveredBy, indexedTermsInSteps, indexedTermsOf, type StoredIndex } from '../model/stored-index.ts'
 import { costOf, DocumentCounter, stepUnits, termCost } from './slices.ts'
 
@@ -33,6 +33,12 @@ export class SweptTerms {
   #paused: Computation | undefined
   /** The last document of the present step, which its other attributes need too. */
   #read: { readonly at: IndexSource; readonly document: Document | undefined } | undefined
+
+  /** Whether the last document was a damaged hash, whose terms may be incomplete. */
+  get hasReadDamaged(): boolean {
+    const document = this.#read?.document
+    return document instanceof HashDocument && document.isDamaged
+  }
 
   /**
    * Returns the terms of a document in the attribute to which `term` belongs; undefined if the next step has to ask again.

@@ -1,5 +1,6 @@
 // IndexBuilds: the leader of a cluster builds and sweeps the indexes. Each step is a decision that stores its position,
-// so the next leader continues there. Under a single server the library does this work.
+// so the next leader continues there. Only the sweep of a deleted range stores none (store/indexes/deleted-ranges.ts).
+// Under a single server the library does this work.
 import { noop } from '../../../lib/internal/base.ts'
 import {
   buildStep,

@@ -2,6 +2,7 @@
 
 import type { Database } from '../../../lib/index.ts'
 import type { Source, Spans } from '../../../lib/internal/base.ts'
+import { isEverything } from '../../../lib/internal/indexes.ts'
 import { ServedIndexes } from '../../../lib/internal/store.ts'
 import { isHead, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { isLongArgument, valueBytesForMemory } from '../../base/protocol/long-arguments.ts'
@@ -128,7 +129,7 @@ export class DatabaseWrites implements QueuedDatabase {
 
   #store(forIndexes: readonly Write[], write: () => Promise<void>): Promise<void> {
     for (const one of forIndexes.some(notesOnlyRanges) ? forIndexes : noWrites)
-      if (one.type === 'deleteRange' && one.space < systemDatabase)
+      if (one.type === 'deleteRange' && one.space < systemDatabase && !isEverything(one.range))
         this.#served.sweepRange(this.databases.nameOf(one.space), one.range)
     const written = this.#library === undefined ? write() : this.#library.handle.own(write)
     if (forIndexes.some(changesCatalog)) this.#served.adopt()

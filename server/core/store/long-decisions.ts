@@ -47,7 +47,10 @@ export async function underLock<Result>(
 export const writeInSlices = <Result>(store: Store, writes: DocumentWrites<Result>): Promise<Result> =>
   underLock(store, { lock: new WriteLock() }, async (source, commit) => {
     const { workspace, result } = await runOn(source, store, writes)
-    await commit(workspace, true)
+    await commit(workspace, true).catch((error: unknown) => {
+      workspace.failed(error)
+      throw error
+    })
     return result
   })
 

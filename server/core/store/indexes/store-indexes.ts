@@ -49,7 +49,7 @@ import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
 import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
 import { DeletedRanges } from './deleted-ranges.ts'
-import type { DocumentWrites, Indexes } from './types.ts'
+import type { Budget, DocumentWrites, Indexes } from './types.ts'
 
 export interface IndexesContext {
   readonly databases: Databases
@@ -173,7 +173,7 @@ export class StoreIndexes implements Indexes {
     if (this.#declaredIn.size > 0 || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
   }
 
-  update(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined {
+  update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
     let steps: Steps<void> | undefined
     try {
       steps = this.#stepsOf(workspace, budget)
@@ -266,7 +266,7 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Returns undefined if there is nothing to derive. Most requests write one document, and need no list of changes. */
-  #stepsOf(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined {
+  #stepsOf(workspace: Workspace, budget: Budget): Steps<void> | undefined {
     const { writes, indexedEnd } = workspace
     if (writes.length - indexedEnd > fewWrites) return this.#updateAll(workspace, budget)
     let only: Extract<Write, { key: Key }> | undefined
@@ -283,13 +283,14 @@ export class StoreIndexes implements Indexes {
     return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours).keyInSteps(only.key, budget)
   }
 
-  *#updateAll(workspace: Workspace, budget: WorkCounter): Steps<void> {
+  *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
     for (const changed of yield* changedIn(workspace, budget)) {
       const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
       if (indexes.length === 0) continue
       const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours)
       yield* deriveAll(workspace, changed, derivation, budget)
-      if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans) continue
+      // The snapshot of a rehearsal may be older than orphans that the index has got since.
+      if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans || budget.isRehearsal) continue
       const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), changed.database)
       for (const index of indexes) {
         const { id } = index.record

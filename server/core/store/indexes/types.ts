@@ -8,6 +8,9 @@ import type { DeletedRanges } from './deleted-ranges.ts'
 /** Writes of the server itself. They return their result, or the steps to it. After a thrown CacheMiss they run again. */
 export type DocumentWrites<Result> = (workspace: Workspace, counter: WorkCounter) => Steps<Result> | { result: Result }
 
+/** The counter of a request's work. The writes of a rehearsal are discarded. */
+export type Budget = WorkCounter & { readonly isRehearsal?: true }
+
 export interface Indexes {
   /** All work of `updateNow`, `runBriefly` and `declare` so far, in units of about a microsecond. */
   readonly units: number
@@ -34,7 +37,7 @@ export interface Indexes {
   /** The indexes change their databases with the spaces. */
   beforeSwap(workspace: Workspace): void
   /** Returns steps if it is not done at once. If an index refuses a document, the caller has to roll the writes back. */
-  update(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined
+  update(workspace: Workspace, budget: Budget): Steps<void> | undefined
   /** `update` for a plain decision. It may throw a CacheMiss. */
   updateNow(workspace: Workspace): void
   /** Makes the writes, and then updates the indexes. */

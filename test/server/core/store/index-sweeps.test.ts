@@ -1,5 +1,7 @@
 // After a large range is deleted, a server reads only the deleted documents to remove their index entries.
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { putFlags } from '../../../../lib/base/source.ts'
+import { headFlags } from '../../../../lib/collections/structures/head.ts'
 import { SweptTerms } from '../../../../lib/indexes/write/swept-terms.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
 import { type Call, callOf, type Words } from '../../support/decoding-client.ts'
@@ -66,6 +68,26 @@ describe.each([
     await call(...deleting('b'))
     expect(await swept()).toBe('mail:800 tag:800')
   })
+})
+
+test('a damaged hash among the deleted keys leaves no index entry behind', async () => {
+  const store = await databaseStore()
+  const call = await callOf((await served({ store, ...withProbes })).address.port)
+  await call(...declaring('mail', { fields: 'mail', hashes: true }))
+  await pipeline(call, [...documents('a', 400), ['HSET', 'a:hash', 'mail', 'x'], ['SET', 'kept', '{"mail":"y"}']])
+  const key = Buffer.from('a:hash')
+  // The index does not learn of this write.
+  await store.decide({
+    keys: [],
+    decide: ({ workspace }) => {
+      const head = Buffer.from(workspace.get(0, key)?.value as Buffer)
+      head.writeUInt8(head.readUInt8(1) | headFlags.expiring, 1)
+      workspace.put(0, key, head, undefined, putFlags.typed)
+      workspace.markIndexed()
+    }
+  })
+  await call(...deleting('a'))
+  expect(await settled(call)).toBe('mail:1')
 })
 
 test('a leader removes the index entries of documents that it has only proposed', async () => {
