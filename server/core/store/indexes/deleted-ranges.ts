@@ -1,7 +1,7 @@
 // DeletedRanges: the large ranges that a leader has deleted, each with a snapshot that still shows its documents. They let
 // the leader sweep only those documents (services/index-builds.ts). They are kept in memory and for one term, so the next
 // leader sweeps the whole index.
-import { noop, type Range, type WorkCounter } from '../../../../lib/internal/base.ts'
+import { noop, type Range, type Source, type WorkCounter } from '../../../../lib/internal/base.ts'
 import {
   hasOnlyRanges,
   type IndexSource,
@@ -14,8 +14,9 @@ import {
   spanOf
 } from '../../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
-import type { Snapshot } from '../store.ts'
 import { indexSourceOf } from './catalog.ts'
+
+type Snapshot = Source & { close(): void }
 
 interface Deleted {
   /** The part that is not swept yet. */
