@@ -11,8 +11,9 @@ const help = `Usage: scripts/deploy.sh <command> [--dry-run]
   plan                      show what apply would change
   apply                     make or change the cluster, then wait until its nodes serve
     --replace-nodes         and replace nodes that have older settings, one after the other
+    --ignore-health         replace a node even if the cluster needs it for its majority
     --force                 even if the plan or the vCPU quota of the account seems to forbid the nodes
-  status                    show the nodes and the leader
+  status                    show the nodes, the leader and the health of the cluster
   test                      write, read and delete a key, each on another node
   ssh <node>                open a shell on a node
   logs <node>               show the log of a node
@@ -46,7 +47,11 @@ const verbs = {
   apply: {
     run: apply,
     takesTerraform: true,
-    options: { 'replace-nodes': { type: 'boolean', default: false }, force: { type: 'boolean' } }
+    options: {
+      'replace-nodes': { type: 'boolean', default: false },
+      force: { type: 'boolean' },
+      'ignore-health': { type: 'boolean' }
+    }
   },
   destroy: { run: destroy, takesTerraform: true, options: { 'delete-data': { type: 'boolean', default: false } } },
   backups: { run: backups },

@@ -26,6 +26,13 @@ resource "aws_s3_object" "artefact" {
   source      = local.artefact
   source_hash = local.artefact_sha256
 
+  # An object takes only ten tags, and other resources 50. Its bucket has the tags.
+  override_provider {
+    default_tags {
+      tags = {}
+    }
+  }
+
   lifecycle {
     precondition {
       condition     = local.artefact_sha256 != ""

@@ -374,12 +374,17 @@ variable "settings" {
 }
 
 variable "tags" {
-  description = "Tags for all resources."
+  description = "Tags for all resources, at most 48."
   type        = map(string)
   default     = {}
 
   validation {
     condition     = !anytrue([for key in keys(var.tags) : startswith(key, "aws:") || startswith(key, "varve:")])
     error_message = "Tags that begin with aws: or varve: are reserved."
+  }
+
+  validation {
+    condition     = length(var.tags) <= 48
+    error_message = "Give at most 48 tags. A resource takes 50, and the module sets two."
   }
 }

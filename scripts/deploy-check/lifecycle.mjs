@@ -13,6 +13,8 @@ const differ = (found, wanted) =>
 const lacks = ({ text }, words) => (text.replace(/\s+/g, ' ').includes(words) ? [] : [text.slice(-1_000)])
 const vars = (...values) => values.map((value) => `-var=${value}`)
 
+export const tagsOf = (count) => `tags={${Array.from({ length: count }, (_, i) => `tag${i}="x"`)}}`
+
 /** moto accepts endpoints that AWS refuses, so their rules are checked in the plan. */
 export function* checkZones(sandbox) {
   const planned = sandbox.succeed('plan', '-out=plan', ...vars('region=us-west-1', 'instance_type=m6g.large'))
@@ -72,6 +74,12 @@ export function* checkLifecycle(sandbox) {
   ]
   yield ['its volumes do not move', lacks(sandbox.run('plan', ...vars('zones=["eu-central-1b"]')), 'cannot move')]
   const volumes = ofNodes('volume_id')
+  const tagged = changesOf(sandbox, ...vars(tagsOf(48))).filter((change) => change.endsWith(' tags_all'))
+  const hasTags = (type) => tagged.some((change) => change.startsWith(`${type}.`))
+  yield [
+    'tags reach the nodes, but no object, which takes only ten',
+    differ(['aws_instance', 'aws_s3_object'].map(hasTags), [true, false])
+  ]
 
   const keySecret = 'arn:aws:secretsmanager:eu-central-1:123456789012:secret:key-AbCdEf'
   yield [

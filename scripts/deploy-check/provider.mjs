@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { releases } from '../support/releases.mjs'
-import { checkExistingVpc, checkLifecycle, checkReleased, checkSettings, checkZones } from './lifecycle.mjs'
+import { checkExistingVpc, checkLifecycle, checkReleased, checkSettings, checkZones, tagsOf } from './lifecycle.mjs'
 import { Sandbox } from './sandbox.mjs'
 import { renderUserData, sampleValues } from './user-data.mjs'
 
@@ -42,7 +42,8 @@ const invalidValues = [
   'settings={"storage.cache_size"="1\\nGiB"}',
   'backup_hours=0',
   'backup_keep=1.5',
-  'tags={"aws:name"="x"}'
+  'tags={"aws:name"="x"}',
+  tagsOf(49)
 ]
 
 export const checkProvider = () => inSandbox(checkModule)

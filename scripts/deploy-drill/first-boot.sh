@@ -12,5 +12,7 @@ mkdir -p /dev/disk/by-id
 ln -s "$device" "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume//-/}"
 mkdir -p /etc/systemd/system/varve.service.d
 printf '[Service]\nReadWritePaths=/drill-account\nEnvironment=AWS_EC2_METADATA_DISABLED=true\n' >/etc/systemd/system/varve.service.d/drill.conf
+# A later machine image may have a further account, so that varve gets another user id than its files have.
+[[ -z $(blkid --probe --output value --match-tag TYPE "$device") ]] || useradd --system --no-create-home agent
 /drill/runtime/bin/node /drill/metadata.mjs &
 VARVE_METADATA_URL=http://127.0.0.1:1338 bash "/drill/user-data-$name"

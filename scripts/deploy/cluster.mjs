@@ -20,12 +20,16 @@ const placeholders = {
   outdated_nodes: { value: [] }
 }
 
-/** The outputs of Terraform, by name. */
-export function readOutputs(commands) {
+/** The outputs of Terraform, by name; undefined if there is no cluster. */
+export function findOutputs(commands) {
   const text = commands.askTerraform(['output', '-json'], JSON.stringify(placeholders))
   const outputs = Object.fromEntries(Object.entries(JSON.parse(text)).map(([name, { value }]) => [name, value]))
-  if (outputs.nodes === undefined)
-    throw new DeployError('There is no cluster yet. Make it with: scripts/deploy.sh apply')
+  return outputs.nodes === undefined ? undefined : outputs
+}
+
+export function readOutputs(commands) {
+  const outputs = findOutputs(commands)
+  if (outputs === undefined) throw new DeployError('There is no cluster yet. Make it with: scripts/deploy.sh apply')
   return outputs
 }
 
@@ -103,13 +107,16 @@ export async function bootLogOf(commands, outputs, name) {
   return `--- The console of ${name}, which SSM does not reach\n${rows?.join('\n') ?? failure ?? 'It is empty.'}`
 }
 
-const nameOfMember = (member) => `node${member}`
+export const nameOfMember = (member) => `node${member}`
 
 /** The leader, according to the first node that knows it; undefined if no node does. */
 export function leaderOf(states) {
   const leader = [...states.values()].map(({ cluster }) => cluster?.leader).find((member) => member)
   return leader === undefined ? undefined : nameOfMember(leader)
 }
+
+/** The leader's verdict on the cluster; undefined without a leader, and under varve 0.5.0 or earlier. */
+export const healthOf = (states) => states.get(leaderOf(states))?.cluster?.health
 
 /** Returns the name of a node. For leader, follower1 and follower2 it asks the cluster which node has that role. */
 export async function resolveNode(commands, outputs, word) {

@@ -4,9 +4,10 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inRoot } from '../support/project.mjs'
 import { checkAccount } from './account.mjs'
-import { askNodes, bootLogOf, leaderOf, nodeNames, readOutputs } from './cluster.mjs'
+import { askNodes, bootLogOf, findOutputs, leaderOf, nameOfMember, nodeNames, readOutputs } from './cluster.mjs'
 import { DeployError } from './commands.mjs'
 import { ensureSecrets } from './secrets.mjs'
+import { checkStop, nextToStop } from './stopping.mjs'
 
 export function init(commands, { terraform }) {
   commands.terraform('init', ...terraform)
@@ -23,7 +24,7 @@ export function plan(commands, { terraform }) {
   commands.terraform('plan', ...terraform)
 }
 
-export async function apply(commands, { terraform, 'replace-nodes': replaces, force }) {
+export async function apply(commands, { terraform, 'replace-nodes': replaces, force, 'ignore-health': ignoresHealth }) {
   commands.need('terraform', 'aws')
   const { obstacles, hasNodes } = checkAccount(commands, variablesIn(terraform))
   for (const obstacle of obstacles) console.error(obstacle)
@@ -31,11 +32,16 @@ export async function apply(commands, { terraform, 'replace-nodes': replaces, fo
   if (obstacles.length > 0 && !hasNodes && !force)
     throw new DeployError('Nothing was created. To try it all the same, add --force.')
   ensureArtefact(commands, terraform)
+  const before = ignoresHealth || replacedBy(terraform).length === 0 ? undefined : findOutputs(commands)
+  if (before !== undefined) await checkStop(commands, before, replacedBy(terraform))
   commands.terraform('apply', ...terraform)
   const outputs = readOutputs(commands)
   ensureSecrets(commands, outputs)
-  await untilServing(commands, outputs)
-  if (replaces) await replaceNodes(commands, outputs, terraform)
+  await untilServing(commands, outputs, {
+    outdated: replaces ? outputs.outdated_nodes : [],
+    skipsRemoved: ignoresHealth
+  })
+  if (replaces) await replaceNodes(commands, outputs, terraform, ignoresHealth)
   else if (outputs.outdated_nodes.length > 0)
     console.log(
       `${outputs.outdated_nodes.join(', ')}: made from older settings. Replace one by one: scripts/deploy.sh apply --replace-nodes`
@@ -61,9 +67,10 @@ const pollMsMax = 10_000
 
 /**
  * Waits until all nodes answer and there is a leader. After `startMs` in which no node has received more of its data,
- * it shows the boot logs, and throws.
+ * it shows the boot logs, and throws. It waits for none of the `outdated` nodes, because their replacement may be the
+ * cure. If there are any, it needs no leader either. With `skipsRemoved` it waits only for members of the cluster.
  */
-export async function untilServing(commands, outputs) {
+export async function untilServing(commands, outputs, { outdated = [], skipsRemoved = false } = {}) {
   let deadline = Date.now() + startMs
   const shares = new Map()
   const giveUp = async (names, message) => {
@@ -74,7 +81,10 @@ export async function untilServing(commands, outputs) {
   for (let pollMs = 1_000; ; pollMs = Math.min(2 * pollMs, pollMsMax)) {
     const states = await askNodes(commands, outputs)
     if (commands.isDry) return
-    const silent = nodeNames.filter((name) => states.get(name).cluster === undefined)
+    const members = states.get(leaderOf(states))?.cluster?.members.map(({ name }) => nameOfMember(name))
+    const isAwaited = (name) => !outdated.includes(name) && !(skipsRemoved && members?.includes(name) === false)
+    const silent = nodeNames.filter((name) => states.get(name).cluster === undefined && isAwaited(name))
+    if (silent.length === 0 && outdated.length > 0) return
     if (silent.length === 0 && leaderOf(states) !== undefined) return console.log('All nodes serve.')
     const failed = silent.filter((name) => states.get(name).hasFailedSetup)
     if (failed.length > 0) {
@@ -102,18 +112,25 @@ export async function untilServing(commands, outputs) {
 
 const replacing = (name) => `-replace=aws_instance.node["${name}"]`
 
-/** Replaces outdated nodes one after another, the leader last, so that leadership only moves once. */
-async function replaceNodes(commands, outputs, terraform) {
-  const leader = leaderOf(await askNodes(commands, outputs))
-  const outdated = commands.isDry ? nodeNames : outputs.outdated_nodes
-  const order = [...outdated].sort((a, b) => Number(a === leader) - Number(b === leader))
+/** The nodes that the options for Terraform replace. */
+const replacedBy = (terraform) =>
+  nodeNames.filter((name) =>
+    terraform.some((option) => [replacing(name), '-replace=aws_instance.node'].includes(option))
+  )
+
+/** Replaces outdated nodes one after another. */
+async function replaceNodes(commands, outputs, terraform, ignoresHealth) {
+  let left = commands.isDry ? nodeNames : outputs.outdated_nodes
   // These nodes have been replaced already. Replacing them again, beside another one, would stop two nodes.
   const options = terraform.filter((option) => !option.startsWith('-replace='))
-  if (order.length === 0) console.log('All nodes have the current settings.')
-  for (const name of order) {
+  if (left.length === 0) console.log('All nodes have the current settings.')
+  for (let present = outputs; left.length > 0; ) {
+    const name = await nextToStop(commands, present, left, ignoresHealth)
     if (!commands.isDry) console.log(`\nReplacing ${name}. Its data volume stays.`)
     commands.terraform('apply', replacing(name), ...options)
-    await untilServing(commands, readOutputs(commands))
+    left = left.filter((other) => other !== name)
+    present = readOutputs(commands)
+    await untilServing(commands, present, { outdated: left, skipsRemoved: ignoresHealth })
   }
 }
 

@@ -1,6 +1,15 @@
 // The commands ssh, logs, status, test and tunnel. They reach the nodes through SSM.
 import { randomBytes } from 'node:crypto'
-import { askNodes, bootLogOf, expectReached, leaderOf, nodeNames, readOutputs, resolveNode } from './cluster.mjs'
+import {
+  askNodes,
+  bootLogOf,
+  expectReached,
+  healthOf,
+  leaderOf,
+  nodeNames,
+  readOutputs,
+  resolveNode
+} from './cluster.mjs'
 import { DeployError } from './commands.mjs'
 import { inRegion, runOnNodes } from './ssm.mjs'
 
@@ -95,7 +104,11 @@ export async function status(commands) {
   }
   const silent = nodeNames.filter((name) => states.get(name).cluster === undefined)
   if (leader === undefined) throw new DeployError('No node leads: the cluster takes no writes.')
-  if (silent.length === 0) return
+  const health = healthOf(states)
+  console.log(health === undefined ? 'health not checked' : `${health.verdict.replace('-', ' ')}: ${health.summary}`)
+  for (const { text } of health?.findings ?? []) console.log(`  ${text}`)
+  if (silent.length === 0 && ['healthy', 'unchecked'].includes(health?.verdict ?? 'unchecked')) return
+  if (silent.length === 0) throw new DeployError('The cluster is not healthy.')
   const { isReached, hasFailedSetup } = states.get(silent[0])
   const option = isReached && !hasFailedSetup ? '' : ' --boot'
   throw new DeployError(`${silent.join(', ')}: look at scripts/deploy.sh logs ${silent[0]}${option}`)

@@ -4,7 +4,9 @@ import { X509Certificate } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test as anyTest, beforeEach, describe, expect } from 'vitest'
+import { failures as failuresOfScript } from '../../../scripts/deploy/stopping.mjs'
 import { keyNames, table } from '../../../server/base/config/keys.ts'
+import { failures } from '../../../server/base/topology/health/findings.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { commandPath, isWindows, needsShell, skipUnless } from '../../support/skip.ts'
 import { root } from '../../support/varve.ts'
@@ -27,13 +29,19 @@ const write = (name: string, content: unknown) =>
   writeFileSync(join(state, name), typeof content === 'string' ? content : JSON.stringify(content))
 
 /** What the nodes answer when they are asked for their state. A silent node's service does not answer. */
-function writeStates(leader: string | null, silent: readonly number[] = []) {
-  const members = [1, 2, 3].map((id) => ({ name: String(id), lag: id }))
+function writeStates(leader: string | null, silent: readonly number[] = [], health?: object) {
+  const members = [1, 2, 3].map((id) => ({ name: String(id), lag: id, online: !silent.includes(id) }))
   for (const id of [1, 2, 3]) {
-    const cluster = { leader, role: String(id) === leader ? 'LEADER' : 'FOLLOWER', members }
+    const cluster = { leader, role: String(id) === leader ? 'LEADER' : 'FOLLOWER', members, health }
     write(`i-${id}.state`, silent.includes(id) ? 'activating\n' : `active\n${JSON.stringify(cluster)}\n`)
   }
 }
+
+const atRisk = (member: string) => ({
+  verdict: 'at-risk',
+  summary: 'One more failure would stop the cluster.',
+  findings: [{ kind: 'stalled', member, text: `The disk of member ${member} hangs.` }]
+})
 
 const writeProgram = (name: string, text: string) =>
   writeFileSync(join(state, name), `#!/bin/bash\n${text}`, { mode: 0o755 })
@@ -280,6 +288,85 @@ describe('apply', () => {
   })
 })
 
+describe('a replacement', () => {
+  const all = ['node1', 'node2', 'node3']
+  const refusing = `*canstop*) echo 'Wait for member 3.'; echo 'curl: (22) 503' >&2; exit 22 ;;`
+  const byHand = (...names: string[]) => names.map((name) => `'-replace=aws_instance.node["${name}"]'`).join(' ')
+  const replaced = ({ calls }: { calls: string[] }) =>
+    calls.flatMap((call) => /-replace=.*(node\d)/.exec(call)?.[1] ?? [])
+
+  test('knows which findings mean that a voter does not work', () => expect(failuresOfScript).toEqual(failures))
+
+  test('asks each node whether it can stop', () => {
+    writeOutputs(all)
+    const steps = deploy('apply --replace-nodes').calls.flatMap(
+      (call) => /instance-ids (i-\d) .*canstop|-replace=.*(node\d)/.exec(call)?.slice(1).join('') ?? []
+    )
+    expect(steps).toEqual(['i-1', 'node1', 'i-3', 'node3', 'i-2', 'node2'])
+  })
+
+  test.each([
+    ['whose disk hangs', () => writeStates('2', [], atRisk('3'))],
+    ['that is down', () => writeStates('2', [3])]
+  ])('begins with a node %s, and stops no other one while the cluster needs that', (_, makeSick) => {
+    makeSick()
+    writeOutputs(all)
+    writeNodes(refusing)
+    const result = deploy('apply --replace-nodes')
+    expect([result.status, replaced(result)]).toEqual([1, ['node3']])
+  })
+
+  test('waits for the cluster, and then says how to go on', () => {
+    writeOutputs(['node1'])
+    writeNodes(refusing)
+    const result = deploy('apply --replace-nodes')
+    expect([result.status, replaced(result)]).toEqual([1, []])
+    expect(result.stdout).toContain('Waiting until the cluster can do without node1: Wait for member 3.\n')
+    expect(result.stderr).toMatch(/node1 is not replaced.*Wait for member 3.\n.*--ignore-health/)
+  })
+
+  test('does not take a node for sick that only SSM does not reach', () => {
+    writeOutputs(['node1'])
+    write('i-1.agent', 'unknown')
+    expect(replaced(deploy('apply --replace-nodes'))).toEqual([])
+  })
+
+  test('stops no node if SSM reaches none', () => {
+    for (const id of [1, 2, 3]) write(`i-${id}.agent`, 'unknown')
+    const result = deploy(`apply ${byHand(...all)}`)
+    expect([result.status, replaced(result)]).toEqual([1, []])
+  })
+
+  test('with --ignore-health does not wait for a member that was removed', () => {
+    writeOutputs(all)
+    writeStates('2', [3])
+    write('i-2.state', `active\n${JSON.stringify({ leader: '2', members: [{ name: '1' }, { name: '2' }] })}`)
+    const result = deploy('apply --replace-nodes --ignore-health')
+    expect([result.status, replaced(result)]).toEqual([0, ['node1', 'node3', 'node2']])
+  })
+
+  test('with --ignore-health needs no majority', () => {
+    writeOutputs(all)
+    writeStates(null)
+    writeNodes(refusing)
+    expect(replaced(deploy('apply --replace-nodes --ignore-health'))).toEqual(all)
+  })
+
+  test('by hand is refused if the cluster needs the node, or if it stops two that work', () => {
+    expect(deploy(`apply ${byHand('node1', 'node3')}`).stderr).toContain('node3 would stop at the same time')
+    writeNodes(refusing)
+    const refused = deploy(`apply ${byHand('node1')}`)
+    expect([refused.status, replaced(refused)]).toEqual([1, []])
+    expect(replaced(deploy(`apply ${byHand('node1')} --ignore-health`))).toEqual(['node1'])
+  })
+
+  test('by hand goes on for nodes whose setup has failed', () => {
+    writeStates(null, [1, 2, 3])
+    writeNodes(refusing)
+    expect(replaced(deploy(`apply ${byHand(...all)}`))).toHaveLength(1)
+  })
+})
+
 describe('destroy', () => {
   test('keeps the data volumes and lists them', () => {
     const { status, stdout, calls } = deploy('destroy -auto-approve')
@@ -436,7 +523,8 @@ describe('the nodes', () => {
       [
         'node1  i-1  10.42.0.10  service active  follower  lag 1',
         'node2  i-2  10.42.1.10  service active  leader',
-        'node3  i-3  10.42.2.10  service active  follower  lag 3\n'
+        'node3  i-3  10.42.2.10  service active  follower  lag 3',
+        'health not checked\n'
       ].join('\n')
     )
     writeStates('2', [3])
@@ -444,6 +532,14 @@ describe('the nodes', () => {
     writeStates(null)
     expect(deploy('status').stderr).toBe('No node leads: the cluster takes no writes.\n')
     expect(deploy('ssh leader').stderr).toBe('No node knows a leader. Name one of node1, node2, node3 instead.\n')
+  })
+
+  test('status prints the verdict of the cluster, and fails on it', () => {
+    writeStates('2', [], { verdict: 'healthy', summary: 'All is well.', findings: [] })
+    expect(deploy('status')).toMatchObject({ status: 0, stdout: expect.stringMatching(/\nhealthy: All is well.\n$/) })
+    writeStates('2', [], atRisk('3'))
+    const stdout = expect.stringMatching(/\nat risk: One more .*\n {2}The disk of member 3 hangs.\n$/)
+    expect(deploy('status')).toMatchObject({ status: 1, stdout })
   })
 
   test.each(['stopped', 'unknown'])('are reached while the first one is %s', (agent) => {

@@ -7,7 +7,7 @@ import type { Shortage } from '../shortage.ts'
 import { type ClusterMember, type ClusterView, lagOf, leaderOf } from '../view.ts'
 
 /** A voter with one of these does not count towards a majority. */
-const failures = [
+export const failures = [
   'offline',
   'no-space',
   'damaged',
