@@ -13,7 +13,7 @@ export interface MockRequest extends Omit<Received, 'body'> {
  * 'down' closes the connection, 'hang' never answers, and 503 or a reply is sent instead of executing the request.
  * 'lost-reply' and 'cut-reply' execute it, and close the connection before the reply or in its middle.
  */
-export type Fault = undefined | 'down' | 'hang' | 'lost-reply' | 'cut-reply' | 503 | Reply
+export type Fault = undefined | 'down' | 'hang' | 'lost-reply' | 'cut-reply' | 'other-reply' | 503 | Reply
 
 export interface MockObject {
   bytes: Buffer
@@ -85,6 +85,7 @@ class Store {
     if (bucket !== this.#bucket) return errorReply(404, 'NoSuchBucket')
     const reply = this.#refusal(received) ?? this.#execute(request, body)
     if (fault === undefined) return reply
+    if (fault === 'other-reply') return { status: reply.status, body: '{"done":true}' }
     if (fault === 'lost-reply' || reply.body === undefined) return void response.destroy()
     response
       .writeHead(reply.status, reply.headers)

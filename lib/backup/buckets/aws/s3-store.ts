@@ -113,14 +113,19 @@ export class S3Store implements ObjectStore {
     const body = [Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`)]
     const read = (reply: HttpReply, code: string | undefined, isRepeated: boolean) => {
       if (code === 'NoSuchUpload' && isRepeated) return 'unsure'
-      return elementsOf(bodyText(reply), 'CompleteMultipartUploadResult').length > 0 ? 'complete' : undefined
+      if (elementsOf(bodyText(reply), 'CompleteMultipartUploadResult').length > 0) return 'complete'
+      return reply.status === 200 && code === undefined ? 'unreadable' : undefined
     }
     const request = { key: this.#prefix + name, query: { uploadId }, headers: { 'content-type': 'application/xml' } }
-    if ((await this.#client.request({ method: 'POST', ...request, body, read }, call)) === 'complete') return
-    // An attempt whose reply was lost may have completed the upload. The ETag of the object then follows from its parts.
+    const outcome = await this.#client.request({ method: 'POST', ...request, body, read }, call)
+    if (outcome === 'complete') return
+    // An attempt whose reply was lost or unreadable may have completed the upload. The ETag of the object then follows from its parts.
     const digests = Buffer.from(etags.join('').replaceAll('"', ''), 'hex')
     if ((await this.read(name, 0, call))?.tag.includes(createHash('md5').update(digests).digest('hex'))) return
-    throw bucketError(`The server has dropped the upload of ${this.#url}/${name}. Try again.`)
+    if (outcome === 'unsure') throw bucketError(`The server has dropped the upload of ${this.#url}/${name}. Try again.`)
+    throw bucketError(
+      `The server has answered the completion of the upload of ${this.#url}/${name} with 200, but not as S3 does, and does not have that object. Check the endpoint, and any proxy before it.`
+    )
   }
 
   // S3 keeps and bills the parts of an unfinished upload. So this runs also when the call was aborted.

@@ -166,6 +166,19 @@ describe('a large object', () => {
     expect(s3.requests.map(({ method }) => method).join(' ')).toBe('POST PUT PUT PUT POST POST POST GET')
   })
 
+  test('is stored although the reply to its completion is unreadable', async () => {
+    failNext(undefined, undefined, undefined, 'other-reply')
+    await bucket.put('o', large)
+    expect(s3.objects.get('o')?.bytes.equals(large)).toBe(true)
+    expect(s3.requests.map(({ method }) => method).join(' ')).toBe('POST PUT PUT POST GET')
+  })
+
+  test('fails with the cause if such a reply has not completed it', async () => {
+    await bucket.put('o', value)
+    failNext(undefined, undefined, undefined, { status: 200, body: '<html>Welcome</html>' })
+    await expect(bucket.put('o', large)).rejects.toThrow('with 200, but not as S3 does')
+  })
+
   test('whose upload the server has dropped is not confused with an older one', async () => {
     await bucket.put('o', value)
     failNext(undefined, undefined, undefined, 'down', errorReply(404, 'NoSuchUpload'))
