@@ -70,12 +70,15 @@ export function storedAfter(stored: StoredMembership, { index, change }: Members
   return storedOf(result.membership, { ...memberList, index })
 }
 
-/** Makes the change that sets a member list. Changes of roles go through a joint membership. */
+/**
+ * Makes the change that sets a member list. Changes of roles go through a joint membership, except a promotion. In a joint
+ * one, all members would show the new voter while an election still needed a majority of the earlier voters.
+ */
 export function changeTo(memberList: MemberList, changes: readonly PeerChange[]): MembershipChange {
   const payload = changePayloadOf(Buffer.from(JSON.stringify(memberList)))
-  return changes.length === 0
-    ? { version: 2, transition: 'auto', changes: [{ kind: 'update', id: 0 }], payload }
-    : { version: 2, transition: 'implicit', changes, payload }
+  if (changes.length === 0) return { version: 2, transition: 'auto', changes: [{ kind: 'update', id: 0 }], payload }
+  const isPromotion = changes.length === 1 && changes[0]?.kind === 'voter'
+  return { version: 2, transition: isPromotion ? 'auto' : 'implicit', changes, payload }
 }
 
 const isTexts = (value: unknown): boolean => Array.isArray(value) && value.every((item) => typeof item === 'string')

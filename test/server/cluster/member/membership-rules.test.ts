@@ -1,9 +1,9 @@
 // Tests which changes of the members the leader refuses.
 import { expect, test } from 'vitest'
 import { newestClusterVersion } from '../../../../lib/base/features.ts'
-import { memberListOf, storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import { changeTo, memberListOf, storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import * as rules from '../../../../server/cluster/member/membership/rules.ts'
-import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
+import { changeMembership, emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 
 const nodeOf = (id: number, name = String(id)) => ({ id, name, addresses: { peer: [`node${name}:1`], client: [] } })
 
@@ -94,4 +94,11 @@ test('finalizing needs the newer varve on all members, except on offline ones if
   const second = situationOf({ version: 2 })
   expect(() => rules.finalize({ ...second, versionOf: () => 2 }, true)).toThrow('Member 2 runs an older varve')
   expect(rules.finalize(second, false).memberList.version).toBe(newestClusterVersion)
+})
+
+test('once a member shows a third voter, any two voters are a majority for it', () => {
+  const { memberList } = situationOf()
+  const before = { ...emptyMembership, voters: [1, 2], learners: [3] }
+  const promoted = changeMembership(before, changeTo(memberList, [{ kind: 'voter', id: 3 }]))
+  expect(promoted).toMatchObject({ membership: { voters: [1, 2, 3], votersOutgoing: [] } })
 })
