@@ -46,6 +46,7 @@ export function admitBurst({ name }: Burst, caller: Caller): ResolvedCommand | u
   if (kind === 'answered' || (kind === 'write' && caller.forwardsWrites)) return undefined
   // Later writes would wait for the sync of a closed connection's burst, but only for the decision of its requests.
   if (kind === 'write' && caller.link.isDraining && mayHandBack(caller.server.store)) return undefined
+  if (kind === 'write' && caller.server.store.shard?.throttle !== undefined) return undefined
   return caller.server.observers.allowBurst(caller, command) ? command : undefined
 }
 

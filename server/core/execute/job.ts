@@ -30,6 +30,7 @@ import { setImmediate } from 'node:timers/promises'
 import { assert, CacheMiss, DiskMiss, type Source } from '../../../lib/internal/base.ts'
 import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
+import { keysOf } from '../../base/protocol/description.ts'
 import { type Reply, unanswered } from '../../base/protocol/reply.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { type AdmittedRequest, isBlocking, isHeavy, isJoined, isMixed } from '../commands/base/command.ts'
@@ -44,6 +45,7 @@ import {
   type DecisionView,
   type Key,
   StoreError,
+  type WriteThrottle,
   writtenNothing
 } from '../store/store.ts'
 import { AtomicSections } from './atomic-sections.ts'
@@ -314,7 +316,10 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       return waits.served().then(() => this.#afterWrite(replies))
     }
     const backpressure = activity.backpressure()
-    return backpressure !== undefined && this.requests.some(mayAddData) ? backpressure.then(() => replies) : replies
+    const throttled = store.shard?.throttle && throttleOf(this.requests, store.shard.throttle)
+    if (backpressure !== undefined && this.requests.some(mayAddData))
+      return Promise.all([backpressure, throttled]).then(() => replies)
+    return throttled?.then(() => replies) ?? replies
   }
 
   // ── the other states ─────────────────────────────────────────────────────────────────────────────────────────
@@ -541,6 +546,16 @@ function bytesOf(args: readonly Buffer[]): number {
   let bytes = 0
   for (let i = 0; i < args.length; i++) bytes += (args[i] as Buffer).length
   return bytes
+}
+
+function throttleOf(requests: readonly AdmittedRequest[], throttle: WriteThrottle): Promise<void> | undefined {
+  if (requests.some(isBlocking)) return undefined
+  const writes = requests.flatMap((one) => one.transaction?.requests ?? one).filter(({ kind }) => kind === 'write')
+  const keys = writes.map(({ command, args }) => keysOf(command, args))
+  // A script that declares no key may write any.
+  return writes.length === 0
+    ? undefined
+    : throttle.wait(keys.some(({ length }) => length === 0) ? undefined : keys.flat())
 }
 
 /** The reply of a blocking command is never delayed, because its client may leave meanwhile. */

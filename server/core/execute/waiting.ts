@@ -12,6 +12,7 @@
 import { assert } from '../../../lib/internal/base.ts'
 import type { Wait as QueuedWait, SpaceNumbers, Waiter, WaitOutcome, Work } from '../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
+import { keysOf } from '../../base/protocol/description.ts'
 import { errorReply, isNil, longBytes, type Reply, sizeOfReply, unanswered } from '../../base/protocol/reply.ts'
 import { ownCopies, requestSetting } from '../../base/protocol/request.ts'
 import { noAccess } from '../auth/access.ts'
@@ -51,7 +52,10 @@ export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Ou
     waiting ??= new WaitingRequest(request, caller, wait, isInOrder)
   }
   const next = (replies: Reply[]) => waiting?.complete(replies[0] as Reply, output) ?? replies
-  const replies = new Job([request], caller, output, { onWait }).run()
+  const run = () => new Job([request], caller, output, { onWait }).run()
+  // It is slowed down before it takes an element, because its client may leave while a reply is delayed.
+  const throttle = request.kind === 'write' ? caller.server.store.shard?.throttle : undefined
+  const replies = throttle?.wait(keysOf(request.command, request.args))?.then(run) ?? run()
   return Array.isArray(replies) ? next(replies) : replies.then(next)
 }
 

@@ -79,6 +79,7 @@ export function checkServed(puts: Spans, ownership: Ownership | undefined): void
 
 export class MemberShard implements ShardState {
   ownership: Ownership | undefined
+  throttle: ShardState['throttle']
   readonly #store: Pick<BasicStore, 'decide'>
   readonly #visible: () => Ownership | undefined
   readonly #listeners = new Set<() => void>()
@@ -102,13 +103,13 @@ export class MemberShard implements ShardState {
     return () => void this.#listeners.delete(listener)
   }
 
-  change(change: Parameters<ShardState['change']>[0]): Promise<void> {
+  change(...[change, cost]: Parameters<ShardState['change']>): Promise<void> {
     const decide = (view: DecisionView): void => {
       const record = this.recordIn(view.workspace)
       const next = change(record, view)
       if (next !== record) writeRecord(view.workspace, next)
     }
-    return this.#store.decide({ keys: [], decide })
+    return this.#store.decide({ ...cost, keys: [], decide })
   }
 
   /** Has to be called when the stored record may have changed. */

@@ -301,8 +301,16 @@ export interface Library {
   isolate<Result>(reads: Reads, run: (isolation: Isolation) => Promise<Result>): Promise<Result>
 }
 
+/** Slows down the clients of a shard whose move of slots cannot follow their writes. @internal */
+export interface WriteThrottle {
+  /** What the reply to a write of these keys has to wait for. Undefined keys may be any. */
+  wait(keys: readonly Key[] | undefined): Promise<void> | undefined
+}
+
 /** The record `shard` of a member (shard-state.ts). @internal */
 export interface ShardState {
+  /** It is set only while it slows down writes. */
+  throttle: WriteThrottle | undefined
   /** As applied on this member. Undefined if the cluster is not sharded, or if `ownership` has a fault. */
   readonly record: ShardRecord | undefined
   readonly ownership: Ownership | undefined
@@ -311,7 +319,10 @@ export interface ShardState {
   /** The listener must not throw, and may miss versions of the record. Returns a function that removes it. */
   onChange(listener: () => void): () => void
   /** A decision that replaces the record, unless it returns the same object. Undefined deletes the record. */
-  change(change: (record: ShardRecord | undefined, view: DecisionView) => ShardRecord | undefined): Promise<void>
+  change(
+    change: (record: ShardRecord | undefined, view: DecisionView) => ShardRecord | undefined,
+    cost?: Pick<Decision, 'units'>
+  ): Promise<void>
 }
 
 /** @internal */

@@ -5,7 +5,7 @@ import type { Clock, PageLimits } from '../../../../lib/internal/base.ts'
 import type { ShardCalls } from '../../../base/topology/shards/calls.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import type { Log } from '../../../core/logging/log.ts'
-import type { DecisionView } from '../../../core/store/store.ts'
+import type { Decision, DecisionView } from '../../../core/store/store.ts'
 import type { ClusterMember } from '../../member/member.ts'
 
 export interface MovesContext {
@@ -41,13 +41,14 @@ export interface Decided<Result> {
  */
 export async function decideOnRecord<Result>(
   store: ClusterMember,
-  decide: (record: ShardRecord, view: DecisionView) => Decided<Result>
+  decide: (record: ShardRecord, view: DecisionView) => Decided<Result>,
+  cost?: Pick<Decision, 'units'>
 ): Promise<Result> {
   let decided: Decided<Result> | undefined
   await store.shard.change((record, view) => {
     if (record === undefined) throw new Error('This group is not a shard.')
     decided = decide(record, view)
     return decided.next ?? record
-  })
+  }, cost)
   return decided?.result as Result
 }

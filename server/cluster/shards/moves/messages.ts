@@ -74,6 +74,11 @@ export interface Fragment {
 export interface BatchHeader {
   /** The number of earlier batches. The target accepts only the next one, so repeated batches have no effect. */
   readonly number: number
+  /**
+   * Set if the batch before this one was still in flight. The target accepts it only in this state, because a late batch of
+   * an earlier attempt may have taken the place of that one. `number` is then -1, so that varve 0.7.0 ignores the batch.
+   */
+  readonly after?: Progress
   /** The position after this batch. */
   readonly position: Position
   /** The source's lead, which it has subtracted from the expiry times in this batch (batch.ts). */
@@ -107,7 +112,15 @@ export type Receiving = {
   readonly waitMs?: number
   /** The latest format that the target's cluster version allows. Version 0.3.0 leaves it out, and means 3. */
   readonly formatMax?: DataFormat
+  /** Whether the target knows `after`. */
+  readonly takesSeveral?: true
 }
+
+/** How far the target has come. */
+export type Progress = Pick<Receiving, 'pieces' | 'position'>
+
+export const isSameProgress = ({ pieces, position: a }: Progress, { pieces: others, position: b }: Progress): boolean =>
+  pieces === others && a?.sequence === b?.sequence && a?.database === b?.database && a?.from === b?.from
 
 /** The state of the move in the target. `done` means that the target has taken over the slots. */
 export type Answer = Receiving | { readonly state: 'done' } | { readonly state: 'aborted'; readonly reason: string }

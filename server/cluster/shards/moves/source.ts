@@ -1,9 +1,9 @@
-// MoveSource: the work of the source's leader during a move (moves.ts has the overview). It sends one batch at a time,
+// MoveSource: the work of the source's leader during a move (moves.ts has the overview). It sends batches (window.ts),
 // commits the fence when the target has nearly caught up, sends the rest, and records the outcome that the target
 // reports.
 //
-// The source stores no progress. Each answer of the target has the position of its last committed batch, and the next
-// batch is read from there. After an error or a change of leader, the source first asks for that position.
+// The source stores no progress. Each answer of the target has the position of its last committed batch. The next
+// batch is read from there, or behind those that are in flight. After an error or a change of leader, the source first asks for that position.
 //
 // Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
 // timeout does: otherwise both shards could serve the same slots.
@@ -30,14 +30,24 @@ import {
   callNames,
   type Fence,
   isSame,
+  isSameProgress,
   moveNameOf,
   type Position,
+  type Progress,
   type Receiving
 } from './messages.ts'
 import { isScanned } from './scan.ts'
 import { BrokenStream, MoveStream, type ReadBatch } from './stream.ts'
 import type { MoveTask } from './task.ts'
 import { Throttle } from './throttle.ts'
+import { Window } from './window.ts'
+
+/** A batch whose answer has not been taken. */
+interface InFlight extends Pick<ReadBatch, 'neededIndex'> {
+  /** That of the target, once it has accepted the batch. */
+  readonly progress: Progress
+  readonly answered: Promise<{ readonly answer: Answer; readonly ms: number }>
+}
 
 /** A longer batch is sent in several messages. */
 const fragmentBytes = 2 ** 20
@@ -70,6 +80,9 @@ export class MoveSource {
   readonly #task: MoveTask
   readonly #stream: MoveStream
   readonly #throttle: Throttle
+  readonly #window = new Window()
+  /** The oldest first. */
+  readonly #inFlight: InFlight[] = []
   /** The last answer of the target. It is undefined if the target has to be asked for its position. */
   #target: Receiving | undefined
   /** Set once the fence is committed. Every later call carries it, which allows the target to take over. */
@@ -90,12 +103,12 @@ export class MoveSource {
     await this.#task.repeat(() =>
       this.#step().catch((error: unknown) => {
         this.#target = undefined
+        this.#forgetInFlight()
         this.#throttle.reset()
         if (error instanceof BrokenStream) return abortFromSource(context, move, error.message)
         throw error
       })
     )
-    this.#throttle.reset()
     this.#stream.close()
   }
 
@@ -115,35 +128,57 @@ export class MoveSource {
     }
     if (this.#target !== undefined && this.#target.waitMs === undefined) return this.#copy(this.#target)
     await this.#task.sleep(this.#target?.waitMs ?? 0)
-    await (this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.batch, {}))
+    const asked = this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.batch, {})
+    await this.#take(await asked)
   }
 
   /**
-   * Sends one batch. Before the fence, it then throttles the clients if logged changes are still unsent, pauses for the
-   * rate if the scan is incomplete, and otherwise commits the fence.
+   * Sends one batch, and waits until the window has room for the next. If the batch has reached the end of the log, it
+   * pauses for the rate, or commits the fence once the scan is complete.
    */
-  async #copy({
-    pieces: batchCount,
-    position: from,
-    formatMax = features.collections.format
-  }: Receiving): Promise<void> {
+  async #copy({ formatMax = features.collections.format, ...target }: Receiving): Promise<void> {
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
-    const read = await this.#stream.read(from)
+    const before = this.#inFlight.at(-1)?.progress
+    const from = (before ?? target).position
+    const read = await this.#stream.read(from, this.#inFlight[0])
     if (read.content.format > formatMax) throw new BrokenStream(notFinalized)
     if (formatMax < features.hashAndVectorIndexes.format && (await this.#declarations()).length > 0)
       throw new BrokenStream(needsIndexVersion)
-    await this.#send(read, batchCount)
-    const position = this.#target?.position
-    if (position === undefined) return
-    const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
-    task.progress = { keys: position.keys, bytes: position.bytes, share }
-    if (this.#fence !== undefined) return
-    if (!read.isCurrent)
-      return this.#throttle.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
-    this.#throttle.reset()
-    if (!isScanned(position)) await task.sleep(Math.min(task.restMs, changesEveryMs))
-    else await this.#commitFence(position)
+    await this.#send(read, (before ?? target).pieces, before)
+    const { position } = read
+    const isLast = read.isCurrent && isScanned(position)
+    const pauses = read.isCurrent && !isLast
+    // The throttle stays on until the fence, because the clients that it holds would otherwise all write just before that.
+    if (pauses || this.#fence !== undefined) this.#throttle.reset()
+    else this.#throttle.note(read, position.sequence - (from ?? position).sequence, this.#lagOf(position))
+    if (pauses) await task.sleep(Math.min(task.restMs, changesEveryMs))
+    const areAccepted = await this.#takeAnswers(isLast)
+    if (isLast && areAccepted && this.#fence === undefined) await this.#commitFence(position)
+    // Without a wait for an answer, all batches of the window would be built in one turn.
+    else if (this.#inFlight.length > 0) await new Promise(setImmediate)
+  }
+
+  /** Waits for all answers, or until the window has room. Returns false if the target has not simply accepted each batch. */
+  async #takeAnswers(takesAll: boolean): Promise<boolean> {
+    while (this.#inFlight.length >= (takesAll ? 1 : this.#window.size)) {
+      const { progress, answered } = this.#inFlight.shift() as InFlight
+      const { answer, ms } = await answered
+      await this.#take(answer)
+      if (answer.state !== 'receiving' || answer.waitMs !== undefined || !isSameProgress(answer, progress)) {
+        this.#forgetInFlight()
+        return false
+      }
+      if (answer.takesSeveral === true) this.#window.accepted(ms)
+      else this.#window.reset()
+    }
+    return true
+  }
+
+  /** The next batch follows the last answer of the target. It ignores that batch if it has accepted another one meanwhile. */
+  #forgetInFlight(): void {
+    this.#inFlight.length = 0
+    this.#window.reset()
   }
 
   #declarations(): Promise<SharedDeclaration[]> {
@@ -171,7 +206,12 @@ export class MoveSource {
     })
   }
 
-  async #send({ content, position }: ReadBatch, number: number): Promise<void> {
+  /** Resolves when the last message of the batch is sent. `after` is set if the batch before it is in flight. */
+  async #send(
+    { content, position, neededIndex }: ReadBatch,
+    number: number,
+    after: Progress | undefined
+  ): Promise<void> {
     const { context, move, term } = this.#task
     const bytes = content.batch.openPayload()
     let fragment = { pieceId: `${term}.${this.#sent++}`, offset: 0, length: bytes.length }
@@ -181,28 +221,44 @@ export class MoveSource {
       fragment = { ...fragment, offset: end }
     }
     const header: BatchHeader = {
-      number,
+      ...(after === undefined ? { number } : { number: -1, after }),
       position,
       leadMs: content.leadMs,
       format: content.format,
       hasCollections: content.format >= features.collections.format,
       fragment
     }
-    await this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset))
+    const sentMs = context.clock.monotonicMs()
+    const answered = this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset)).then((answer) => ({
+      answer,
+      ms: context.clock.monotonicMs() - sentMs
+    }))
+    // It may fail before its turn has come, or after it was forgotten.
+    answered.catch(noop)
+    this.#inFlight.push({ progress: { pieces: number + 1, position }, neededIndex, answered })
   }
 
-  /** Calls the target, and keeps its position or records its outcome. */
-  async #call(callName: string, request: Fields, bytes?: Uint8Array): Promise<void> {
+  async #call(callName: string, request: Fields, bytes?: Uint8Array): Promise<Answer> {
     const { context, move } = this.#task
     const { time } = context.store
     const sentMs = time.clientMs()
     const fields = { ...request, name: moveNameOf(move), ...(this.#fence && { fence: this.#fence }) }
     const answer = (await context.calls.call(move.targetId, callName, { fields, bytes })).fields as Answer
-    this.#target = answer.state === 'receiving' ? answer : undefined
-    if (answer.state !== 'receiving') return this.#conclude(answer)
+    if (answer.state !== 'receiving') return answer
     // If the clocks agree, the target's time lies between the start and the end of the call.
     const skewMs = Math.max(sentMs - answer.timeMs, answer.timeMs - time.clientMs())
     if (skewMs > skewMsMax && time.isSet) throw new BrokenStream(skewReason(skewMs))
+    return answer
+  }
+
+  /** Keeps the position of the target, or records its outcome. */
+  async #take(answer: Answer): Promise<void> {
+    this.#target = answer.state === 'receiving' ? answer : undefined
+    if (answer.state !== 'receiving') return this.#conclude(answer)
+    const { position } = answer
+    if (position === undefined || this.#entries === undefined) return
+    const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
+    this.#task.progress = { keys: position.keys, bytes: position.bytes, share }
   }
 
   /** Records the outcome that the target has committed. Nothing else lifts the fence. */

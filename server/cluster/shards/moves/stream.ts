@@ -43,10 +43,16 @@ export interface ReadBatch {
   readonly position: Position
   /** Whether the batch reaches the end that the log had when `read` was called. */
   readonly isCurrent: boolean
+  /** Whether it has ended because it had examined enough of the log, although it had room for more changes. */
+  readonly isLimitedByLog: boolean
+  /** The changes of keys that it has read, in the moving slots and in others. */
+  readonly changes: { moving: number; others: number }
+  /** The log has to be kept from this entry on, to build the batch again. */
+  readonly neededIndex: number
 }
 
 /** The state while one batch is built. */
-interface Reading {
+interface Reading extends Pick<ReadBatch, 'changes'> {
   readonly snapshot: Source
   readonly content: BatchContent
   readonly scan: Scan
@@ -75,9 +81,9 @@ export class MoveStream {
 
   /**
    * Builds the batch after `from`, or the first one. The rate of the move limits only the scan: while it allows no
-   * page, a batch has only changes.
+   * page, a batch has only changes. `oldest` is the first batch that is still in flight.
    */
-  async read(from: Position | undefined): Promise<ReadBatch> {
+  async read(from: Position | undefined, oldest?: Pick<ReadBatch, 'neededIndex'>): Promise<ReadBatch> {
     const task = this.#task
     const { database, databases, time } = task.context.store
     const end = database.history.end.sequence
@@ -93,12 +99,16 @@ export class MoveStream {
       const content = new BatchContent(time.leadMs, hasPage ? task.pageLimits.bytesMax : 0, work)
       const scan = new Scan({ snapshot, databases, mask: this.#mask, content }, start)
       const cursor = this.#cursorAt(start.sequence)
-      await this.#readLog(cursor, end, { snapshot, content, scan, moving: new Map(), databases: new Map() })
+      const { neededIndex } = cursor
+      database.history.keep(this, oldest?.neededIndex ?? neededIndex)
+      const changes = { moving: 0, others: 0 }
+      const reading = { snapshot, content, scan, changes, moving: new Map(), databases: new Map() }
+      const isLimitedByLog = (await this.#readLog(cursor, end, reading)) === 'log'
       // After a very long change the page is left out, because two values of the maximal size exceed one batch.
       if (hasPage && content.batch.payloadBytes < 2 ** 26) await scan.readPage(task.pageLimits)
       task.spend(scan.readBytes)
       const position = { ...scan.position, sequence: cursor.sequence, bytes: start.bytes + content.batch.payloadBytes }
-      return { content, position, isCurrent: cursor.sequence >= end }
+      return { content, position, isCurrent: cursor.sequence >= end, isLimitedByLog, changes, neededIndex }
     } catch (error) {
       throw error instanceof VarveError && error.code === 'VARVE_HISTORY_GONE' ? new BrokenStream(gap) : error
     } finally {
@@ -120,33 +130,32 @@ export class MoveStream {
       this.#cursor?.close()
       this.#cursor = cursor
     }
-    // Keep the log from the start of this batch, because a batch that is lost has to be built again.
-    history.keep(this, this.#cursor.neededIndex)
     return this.#cursor
   }
 
-  /** Adds the changes up to the sequence `end`, or until the batch is full or has examined enough of the log. */
-  async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<void> {
+  /** Adds the changes up to the sequence `end`, or until the batch is full or has examined enough of the log. Returns the limit. */
+  async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<'batch' | 'log' | undefined> {
     const { entriesMax, bytesMax } = this.#task.batchLimits
     const { content } = reading
     const { work } = cursor
     const last = {
-      operations: work.operations + examinedFactor * entriesMax,
+      sequence: cursor.sequence + examinedFactor * entriesMax,
       bytes: work.bytes + examinedFactor * bytesMax
     }
     for (let slices = 1; cursor.sequence < end; slices++) {
-      if (content.work >= entriesMax || content.batch.payloadBytes >= bytesMax) return
-      if (work.operations >= last.operations || work.bytes >= last.bytes) return
+      if (content.work >= entriesMax || content.batch.payloadBytes >= bytesMax) return 'batch'
+      if (cursor.sequence >= last.sequence || work.bytes >= last.bytes) return 'log'
       if (cursor.isAtEnd) throw new BrokenStream(gap)
       await this.#addChanges(cursor.take(Math.min(end - cursor.sequence, entriesMax)), reading)
       if (slices % slicesPerTurn === 0) await new Promise(setImmediate)
       this.#task.context.store.database.history.context.checkOpen()
     }
+    return undefined
   }
 
   /** SWAPDB and the delete of a range cannot be limited to some slots, so they abort the move. */
   async #addChanges(slice: readonly Logged[], reading: Reading): Promise<void> {
-    const { scan, content, databases } = reading
+    const { scan, content, databases, changes } = reading
     for (const { operation } of slice) {
       const { space } = operation
       if (space === systemSpace) {
@@ -163,8 +172,9 @@ export class MoveStream {
       if (database < 0) continue
       if (operation.type === 'deleteRange')
         throw new BrokenStream('A range of keys was deleted in the source. Repeat the move.')
-      if (this.#mask[slotOf(operation.key)] === 1 && scan.hasReached(database, operation.key))
-        content.add(database, operation)
+      const isMoving = this.#mask[slotOf(operation.key)] === 1
+      changes[isMoving ? 'moving' : 'others']++
+      if (isMoving && scan.hasReached(database, operation.key)) content.add(database, operation)
     }
   }
 }

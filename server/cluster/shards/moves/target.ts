@@ -38,8 +38,10 @@ import {
   callNames,
   type Fence,
   isSame,
+  isSameProgress,
   type MoveName,
   moveNameOf,
+  type Progress,
   parseOrder,
   type Receiving,
   type SourceState
@@ -52,13 +54,15 @@ import type { MoveTask } from './task.ts'
 /**
  * The system record `move:position`. It is committed together with each batch, so it always matches the stored data.
  */
-interface Received extends Pick<Receiving, 'pieces' | 'position'> {
+interface Received extends Progress {
   /** The most that any batch has added to its expiry times, from the source's log time to the target's (batch.ts). */
   readonly shiftMs?: number
 }
 
 const receivedKey = Buffer.from('move:position')
 const batchBytesMax = 2 ** 30
+/** The work of storing a batch. Batches that arrive together are spread over several turns by it. */
+const batchUnits = 2_000
 const askEveryMs = 1_000
 const overQuota = 'The data of the target exceeds maxmemory. Raise that limit, or choose another target.'
 const diskFull = 'The disks of the target are full. Free some space, or choose another target.'
@@ -137,26 +141,30 @@ export class MoveTarget {
       const { databases, time } = store
       const { move } = record
       const received = receivedIn({ workspace })
-      const isWanted = isReceiving(move, name) && header?.number === received.pieces
-      if (!isWanted || header === undefined || bytes === undefined) return
+      if (header === undefined || bytes === undefined || !isReceiving(move, name) || !isNext(header, received)) return
       const destination = { workspace, record, databases, leadMs: time.leadMs }
-      if (store.indexes.mayExist) work.visit(String(header.number))
+      if (store.indexes.mayExist) work.visit(String(received.pieces))
       yield* indexingLargeHashes(store, workspace, bytes, counter, () => writeBatch(bytes, destination))
       const next = receivedWith(received, header, time.leadMs)
       workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(next)))
     }
     const decide = (): Promise<Answer> =>
-      decideOnRecord(store, (record, view): Decided<Answer> => {
-        store.indexes.runBriefly(view.workspace, writePiece)
-        const { move } = record
-        const received = receivedIn(view)
-        if (!isReceiving(move, name)) return { result: outcomeIn(record, name) }
-        if (fence === undefined) return { result: this.#answerOf(received, view) }
-        return this.#takeOver({ ...record, move }, view, received, fence)
-      })
+      decideOnRecord(
+        store,
+        (record, view): Decided<Answer> => {
+          store.indexes.runBriefly(view.workspace, writePiece)
+          const { move } = record
+          const received = receivedIn(view)
+          if (!isReceiving(move, name)) return { result: outcomeIn(record, name) }
+          if (fence === undefined) return { result: this.#answerOf(received, view) }
+          return this.#takeOver({ ...record, move }, view, received, fence)
+        },
+        { units: batchUnits }
+      )
     try {
-      if (header?.hasCollections === true)
-        await store.databases.prepareFormat(dataFormatOf(header.format ?? features.collections.format))
+      const format = header?.hasCollections ? dataFormatOf(header.format ?? features.collections.format) : 1
+      // Any wait here lets the next batch overtake this one, and the source then has to send that again.
+      if (format > store.databases.dataFormat) await store.databases.prepareFormat(format)
       return await orIfLong(decide(), () => writeInSlices(store, writePiece).then(decide))
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_DISK_FULL') {
@@ -223,7 +231,7 @@ export class MoveTarget {
 
   #answerOf({ pieces, position }: Received, view: DecisionView): Receiving {
     const formatMax = allowedFormat(this.#context.store.cluster?.version)
-    return { state: 'receiving', pieces, position, timeMs: view.nowMs, formatMax }
+    return { state: 'receiving', pieces, position, timeMs: view.nowMs, formatMax, takesSeveral: true }
   }
 
   async #ask(name: MoveName): Promise<SourceState> {
@@ -233,6 +241,9 @@ export class MoveTarget {
 
 const isReceiving = (move: Move | undefined, name: MoveName): move is Move & { readonly step: 'receiving' } =>
   move?.step === 'receiving' && isSame(move, name)
+
+const isNext = ({ number, after }: BatchHeader, received: Received): boolean =>
+  after === undefined ? number === received.pieces : isSameProgress(after, received)
 
 function receivedIn({ workspace }: Pick<DecisionView, 'workspace'>): Received {
   const stored = workspace.get(systemDatabase, receivedKey)

@@ -38,6 +38,8 @@ export class MoveTask {
   obstacle: string | undefined
   /** Set while clients write faster than the move sends, although its steps succeed (throttle.ts). */
   shortfall: string | undefined
+  /** Is called at once when the task ends, while its loop may still wait for an answer. */
+  onEnd: (() => void) | undefined
   readonly term: number
   /** The time from which the rate allows more work. */
   #dueMs: number
@@ -77,6 +79,7 @@ export class MoveTask {
 
   end(): void {
     this.#isEnded = true
+    this.onEnd?.()
     this.#wakeSignal.wake()
   }
 

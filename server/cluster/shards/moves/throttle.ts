@@ -2,64 +2,107 @@
 // which nearly the whole log is sent, and that never comes if clients write faster than the move sends.
 //
 // The *lag* is the number of logged operations that the move has not read yet. If it persists, the throttle makes it
-// shrink: for every two operations that the move reads, clients may add one. While the lag is above that allowance, the
-// throttle holds the store's write lock, so the writes to all slots wait. Reads go on. Each hold is limited, so clients
-// can still outrun the move. The throttle then reports both rates.
+// shrink: for every two changes that the move reads, clients may make one. It delays the replies to their writes until the
+// move has read enough. For example, if 50 clients have each written one key, the last one gets its reply after the move
+// has read 100 changes. A client waits for its reply before its next write runs, so the number of clients does not matter.
+//
+// The moving slots and the other slots have an allowance each. That of the others applies only while their changes set the
+// pace: the move has to read past them, and one batch examines only a limited part of the log.
 
-import { noop } from '../../../../lib/internal/base.ts'
-import { WriteLock } from '../../../core/store/write-lock.ts'
+import type { Spans } from '../../../../lib/internal/base.ts'
+import type { Write } from '../../../../lib/internal/workspace.ts'
+import { maskOf } from '../../../base/topology/shards/slot-set.ts'
+import { slotOf } from '../../../base/topology/slots.ts'
+import { isZeroCopy, writesAt } from '../../../core/store/databases.ts'
+import type { Key, WriteObserver, WriteThrottle } from '../../../core/store/store.ts'
+import type { ReadBatch } from './stream.ts'
 import type { MoveTask } from './task.ts'
 
 /** Clients are not slowed down if the move catches up within this many batches. */
 const freeBatches = 16
-/**
- * The lock is held for the time of this many batches, because a hold that ends within one batch lets as many writes
- * through as none. It is then released, even if the target does not answer.
- */
-const holdBatches = 4
-const holdMsMin = 100
-/** Calls of other shards wait for the lock too, and have 5 s for that and a slow commit. */
-const holdMsMax = 2_500
-/** The rates are compared over this time, which includes several holds. */
+/** The rates are compared over this time. */
 const windowMs = 10_000
 
-export class Throttle {
+/** The changes that clients may make. */
+class Allowance {
+  written = 0
+  #granted = 0
+  /** Each waits until `#granted` has reached what was written up to its own write. */
+  readonly #waiting: { readonly written: number; readonly resolve: () => void }[] = []
+
+  wait(): Promise<void> | undefined {
+    const { written } = this
+    return written <= this.#granted ? undefined : new Promise((resolve) => this.#waiting.push({ written, resolve }))
+  }
+
+  /** What clients have not used is not saved, so that they cannot write it all at once. */
+  grant(changes: number): void {
+    this.#granted = Math.min(this.#granted + changes, this.written)
+    const end = this.#waiting.findIndex(({ written }) => written > this.#granted)
+    for (const { resolve } of this.#waiting.splice(0, end < 0 ? this.#waiting.length : end)) resolve()
+  }
+}
+
+export class Throttle implements WriteThrottle, WriteObserver {
   readonly #task: MoveTask
+  readonly #mask: Uint8Array
+  readonly #moving = new Allowance()
+  readonly #others = new Allowance()
+  #slowsOthers = false
   /** The number of batches since the move was last at the end of the log. */
   #batches = 0
-  #lastBatchMs = 0
-  #allowedLag = 0
   /** The start of the present comparison of rates, the lag at that time, and the operations read since. */
   #window = { startMs: 0, lag: 0, taken: 0 }
-  /** Set while the throttle holds the lock. */
-  #release: (() => void) | undefined
 
   constructor(task: MoveTask) {
     this.#task = task
+    this.#mask = maskOf(task.move.slots)
+    task.onEnd = () => this.reset()
   }
 
-  /** Called after a batch that has read `taken` operations of the log, and has left `lag` unread. */
-  behind(taken: number, lag: number): void {
-    const nowMs = this.#task.context.clock.monotonicMs()
+  /** Has to follow each batch, unless `reset` does. The batch has read `taken` operations, and has left `lag` unread. */
+  note({ changes, isLimitedByLog }: ReadBatch, taken: number, lag: number): void {
+    const { store, clock } = this.#task.context
+    if (this.#task.isOver) return
     if (++this.#batches <= freeBatches) {
-      this.#allowedLag = lag
-      this.#window = { startMs: nowMs, lag, taken: 0 }
-    } else {
-      this.#allowedLag -= taken / 2
-      this.#compareRates(nowMs, taken, lag)
+      this.#window = { startMs: clock.monotonicMs(), lag, taken: 0 }
+      return
     }
-    if (lag <= this.#allowedLag) this.#release?.()
-    else if (this.#release === undefined) this.#hold(holdBatches * (nowMs - this.#lastBatchMs))
-    this.#lastBatchMs = nowMs
+    store.shard.throttle = this
+    store.writeObservers.add(this)
+    this.#slowsOthers = isLimitedByLog && changes.others > changes.moving
+    // A rare write to the moving slots must not wait until the move has read past all those of the others.
+    this.#moving.grant(changes.moving / 2 + Number(this.#slowsOthers))
+    this.#others.grant(this.#slowsOthers ? changes.others / 2 : Number.POSITIVE_INFINITY)
+    this.#compareRates(clock.monotonicMs(), taken, lag)
   }
 
   /** Lets clients write freely, because the move has caught up, failed or ended. */
   reset(): void {
+    const { store } = this.#task.context
     this.#batches = 0
     this.#task.shortfall = undefined
-    this.#release?.()
+    // The task of a later term may have set its own.
+    if (store.shard.throttle === this) store.shard.throttle = undefined
+    store.writeObservers.delete(this)
+    for (const allowance of [this.#moving, this.#others]) allowance.grant(Number.POSITIVE_INFINITY)
   }
 
+  written(writes: readonly Write[] | Spans): void {
+    for (const write of isZeroCopy(writes) ? writesAt(writes) : writes)
+      if ('key' in write) (this.#isMoving(write.key) ? this.#moving : this.#others).written++
+  }
+
+  wait(keys: readonly Key[] | undefined): Promise<void> | undefined {
+    if (keys?.some((key) => this.#isMoving(key)) ?? true) return this.#moving.wait()
+    return this.#slowsOthers ? this.#others.wait() : undefined
+  }
+
+  #isMoving(key: Key): boolean {
+    return this.#mask[slotOf(key)] === 1
+  }
+
+  /** The lag can still grow, by the server's own writes and those of ever new connections. */
   #compareRates(nowMs: number, taken: number, lag: number): void {
     const task = this.#task
     const window = this.#window
@@ -73,18 +116,5 @@ export class Throttle {
     if (lag >= window.lag && task.shortfall === undefined)
       task.context.log.warn({ move: task.move.id, obstacle: shortfall }, 'a move of slots does not catch up')
     task.shortfall = lag >= window.lag ? shortfall : undefined
-  }
-
-  #hold(wantedMs: number): void {
-    const { store, clock } = this.#task.context
-    const lock = new WriteLock()
-    this.#release = () => {
-      this.#release = undefined
-      cancel()
-      lock.release()
-    }
-    const cancel = clock.after(Math.min(holdMsMax, Math.max(holdMsMin, Math.ceil(wantedMs))), this.#release)
-    // This empty decision only takes the lock. All later writes wait until it is released.
-    store.decide({ lock, keys: [], decide: noop }).catch(noop)
   }
 }

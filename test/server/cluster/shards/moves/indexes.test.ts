@@ -163,11 +163,16 @@ test.each(seeds)('large hashes change, expire and are renamed between the batche
     () => oneOf([`SET ${key()} {"n":7}`, `DEL ${key()}`, `EXPIRE ${key()} 900`])
   ]
   let left = 12
+  shards.stopThrottling()
+  const change = async () => {
+    for (let i = 0; i < 3; i++) await a(oneOf(commands)())
+    await shards.members.pass(1)
+  }
+  // Several batches may be in flight, and the connection takes one request at a time.
+  let changed = Promise.resolve()
   shards.carry = async (call) => {
-    if (batchOf(call) !== undefined && !('fence' in call.fields) && left-- > 0) {
-      for (let i = 0; i < 3; i++) await a(oneOf(commands)())
-      await shards.members.pass(1)
-    }
+    if (batchOf(call) !== undefined && !('fence' in call.fields) && left-- > 0) changed = changed.then(change)
+    await changed
     return call.deliver()
   }
   await shards.move()

@@ -226,16 +226,11 @@ describe('the steps', () => {
   })
 
   test('end although the writes are faster than the stream', async () => {
-    const { shards, b } = await filled()
-    const store = shards.store('a')
+    const { shards, a, b } = await filled()
     let count = 0
     const moved = shards.move({ bytesPerSecond: 10_000 })
     while (!shards.steps.includes('a fenced') && count < 1_000) {
-      const put = { type: 'put', key: Buffer.from('{b}0'), value: Buffer.from(`${count + 1}`) } as const
-      await store.write(Array(20).fill(put)).then(
-        () => count++,
-        () => undefined
-      )
+      if ((await a(`MSET ${words(20, () => `{b}0 ${count + 1}`)}`)) === '+OK') count++
     }
     await moved
     expect(count).toBeLessThan(1_000)
@@ -305,9 +300,13 @@ describe('the copy', () => {
         for (const command of commands) expect(await ask(command)).toBe(await model(command))
       }
       while (serial < 30) await change()
+      shards.stopThrottling()
+      // Several batches may be in flight, and the model needs the changes in one order.
+      let changed = Promise.resolve()
       shards.carry = async (call) => {
         if (batchOf(call) === undefined) return call.deliver()
-        if (!isFenced(call)) await change()
+        if (!isFenced(call)) changed = changed.then(change)
+        await changed
         await shards.calls[below(shards.calls.length)]?.deliver().catch(() => undefined)
         const answer = below(10) > 0 && (await call.deliver())
         if (answer === false || below(10) === 0) throw new Error('lost')

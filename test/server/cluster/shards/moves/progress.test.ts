@@ -1,8 +1,9 @@
 // A move ends under lasting conditions, or says why it cannot.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
+import { Throttle } from '../../../../../server/cluster/shards/moves/throttle.ts'
 import { randomOf } from '../../../../support/random.mjs'
-import { batchOf, isSecondBatch, Shards } from './support/shards.ts'
+import { batchOf, type Call, isSecondBatch, Shards } from './support/shards.ts'
 
 /** 700 ms. */
 const syncTicks = 28
@@ -16,11 +17,74 @@ async function filled(options?: Parameters<typeof Shards.start>[0]): Promise<Sha
   return shards
 }
 
+/** A narrow link: each call takes this long, and waits for the one before it. */
+function oneAtATime({ members }: Shards, ticks: number): Shards['carry'] {
+  let free: Promise<unknown> = Promise.resolve()
+  return (call) => {
+    if (call.name === 'move.ask') return call.deliver()
+    free = free.then(() => members.pass(ticks))
+    return free.then(call.deliver)
+  }
+}
+
+describe('with a round trip of 100 ms', () => {
+  async function distant(alter = (call: Call) => call.deliver()) {
+    const shards = await Shards.start()
+    await shards.store('a').write(Array.from({ length: 800 }, (_, i) => put(`{b}${i}`, 'v')))
+    shards.carry = (call) => shards.members.pass(4).then(() => alter(call))
+    const { ticks } = shards.members
+    const order = await shards.begin()
+    await shards.members.until(() => shards.steps.includes('a released'), 60)
+    const roundTrips = (shards.members.ticks - ticks) / 4
+    expect([(await shards.end(order))?.outcome, (await shards.stored('b')).keys]).toEqual(['done', 800])
+    return { roundTrips, calls: shards.calls }
+  }
+
+  test('100 batches take far fewer round trips', async () => {
+    expect((await distant()).roundTrips).toBeLessThan(40)
+  })
+
+  test('a target of an earlier release gets one batch at a time', async () => {
+    const { calls } = await distant(async (call) => {
+      const { takesSeveral: _, ...fields } = (await call.deliver()).fields
+      return { fields }
+    })
+    expect(calls.filter((call) => batchOf(call)?.after !== undefined)).toEqual([])
+  })
+
+  test('batches that are lost, repeated or overtaken leave no gap', async () => {
+    const random = randomOf(1)
+    let late: Call | undefined
+    await distant(async (call) => {
+      if (batchOf(call) === undefined) return call.deliver()
+      if (random() < 0.2) await late?.deliver()
+      if (random() > 0.1) return call.deliver()
+      late = call
+      throw new Error('The connection is lost.')
+    })
+  })
+
+  test('a batch is ignored if the target is not where the batch before it has ended', async () => {
+    let answer: unknown
+    let pieces: number | undefined
+    await distant(async (call) => {
+      const piece = batchOf(call)
+      if (piece?.after?.position === undefined || answer !== undefined) return call.deliver()
+      const { position } = piece.after
+      pieces = piece.after.pieces
+      Object.assign(piece, { after: { pieces, position: { ...position, from: '' } } })
+      answer = call.deliver()
+      return answer as never
+    })
+    expect(await answer).toMatchObject({ fields: { pieces } })
+  })
+})
+
 describe('with 700 ms for each batch of 8 changes', () => {
   /** Writes this many changes every 700 ms until the condition holds, at most 100 times. */
   async function writeUntil(changes: number, isEnough: (shards: Shards) => boolean) {
     const shards = await filled()
-    shards.carry = (call) => shards.members.pass(syncTicks).then(call.deliver)
+    shards.carry = oneAtATime(shards, syncTicks)
     const order = await shards.begin()
     const puts = Array(changes).fill(put('{b}0', 'v'))
     for (let round = 0; round < 100 && !isEnough(shards); round++) {
@@ -31,9 +95,52 @@ describe('with 700 ms for each batch of 8 changes', () => {
     return { shards, order }
   }
 
-  test.each([4, 16])('a move ends while clients write %i changes in that time', async (changes) => {
-    const { shards, order } = await writeUntil(changes, ({ steps }) => steps.includes('a fenced'))
+  test('a move ends while the server itself writes 4 changes in that time', async () => {
+    const { shards, order } = await writeUntil(4, ({ steps }) => steps.includes('a fenced'))
     expect((await shards.end(order))?.outcome).toBe('done')
+  })
+
+  const setting = (keys: string[]): string => (keys.length === 1 ? `SET ${keys[0]} v` : `MSET ${keys.join(' v ')} v`)
+
+  /** Each client writes its keys again 100 ms after its reply. Returns the first keys of the clients that were slowed down. */
+  async function moveBeside(keysOfClients: readonly string[][], commandOf = setting): Promise<string[]> {
+    const shards = await filled()
+    const { members, steps } = shards
+    using waits = vi.spyOn(Throttle.prototype, 'wait')
+    shards.carry = oneAtATime(shards, syncTicks)
+    const clients = await Promise.all(keysOfClients.map(() => shards.connect('a')))
+    for (const key of keysOfClients.flat()) if (key.includes('list')) await clients[0]?.(`RPUSH ${key} v`)
+    const order = await shards.begin()
+    const lastTick = members.ticks + 500 * syncTicks
+    const write = async (keys: string[], i: number): Promise<void> => {
+      while (!steps.includes('a fenced') && members.ticks < lastTick) {
+        await clients[i]?.(commandOf(keys))
+        await members.pass(4)
+      }
+    }
+    await Promise.all(keysOfClients.map(write))
+    expect([steps.includes('a fenced'), (await shards.end(order))?.outcome]).toEqual([true, 'done'])
+    const delayed = waits.mock.calls.filter((_, i) => waits.mock.results[i]?.value !== undefined)
+    return [...new Set(delayed.map(([keys]) => String(keys?.[0])))]
+  }
+
+  const keysOf = (tag: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${tag}${i}`)
+
+  test.each([
+    [1, 12],
+    [12, 1]
+  ])('a move ends beside %i clients with %i keys, and slows down no client of other slots', async (clients, keys) => {
+    expect(await moveBeside([['{a}'], ...Array(clients).fill(keysOf('{b}', keys))])).toEqual(['{b}0'])
+  })
+
+  test('a move ends beside clients whose commands may block', async () => {
+    const rotating = ([key]: string[]) => `BLMOVE ${key} ${key} LEFT RIGHT 0`
+    const lists = keysOf('{b}list', 6).map((key) => [key])
+    expect(await moveBeside(lists, rotating)).toHaveLength(6)
+  })
+
+  test('a client of other slots is slowed down if the move cannot read past its writes', async () => {
+    expect(await moveBeside([keysOf('{a}', 100)])).toEqual(['{a}0'])
   })
 
   test('a move that falls behind names both rates, until the writes end', async () => {

@@ -134,6 +134,12 @@ export class Shards {
     return connectTo((await server).address)
   }
 
+  /** For a test whose calls wait for the replies of clients. A throttled reply would wait for these calls in turn. */
+  stopThrottling(): void {
+    for (const { store } of this.members.nodes)
+      Object.defineProperty(store?.shard, 'throttle', { get: () => undefined, set: () => {} })
+  }
+
   async begin(given: Partial<MoveOrder> = {}): Promise<MoveOrder> {
     const usual = { sourceId: 'a', targetId: 'b', slots: [[0, 8_191]], bytesPerSecond: 2 ** 30 } as const
     const order = { ...usual, id: `move${++this.#orders}`, ...given }
