@@ -20,6 +20,7 @@ import { encodePeerMessage } from '../../base/peers/messages.ts'
 import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../../base/protocol/reply.ts'
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { leaderOf, leads } from '../../base/topology/view.ts'
 import { Caller, type ForwardedRequest, type Forwarding, newTransaction } from '../../core/commands/base/caller.ts'
 import type { AdmittedRequest } from '../../core/commands/base/command.ts'
@@ -31,7 +32,6 @@ import { aborted, transact, transactionRequest } from '../../core/execute/transa
 import { type Publisher, predecessorAt } from '../../core/services/pubsub/relay.ts'
 import { endAll, isTouched, type Watched } from '../../core/services/watched-keys.ts'
 import { LeaderQueue } from '../../core/store/leader-queue.ts'
-import { leaderWaitMsWith } from '../../core/store/waiting-list.ts'
 import type { ForwarderContext } from './context.ts'
 import { LongReplies, type LongReplyShare } from './long-replies.ts'
 import {
@@ -230,7 +230,7 @@ export class Forwarder implements Forwarding {
 
   async #request(payload: ForwardPayload, publisher: Publisher): Promise<readonly Reply[]> {
     const { view, nowMs } = this.#context
-    const untilMs = nowMs() + leaderWaitMsWith(view.quorumSyncMs)
+    const untilMs = nowMs() + msOf(deadlines.leader, view.quorumSyncMs)
     let { epoch } = view
     let replies = await this.#send(payload, publisher)
     while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {

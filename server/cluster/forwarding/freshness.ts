@@ -2,11 +2,9 @@
 // alike: a cut in the network, a missing majority, and a disk that hangs or is full. It counts ticks instead of
 // measuring time, so a jump of the clock has no effect.
 
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { startGraceMs } from '../../base/topology/events.ts'
 import type { Reads } from '../../core/store/store.ts'
-
-/** Longer than an election with the default timeout takes. */
-const staleTicks = 4
 
 export class Freshness {
   readonly #reads: Pick<Reads, 'barrier'>
@@ -29,9 +27,9 @@ export class Freshness {
     return this.#isStale
   }
 
-  /** Has to be called about once a second. `syncMs`: see ClusterView.quorumSyncMs. A read may wait for two syncs. */
+  /** Has to be called about once a second. `syncMs`: see ClusterView.quorumSyncMs. */
   tick(syncMs = 0): void {
-    const ticksMax = staleTicks + Math.floor((2 * syncMs) / 1_000)
+    const ticksMax = Math.floor(msOf(deadlines.freshness, syncMs) / 1_000)
     const barrier = this.#reads.barrier()
     if (barrier === undefined) return
     const tick = ++this.#ticks

@@ -16,7 +16,14 @@ import { encodePeerMessage } from '../../base/peers/messages.ts'
 import { payloadBytes } from '../raft/entry.ts'
 import { membersOf } from '../raft/membership.ts'
 import { jointIndex } from '../raft/quorum.ts'
-import { type Entry, type NodeId, none, type PeerMessage as RaftMessage, type Status } from '../raft/types.ts'
+import {
+  type Entry,
+  type NodeId,
+  none,
+  type ProgressStatus,
+  type PeerMessage as RaftMessage,
+  type Status
+} from '../raft/types.ts'
 import type { Driver } from './driver.ts'
 import type { Leadership } from './leadership.ts'
 
@@ -24,6 +31,8 @@ export interface DiskSpaceContext {
   readonly member: Member
   readonly driver: Driver
   readonly leadership: Leadership
+  /** @see rankSuccessors */
+  readonly successors: () => readonly ProgressStatus[]
   /** Begins a planned handover (writes/handover.ts). */
   readonly handOver: (to: NodeId) => void
   readonly send: (to: NodeId, message: Buffer) => void
@@ -99,6 +108,11 @@ export class DiskSpace {
 
   get isFull(): boolean {
     return this.#context.member.refusal !== undefined || this.#isBelowReserve || this.#refused !== undefined
+  }
+
+  /** Whether a peer has reported a full disk. */
+  isFullAt(id: NodeId): boolean {
+    return this.#reports.get(id)?.isFull === true
   }
 
   /** Whether this member leads with a full disk, and hands over or is about to. */
@@ -245,7 +259,7 @@ export class DiskSpace {
 
   #isUpWithRoom(id: NodeId): boolean {
     const silentSince = this.#silentSince.get(id) ?? this.#ticks
-    return this.#ticks - silentSince <= silentTicks && this.#reports.get(id)?.isFull !== true
+    return this.#ticks - silentSince <= silentTicks && !this.isFullAt(id)
   }
 
   #hasMajorityWithRoom({ id: ownId, membership }: Status): boolean {
@@ -253,14 +267,12 @@ export class DiskSpace {
   }
 
   /** All peers count as inactive for a moment in each election timeout. `mayWait`: the call is repeated after that. */
-  #handOver({ id: ownId, progress, membership, transferee }: Status, mayWait: boolean): void {
+  #handOver({ transferee }: Status, mayWait: boolean): void {
     if (transferee !== none || this.#context.leadership.isHolding || this.#ticks < this.#handOverAt) return
-    const [heir] = progress
-      .filter(({ id }) => id !== ownId && this.#isUpWithRoom(id) && membership.voters.includes(id))
-      .sort((a, b) => Number(b.isActive) - Number(a.isActive) || b.match - a.match)
-    if (heir === undefined || (mayWait && !heir.isActive)) return
+    const successor = this.#context.successors().find(({ id }) => this.#isUpWithRoom(id))
+    if (successor === undefined || (mayWait && !successor.isActive)) return
     this.#handOverAt = this.#ticks + handOverTicks
-    this.#context.handOver(heir.id)
+    this.#context.handOver(successor.id)
   }
 
   #report({ id: ownId, membership }: Status, isFull: boolean): void {

@@ -1,7 +1,9 @@
 // Leadership: which member leads, as far as this one knows, and the calls that wait until this member may decide. A
 // leader may decide only once the first entry of its term is applied: before that, it does not know all entries committed
 // in earlier terms. Calls that any leader can answer wait in store/leader-queue.ts instead, and are sent to that leader.
+
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { StoreError } from '../../core/store/store.ts'
 import { WaitingList } from '../../core/store/waiting-list.ts'
 import { type NodeId, none, type SoftState } from '../raft/types.ts'
@@ -90,7 +92,8 @@ export class Leadership {
   }
 
   tick(): void {
-    this.#waiting.rejectLate(this.#context.nowMs(), noLeaderTexts.noneInTime, this.#context.syncMs?.())
+    const waitMs = msOf(deadlines.leader, this.#context.syncMs?.())
+    this.#waiting.rejectLate(this.#context.nowMs(), waitMs, () => new StoreError('NO_LEADER', noLeaderTexts.noneInTime))
   }
 
   close(error: Error): void {

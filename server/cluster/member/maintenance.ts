@@ -1,6 +1,6 @@
 // Maintenance: the periodic tasks of a member. It repeats the first campaign of a new cluster, and transfers leadership
 // away from a member with a damaged table.
-import { none } from '../raft/types.ts'
+import { none, type ProgressStatus } from '../raft/types.ts'
 import type { Driver } from './driver.ts'
 import type { Leadership } from './leadership.ts'
 
@@ -9,6 +9,8 @@ export interface MaintenanceContext {
   readonly leadership: Leadership
   readonly electionTicks: number
   readonly isDamaged: () => boolean
+  /** @see rankSuccessors */
+  readonly successors: () => readonly ProgressStatus[]
 }
 
 /** Ticks between two campaigns of a new cluster: the other nodes may not be members yet at the first one. */
@@ -42,7 +44,7 @@ export class Maintenance {
     if (this.#context.isDamaged()) this.#leaveLeadership()
   }
 
-  /** The most up-to-date peer takes over. If none does within an election timeout, the cluster elects another leader. */
+  /** A successor takes over. If none does within an election timeout, the cluster elects another leader. */
   #leaveLeadership(): void {
     const { driver, electionTicks } = this.#context
     this.#damagedTicks = driver.status.role === 'leader' ? this.#damagedTicks + 1 : 0
@@ -51,11 +53,10 @@ export class Maintenance {
   }
 
   #transfer(): void {
-    const { driver } = this.#context
-    const { id, role, transferee, progress } = driver.status
+    const { driver, successors } = this.#context
+    const { role, transferee } = driver.status
     if (role !== 'leader' || transferee !== none) return
-    const candidates = progress.filter((peer) => peer.id !== id && peer.isActive && !peer.isLearner)
-    const target = candidates.sort((a, b) => b.match - a.match)[0]
-    if (target !== undefined) driver.transferLeader(target.id)
+    const [best] = successors()
+    if (best?.isActive === true) driver.transferLeader(best.id)
   }
 }

@@ -42,6 +42,7 @@ import {
   type LogIndex,
   type NodeId,
   none,
+  type ProgressStatus,
   type Entry as RaftEntry,
   type PeerMessage as RaftMessage,
   type SoftState
@@ -62,6 +63,7 @@ import { LeaseClock } from './reads/lease-clock.ts'
 import { ReadIndex } from './reads/read-index.ts'
 import { MemberReads } from './reads/reads.ts'
 import { StalledLeader } from './stalled-leader.ts'
+import { rankSuccessors } from './successors.ts'
 import { SlowLeader } from './syncs/slow-leader.ts'
 import { SyncReports } from './syncs/sync-reports.ts'
 import { SyncTimes } from './syncs/sync-times.ts'
@@ -150,7 +152,8 @@ export class ClusterMember implements Store {
     const time = this.#makeTime()
     this.time = time
     const { sendPeerMessage: send, freeBytes } = options
-    const disks = new DiskSpace({ member, driver, leadership, send, freeBytes, handOver: (to) => this.#handOverTo(to) })
+    const handing = { successors: this.successors, handOver: (to: NodeId) => this.#handOverTo(to) }
+    const disks = new DiskSpace({ member, driver, leadership, send, freeBytes, ...handing })
     this.#disks = disks
     this.#writes = new LeaderWrites({
       member,
@@ -266,7 +269,8 @@ export class ClusterMember implements Store {
       driver: this.#driver,
       leadership: this.#leadership,
       electionTicks: this.#options.config.electionTicks,
-      isDamaged: () => this.#repair.isDamaged
+      isDamaged: () => this.#repair.isDamaged,
+      successors: this.successors
     })
   }
 
@@ -278,7 +282,7 @@ export class ClusterMember implements Store {
       times: this.#syncTimes,
       heartbeatTicks: config.heartbeatTicks,
       membership: () => this.#driver.status.membership,
-      mayLead: () => !this.isDamaged && !this.#disks.isFull && this.cluster?.drains?.member?.id !== String(id),
+      mayLead: () => !this.isDamaged && !this.#disks.isFull && !this.#isDrained(id),
       receivedBytes: () =>
         this.#driver.writingTicks > 0 || this.isInstalling
           ? undefined
@@ -299,6 +303,7 @@ export class ClusterMember implements Store {
       tickMs,
       nowMs: this.#syncTimes.nowMs,
       proposeEmpty: () => this.#leadership.isReady && this.time.isSet && this.#proposeEmpty(this.time.nowMs()),
+      successors: this.successors,
       handOver: (to) => this.#handOverTo(to),
       onHandover: onSlowHandover
     })
@@ -547,6 +552,19 @@ export class ClusterMember implements Store {
 
   transferLeader(to: NodeId): void {
     this.#driver.transferLeader(to)
+  }
+
+  /** @see rankSuccessors */
+  readonly successors = (): ProgressStatus[] =>
+    rankSuccessors(this.#driver.status, {
+      isConnected: (id) => this.cluster?.peers.find((peer) => peer.id === String(id))?.isConnected ?? true,
+      // The leader knows of a drain and of a full disk before the next report of the syncs arrives.
+      mayLead: (id) => this.syncs.of(id)?.mayLead !== false && !this.#disks.isFullAt(id) && !this.#isDrained(id),
+      isFarther: (id, other) => this.time.roundTrips.isFarther(id, other)
+    })
+
+  #isDrained(id: NodeId): boolean {
+    return this.cluster?.drains?.member?.id === String(id)
   }
 
   /** The server keeps the connections of its clients only in a handover that the view knows of. */

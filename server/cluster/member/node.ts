@@ -15,6 +15,7 @@ import type { Address } from '../../base/net/connection.ts'
 import { turn } from '../../base/net/turn.ts'
 import { encodePeerMessage } from '../../base/peers/messages.ts'
 import type { CatchUp } from '../../base/topology/catch-up.ts'
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { type InstallSnapshot, none, type RaftConfig } from '../raft/types.ts'
 import type { Identity, MemberInfo } from '../transport/identity.ts'
 import type { TransportTls } from '../transport/security.ts'
@@ -37,7 +38,7 @@ import type { NodeMetadata } from './node-metadata.ts'
 import { type PeerServiceOptions, PeerServices, peerLinkOf } from './peer-services.ts'
 import { removeWorkingCopies } from './recovery/working-copy.ts'
 import { catchUpBytesPerTick, tickMs, timeoutsOf } from './timing.ts'
-import { MemberView, transferSyncs } from './view.ts'
+import { MemberView } from './view.ts'
 
 export interface NodeOptions extends PeerServiceOptions, JoinOptions {
   readonly directory: string
@@ -76,10 +77,8 @@ export interface NodeOptions extends PeerServiceOptions, JoinOptions {
 }
 
 const memberIdMax = 2 ** 48 - 1
-/** How long a stopping leader waits for the transfer of its leadership. */
-const transferTimeoutMs = 1_500
-/** Slow syncs lengthen that wait by at most this much, because a supervisor may kill a process that takes long to stop. */
-const transferSyncsMsMax = 3_000
+/** A stopping leader waits no longer for its handover, because a supervisor may kill a process that takes long to stop. */
+const handoverMsMax = 4_500
 const timing: Omit<RaftConfig, 'id' | 'electionTicks' | 'electionSeed' | 'readIdStart' | 'reads'> = {
   heartbeatTicks: 2,
   messageBytesMax: 1 << 20,
@@ -283,8 +282,8 @@ class NodeParts {
   /** Transfers leadership before the node stops, so that the cluster need not wait for an election timeout. */
   async handOver(): Promise<void> {
     if (this.#store?.leadership.isLeader !== true || this.#store.isHalted) return
-    const syncsMs = Math.min(transferSyncs * this.#store.syncs.leaderSyncMs, transferSyncsMsMax)
-    await this.#view?.transferLeadership(undefined, transferTimeoutMs + syncsMs).catch(() => undefined)
+    const timeoutMs = Math.min(msOf(deadlines.stoppingLeader, this.#store.syncs.leaderSyncMs), handoverMsMax)
+    await this.#view?.transferLeadership(undefined, timeoutMs).catch(() => undefined)
   }
 
   async close(): Promise<void> {
@@ -405,6 +404,7 @@ class NodeParts {
       lastLeader: () =>
         store.leadership.lastLeader === none ? this.#metadata.lastLeader : store.leadership.lastLeader,
       tls,
+      successors: () => store.successors(),
       transfer: (to) => store.handover.begin(to),
       sendPeerMessage: (to, message, shareBytesMax) => transport.sendPeerMessage(to, message, shareBytesMax),
       takesLongMessages: (id) => transport.takesLongMessages(id),

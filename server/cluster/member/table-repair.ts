@@ -12,7 +12,9 @@
 import { type Backoff, backoffMs } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { StoreError } from '../../core/store/store.ts'
+import { WaitingList } from '../../core/store/waiting-list.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
 import { memberListOf } from './membership/member-list.ts'
 
@@ -30,13 +32,10 @@ export interface TableRepairContext {
 }
 
 interface Waiting {
-  readonly sinceMs: number
   readonly resolve: () => void
   readonly reject: (error: Error) => void
 }
 
-/** How long a read waits for the repair. */
-const waitMsMax = 10_000
 /**
  * A request is repeated if no snapshot has begun to arrive after this time, which doubles with each attempt: the leader
  * may need long to prepare its tables.
@@ -48,7 +47,7 @@ const search = { pauseMs: 1_000, failuresMax: 5 } as const
 
 export class TableRepair {
   readonly #context: TableRepairContext
-  #waiting: Waiting[] = []
+  readonly #waiting = new WaitingList<Waiting>()
   #isReported = false
   #requestedMs = Number.NEGATIVE_INFINITY
   #requestsInRow = 1
@@ -70,12 +69,12 @@ export class TableRepair {
     return this.#context.member.damage !== undefined
   }
 
-  /** Resolves once no table is damaged, and returns undefined if none is. Rejects after `waitMsMax`. */
+  /** Resolves once no table is damaged, and returns undefined if none is. Rejects if that takes long. */
   whenWhole(): Promise<void> | undefined {
     if (!this.isDamaged) return undefined
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ sinceMs: this.#context.nowMs(), resolve, reject })
+      this.#waiting.add({ resolve, reject }, this.#context.nowMs())
     })
   }
 
@@ -85,7 +84,7 @@ export class TableRepair {
     else if (nowMs() >= this.#searchAtMs) void this.#search()
     const { damage } = member
     if (damage === undefined) {
-      if (!this.#isReplacing && (this.#isReported || this.#waiting.length > 0)) this.#repaired(false)
+      if (!this.#isReplacing && (this.#isReported || this.#waiting.count > 0)) this.#repaired(false)
       return
     }
     if (!this.#isReported) {
@@ -93,9 +92,7 @@ export class TableRepair {
       onChange(damage, false)
     }
     const now = nowMs()
-    const late = this.#waiting.filter(({ sinceMs }) => now - sinceMs >= waitMsMax)
-    this.#waiting = this.#waiting.filter((one) => !late.includes(one))
-    for (const { reject } of late) reject(new StoreError('NO_LEADER', noLeaderTexts.unrepaired))
+    this.#waiting.rejectLate(now, msOf(deadlines.repair), () => new StoreError('NO_LEADER', noLeaderTexts.unrepaired))
     const isNewLeader = otherLeader() !== this.#asked
     const isDue = now - this.#requestedMs >= backoffMs(this.#requestsInRow, backoff)
     if (!this.#isReceiving && (isNewLeader || isDue)) this.#request(now)
@@ -166,7 +163,7 @@ export class TableRepair {
     this.#requestedMs = Number.NEGATIVE_INFINITY
     if (this.#isReported) this.#context.onChange(undefined, isReplaced)
     this.#isReported = false
-    for (const { resolve } of this.#waiting.splice(0)) resolve()
+    for (const { resolve } of this.#waiting.take()) resolve()
   }
 
   #endPause(): void {
@@ -178,7 +175,7 @@ export class TableRepair {
   close(error: Error): void {
     this.#closed ??= error
     this.#endPause()
-    for (const { reject } of this.#waiting.splice(0)) reject(error)
+    this.#waiting.rejectAll(error)
   }
 }
 

@@ -5,6 +5,7 @@ import type { LookupTrouble } from '../../../lib/internal/names.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
 import { refusalTo } from '../../base/peers/messages.ts'
 import type { CatchUp } from '../../base/topology/catch-up.ts'
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import type { MemberStates } from '../../base/topology/member-states.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from '../../base/topology/membership.ts'
 import type { Shortage } from '../../base/topology/shortage.ts'
@@ -37,7 +38,7 @@ export interface MemberViewContext {
   readonly states?: MemberStates
   readonly catchUpOf?: (id: NodeId) => CatchUp | undefined
   readonly syncs?: Pick<SyncReports, 'diskOf' | 'quorumSyncMs' | 'leaderSyncMs'>
-  readonly roundTrips?: Pick<RoundTrips, 'isFarther' | 'quorumMs'>
+  readonly roundTrips?: Pick<RoundTrips, 'quorumMs'>
   readonly shortageOf?: (id: NodeId) => Shortage | undefined
   readonly status: () => Status
   readonly applied: () => number
@@ -47,6 +48,8 @@ export interface MemberViewContext {
   readonly clock: Clock
   /** Whether clients must use TLS. */
   readonly tls: boolean
+  /** @see rankSuccessors */
+  readonly successors: () => readonly { readonly id: NodeId }[]
   readonly transfer: (to: NodeId) => void
   /** These four are those of `PeerMessages`. */
   readonly sendPeerMessage: (to: NodeId, message: Uint8Array, shareBytesMax?: number) => boolean
@@ -54,10 +57,6 @@ export interface MemberViewContext {
   readonly takesMixedGroups?: (id: NodeId) => boolean
   readonly isTransferring?: (id: NodeId) => boolean
 }
-
-const defaultTimeoutMs = 5_000
-/** A handover may take five syncs (writes/handover.ts), and the votes for the successor two more. */
-export const transferSyncs = 7
 
 export class MemberView implements ClusterView {
   readonly clusterId: string
@@ -227,16 +226,9 @@ export class MemberView implements ClusterView {
   }
 
   transferLeadership(to?: string, timeoutMs = this.#transferTimeoutMs): Promise<string> {
-    const { leader, progress } = this.#context.status()
-    const { ownId } = this.#context
-    if (leader !== ownId)
+    if (this.#context.status().leader !== this.#context.ownId)
       return Promise.reject(new StoreError('NOT_LEADER', 'Only the leader can transfer leadership.'))
-    const online = (id: NodeId): number => Number(this.#context.isConnected(id))
-    const voters = progress.filter(({ id, isLearner }) => id !== ownId && !isLearner)
-    const far = (id: NodeId): number =>
-      Number(voters.some((other) => online(other.id) && this.#context.roundTrips?.isFarther(id, other.id)))
-    voters.sort((a, b) => online(b.id) - online(a.id) || b.match - a.match || far(a.id) - far(b.id))
-    const target = to === undefined ? voters[0]?.id : Number(to)
+    const target = to === undefined ? this.#context.successors()[0]?.id : Number(to)
     if (target === undefined || !this.#context.members().some(({ id }) => id === target)) {
       return Promise.reject(new StoreError('NO_LEADER', 'There is no such member to transfer leadership to.'))
     }
@@ -244,7 +236,7 @@ export class MemberView implements ClusterView {
   }
 
   get #transferTimeoutMs(): number {
-    return defaultTimeoutMs + Math.round(transferSyncs * (this.#context.syncs?.leaderSyncMs ?? 0))
+    return Math.round(msOf(deadlines.transfer, this.#context.syncs?.leaderSyncMs))
   }
 
   #transferTo(target: NodeId, timeoutMs: number): Promise<string> {

@@ -1,9 +1,11 @@
 // LeaderQueue: calls for the leader, whichever member that is. They are made, in order, as soon as any leader is known.
 // Writes that a follower forwards pass through it (forwarding/forwarding.ts). Calls that only this member can answer wait
 // in cluster/member/leadership.ts instead, and are refused if another member leads.
+
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
+import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { StoreError } from './store.ts'
-import { leaderWaitMsWith, WaitingList } from './waiting-list.ts'
+import { WaitingList } from './waiting-list.ts'
 
 export interface LeaderQueueOptions {
   /** A leader is known. Calls can then be made; if another member leads, they are refused with its address. */
@@ -61,12 +63,17 @@ export class LeaderQueue {
   }
 
   #watch(): void {
-    const { firstSinceMs } = this.#waiting
+    const firstSinceMs = this.#waiting.all[0]?.sinceMs
     if (firstSinceMs === undefined || this.#cancelTimer !== undefined) return
-    const untilMs = firstSinceMs + leaderWaitMsWith(this.#options.syncMs?.())
+    const waitMs = (): number => msOf(deadlines.leader, this.#options.syncMs?.())
+    const untilMs = firstSinceMs + waitMs()
     this.#cancelTimer = this.#options.after(Math.max(0, untilMs - this.#options.nowMs()), () => {
       this.#cancelTimer = undefined
-      this.#waiting.rejectLate(this.#options.nowMs(), noLeaderTexts.noneKnown, this.#options.syncMs?.())
+      this.#waiting.rejectLate(
+        this.#options.nowMs(),
+        waitMs(),
+        () => new StoreError('NO_LEADER', noLeaderTexts.noneKnown)
+      )
       this.#watch()
     })
   }

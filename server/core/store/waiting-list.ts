@@ -1,22 +1,20 @@
-// WaitingList: calls that wait for a leader, in their order and for a limited time.
-import { StoreError } from './store.ts'
+// WaitingList: calls that wait in their order, each for a limited time.
 
-/** How long a call waits. An election usually takes less than a second. */
-export const leaderWaitMs = 2_000
-
-/** The same on slow disks. A handover or an election takes up to six syncs in a row, until its first commit. */
-export const leaderWaitMsWith = (syncMs = 0): number => leaderWaitMs + 6 * syncMs
+export interface Waiting<Call> {
+  readonly call: Call
+  readonly sinceMs: number
+}
 
 export class WaitingList<Call extends { readonly reject: (error: Error) => void }> {
-  #waiting: { readonly call: Call; readonly sinceMs: number }[] = []
+  #waiting: Waiting<Call>[] = []
 
   get count(): number {
     return this.#waiting.length
   }
 
-  /** When the first call began to wait; undefined if no call waits. */
-  get firstSinceMs(): number | undefined {
-    return this.#waiting[0]?.sinceMs
+  /** The first call first. */
+  get all(): readonly Waiting<Call>[] {
+    return this.#waiting
   }
 
   add(call: Call, nowMs: number): void {
@@ -28,17 +26,29 @@ export class WaitingList<Call extends { readonly reject: (error: Error) => void 
     return this.#waiting.shift()?.call
   }
 
-  /** Rejects the calls that have waited for `leaderWaitMsWith(syncMs)` with NO_LEADER. */
-  rejectLate(nowMs: number, message: string, syncMs?: number): void {
-    const waitMs = leaderWaitMsWith(syncMs)
-    const late = this.#waiting.filter(({ sinceMs }) => sinceMs + waitMs <= nowMs)
+  /** Removes the calls that pass the test, by default all, and returns them. */
+  take(isTaken: (waiting: Waiting<Call>) => boolean = () => true): Call[] {
+    const taken: Call[] = []
+    if (this.#waiting.length === 0) return taken
+    this.#waiting = this.#waiting.filter((waiting) => {
+      if (!isTaken(waiting)) return true
+      taken.push(waiting.call)
+      return false
+    })
+    return taken
+  }
+
+  /** Rejects the calls that have waited for `waitMs`. They share one error, because its stack trace is costly. */
+  rejectLate(nowMs: number, waitMs: number | ((call: Call) => number), errorOf: () => Error): void {
+    const late = this.take(
+      ({ call, sinceMs }) => sinceMs + (typeof waitMs === 'number' ? waitMs : waitMs(call)) <= nowMs
+    )
     if (late.length === 0) return
-    this.#waiting = this.#waiting.filter(({ sinceMs }) => sinceMs + waitMs > nowMs)
-    const error = new StoreError('NO_LEADER', message)
-    for (const { call } of late) call.reject(error)
+    const error = errorOf()
+    for (const { reject } of late) reject(error)
   }
 
   rejectAll(error: Error): void {
-    for (const { call } of this.#waiting.splice(0)) call.reject(error)
+    for (const { reject } of this.take()) reject(error)
   }
 }

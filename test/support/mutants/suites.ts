@@ -7,6 +7,7 @@ import { mutants as coreMutants } from '../../server/cli/simulation/support/muta
 import { lastingMutants, productionMutants } from '../../server/cli/simulation/support/production-mutants.ts'
 import { shardMutants } from '../../server/cli/simulation/support/shard-mutants.ts'
 import { pipelineMutants } from '../../server/cluster/support/pipelines/mutants.ts'
+import { successorMutants } from '../../server/cluster/support/successors.ts'
 import { turnMutants } from '../../server/core/execute/support/mutants.ts'
 import { recoveryMutants } from '../../server/support/recovery/mutants.ts'
 import { report, seedOf } from '../campaign.ts'
@@ -53,6 +54,11 @@ export const suites = {
   pipelines: {
     mutants: pipelineMutants,
     randomTest: { file: 'test/server/cluster/support/pipelines/run.ts', exportName: 'runPipelines' },
+    seedsMax: 100
+  },
+  successors: {
+    mutants: successorMutants,
+    randomTest: { file: 'test/server/cluster/support/successors.ts', exportName: 'runSuccessors' },
     seedsMax: 100
   },
   recovery: {

@@ -55,18 +55,34 @@ function holdSyncs(): () => void {
   return resume
 }
 
+test('one long entry does not count toward the 64 MiB, but a second one does', async () => {
+  let nowMs = 0
+  const leader = await start(1, { nowMs: () => nowMs })
+  const resume = holdSyncs()
+  const writes: Promise<string>[] = []
+  for (const bytes of [70 * MiB, 1, 65 * MiB, 1]) {
+    writes.push(outcomeOf(leader.write(put('key', Buffer.alloc(bytes)))))
+    await members.pass(3)
+    nowMs += 2_000
+    members.tick()
+  }
+  resume()
+  expect(await Promise.all(writes)).toEqual(['done', 'done', 'done', 'BUSY'])
+})
+
 test('above 64 MiB that are not committed, writes wait in their order and fail with BUSY after 2 s', async () => {
   let nowMs = 0
   const leader = await start(1, { nowMs: () => nowMs })
   const resume = holdSyncs()
   const value = Buffer.alloc(32 * MiB)
-  const writes = [put('a', value), put('b', value), put('late', value)].map((write) => outcomeOf(leader.write(write)))
+  const writes = ['exempt', 'a', 'b', 'late'].map((key) => outcomeOf(leader.write(put(key, value))))
+  await members.pass(3)
   nowMs = 1
   for (const text of ['first', 'second']) writes.push(outcomeOf(leader.write(put('key', Buffer.from(text)))))
   nowMs = 2_000
-  await writes[2]
+  await writes[3]
   resume()
-  expect(await Promise.all(writes)).toEqual(['done', 'done', 'BUSY', 'done', 'done'])
+  expect(await Promise.all(writes)).toEqual(['done', 'done', 'done', 'BUSY', 'done', 'done'])
   expect((await leader.getMany([Buffer.from('late'), Buffer.from('key')])).map(String)).toEqual(['undefined', 'second'])
 })
 
@@ -82,6 +98,7 @@ test.each([
   const writes = [
     leader.write([{ type: 'put', key, value, expiresAt: 2 ** 50 }]),
     leader.decide(writeDecision(put('key', value))),
+    leader.decide(writeDecision(put('key', value))),
     leader.decide(writeDecision(put('key', Buffer.from('postponed'))))
   ].map(outcomeOf)
   await members.until(() => append.mock.calls.length > 0)
@@ -90,7 +107,7 @@ test.each([
   writes.push(outcomeOf(leader.write(put('key', Buffer.from('last')))))
   const proposed = append.mock.calls.length
   resume()
-  expect([proposed, ...(await Promise.all(writes))]).toEqual([2, 'done', 'done', outcome, 'done'])
+  expect([proposed, ...(await Promise.all(writes))]).toEqual([2, 'done', 'done', 'done', outcome, 'done'])
   expect(String(await leader.getMany([key]))).toBe('last')
 })
 

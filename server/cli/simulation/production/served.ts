@@ -81,6 +81,7 @@ export class SimulatedServer {
       lastLeader: () => store.leadership.lastLeader,
       clock,
       tls: false,
+      successors: () => store.successors(),
       transfer: (to) => store.handover.begin(to),
       sendPeerMessage: (to, message) => {
         if (!isConnected(id, to)) return false

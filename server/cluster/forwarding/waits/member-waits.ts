@@ -12,6 +12,7 @@ import { peerMessageBytesMax } from '../../../base/peers/messages.ts'
 import { type CommandRequest, keysOf } from '../../../base/protocol/description.ts'
 import { isNil, type Reply, unanswered, unknownOutcome } from '../../../base/protocol/reply.ts'
 import { ownCopies } from '../../../base/protocol/request.ts'
+import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import { isInTransit } from '../../../base/topology/shards/move-steps.ts'
 import type { Caller } from '../../../core/commands/base/caller.ts'
 import type { AdmittedRequest, Blocking } from '../../../core/commands/base/command.ts'
@@ -23,7 +24,6 @@ import { unblocked } from '../../../core/execute/waiting.ts'
 import { idleMsMax } from '../../../core/services/sessions/record.ts'
 import { envelope, type RequestId } from '../../../core/services/sessions/request-id.ts'
 import type { Ending } from '../../../core/services/waits.ts'
-import { leaderWaitMsWith } from '../../../core/store/waiting-list.ts'
 import type { ForwarderContext } from '../context.ts'
 import { refused, tooLarge } from '../messages.ts'
 import { type LinkedWait, MemberLink } from './member-link.ts'
@@ -157,7 +157,7 @@ export class MemberWaits {
       } else if (wait.ending !== undefined || wait.blocking === undefined) {
         if (++wait.ticks > cancelledTicksMax || isSilent) this.#giveUp(wait)
       } else if (!wait.wasSent) {
-        if (wait.ageMs >= leaderWaitMsWith(this.#context.view.quorumSyncMs)) this.#cancel(wait, refused)
+        if (wait.ageMs >= msOf(deadlines.leader, this.#context.view.quorumSyncMs)) this.#cancel(wait, refused)
       } else if (isSilent) this.#giveUp(wait)
     }
   }

@@ -1,9 +1,12 @@
 // ReadIndex: linearizable reads on any member. A read requests the leader's commit index after it began, and waits until
 // that entry is applied here. Only one request is in progress at a time; reads that arrive meanwhile share the next
 // one.
+
+import { type Resolvers, withResolvers } from '../../../../lib/internal/base.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
+import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import { StoreError } from '../../../core/store/store.ts'
-import { leaderWaitMs, leaderWaitMsWith } from '../../../core/store/waiting-list.ts'
+import { WaitingList } from '../../../core/store/waiting-list.ts'
 import type { LogIndex, ReadState } from '../../raft/types.ts'
 
 export interface ReadIndexContext {
@@ -16,15 +19,8 @@ export interface ReadIndexContext {
   readonly atEnd: (call: () => void) => void
 }
 
-/** Reads that arrived together and share one promise. */
-interface Waiting {
-  /** When the first of them arrived. */
-  readonly sinceMs: number
-  /** Resolves with the commit index that was returned. */
-  readonly promise: Promise<LogIndex>
-  readonly resolve: (index: LogIndex) => void
-  readonly reject: (error: Error) => void
-}
+/** Reads that arrived together share one promise. It resolves with the commit index that was returned. */
+type Reads = WaitingList<Resolvers<LogIndex>>
 
 interface Attempt {
   readonly id: number
@@ -41,29 +37,24 @@ interface Asked {
   readonly attempts: readonly Attempt[]
   /** When the last attempt was made. */
   readonly atMs: number
-  readonly waiting: Waiting[]
+  readonly waiting: Reads
 }
 
 interface Answered {
   readonly index: LogIndex
   /** When the index was requested. */
   readonly atMs: number
-  readonly waiting: Waiting[]
+  readonly waiting: Reads
 }
 
 /** Reads that arrive within this time share one promise and one timeout. */
 const sharedMs = 10
 /** An unanswered request is repeated after this time, because it may have been lost. */
 const retryMs = 200
-/**
- * A read whose request was answered may wait longer, because this member does apply the missing entries, but a burst of
- * writes may delay it.
- */
-const applyTimeoutMs = 10_000
 
 export class ReadIndex {
   readonly #context: ReadIndexContext
-  #next: Waiting[] = []
+  #next: Reads = new WaitingList()
   #asked: Asked | undefined
   #closed: Error | undefined
   #isPlanned = false
@@ -88,12 +79,12 @@ export class ReadIndex {
   wait(): Promise<LogIndex> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
     const sinceMs = this.#context.nowMs()
-    const last = this.#next.at(-1)
-    if (last !== undefined && sinceMs - last.sinceMs < sharedMs) return last.promise
-    const waiting = waitingSince(sinceMs)
-    this.#next.push(waiting)
+    const last = this.#next.all.at(-1)
+    if (last !== undefined && sinceMs - last.sinceMs < sharedMs) return last.call.promise
+    const read = withResolvers<LogIndex>()
+    this.#next.add(read, sinceMs)
     this.#plan()
-    return waiting.promise
+    return read.promise
   }
 
   /** The maximum age of the applied state, in milliseconds. */
@@ -118,7 +109,7 @@ export class ReadIndex {
         this.#answered.sort((a, b) => a.index - b.index)
       }
     }
-    if (this.#next.length > 0) this.#plan()
+    if (this.#next.count > 0) this.#plan()
   }
 
   applied(index: LogIndex): void {
@@ -133,7 +124,7 @@ export class ReadIndex {
 
   #settle({ index, atMs, waiting }: Answered): void {
     this.#freshMs = Math.max(this.#freshMs, atMs)
-    for (const { resolve } of waiting) resolve(index)
+    for (const { call } of waiting.all) call.resolve(index)
   }
 
   /** The leader may have changed, and a pending answer may never arrive, so the request is repeated at once. */
@@ -145,33 +136,28 @@ export class ReadIndex {
   tick(): void {
     const nowMs = this.#context.nowMs()
     const syncMs = this.#context.syncMs?.() ?? 0
-    const isOver = ({ sinceMs }: Waiting) => nowMs - sinceMs >= leaderWaitMsWith(syncMs)
-    const isLate = ({ sinceMs }: Waiting) => nowMs - sinceMs >= this.#applyTimeoutMs
+    const leaderMs = msOf(deadlines.leader, syncMs)
+    const applyMs = msOf(deadlines.apply, syncMs)
     const asked = this.#asked
     if (asked !== undefined) {
-      const over = asked.waiting.filter(isOver)
-      if (over.length > 0) asked.waiting.splice(0, over.length)
-      rejectExpired(over)
-      if (asked.waiting.length === 0) this.#asked = undefined
+      asked.waiting.rejectLate(nowMs, leaderMs, silent)
+      if (asked.waiting.count === 0) this.#asked = undefined
       else if (asked.attempts.length === 0 || nowMs - asked.atMs >= retryMs) this.#ask(asked.waiting, asked.attempts)
     }
-    const late = this.#next.filter(isOver)
-    this.#next.splice(0, late.length)
-    rejectExpired(late)
+    this.#next.rejectLate(nowMs, leaderMs, silent)
     for (const { index, waiting } of this.#answered)
-      this.#rejectLagging(waiting.splice(0, waiting.filter(isLate).length), index)
-    this.#answered = this.#answered.filter(({ waiting }) => waiting.length > 0)
-    if (this.#next.length > 0) this.#plan()
+      waiting.rejectLate(nowMs, applyMs, () => this.#lagging(index, applyMs))
+    this.#answered = this.#answered.filter(({ waiting }) => waiting.count > 0)
+    if (this.#next.count > 0) this.#plan()
   }
 
   /** Rejects all reads, including later ones. */
   close(error: Error): void {
     this.#closed ??= error
-    const waiting = [...this.#next, ...(this.#asked?.waiting ?? []), ...this.#answered.flatMap((one) => one.waiting)]
-    this.#next = []
+    const lists = [this.#next, this.#asked?.waiting, ...this.#answered.map(({ waiting }) => waiting)]
     this.#asked = undefined
     this.#answered = []
-    for (const { reject } of waiting) reject(error)
+    for (const waiting of lists) waiting?.rejectAll(error)
   }
 
   #plan(): void {
@@ -179,15 +165,15 @@ export class ReadIndex {
     this.#isPlanned = true
     this.#context.atEnd(() => {
       this.#isPlanned = false
-      if (this.#asked !== undefined || this.#next.length === 0) return
+      if (this.#asked !== undefined || this.#next.count === 0) return
       const waiting = this.#next
-      this.#next = []
+      this.#next = new WaitingList()
       this.#ask(waiting)
     })
   }
 
   /** Sends a request. The answer may arrive during the call of `ask`. */
-  #ask(waiting: Waiting[], before: readonly Attempt[] = []): void {
+  #ask(waiting: Reads, before: readonly Attempt[] = []): void {
     const atMs = this.#context.nowMs()
     this.#asked = { attempts: before, atMs, waiting }
     this.#isAsking = true
@@ -199,26 +185,11 @@ export class ReadIndex {
     if (early.length > 0) this.answered(early)
   }
 
-  get #applyTimeoutMs(): number {
-    return applyTimeoutMs + leaderWaitMsWith(this.#context.syncMs?.()) - leaderWaitMs
-  }
-
-  #rejectLagging(waiting: readonly Waiting[], index: LogIndex): void {
-    const seconds = Math.floor(this.#applyTimeoutMs / 1_000)
+  #lagging(index: LogIndex, waitedMs: number): Error {
+    const seconds = Math.floor(waitedMs / 1_000)
     const lag = `This member lags: entry ${index} was committed when the read came, and ${this.#applied} is applied after ${seconds} s.`
-    for (const { reject } of waiting) reject(new StoreError('NO_LEADER', lag))
+    return new StoreError('NO_LEADER', lag)
   }
 }
 
-function waitingSince(sinceMs: number): Waiting {
-  let resolve: Waiting['resolve'] = () => {}
-  let reject: Waiting['reject'] = () => {}
-  const promise = new Promise<LogIndex>((...settle) => {
-    ;[resolve, reject] = settle
-  })
-  return { sinceMs, promise, resolve, reject }
-}
-
-function rejectExpired(waiting: readonly Waiting[]): void {
-  for (const { reject } of waiting) reject(new StoreError('NO_LEADER', noLeaderTexts.silent))
-}
+const silent = (): Error => new StoreError('NO_LEADER', noLeaderTexts.silent)

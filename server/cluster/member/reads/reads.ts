@@ -6,13 +6,14 @@
 import { features, type Source, type Spans } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import { isIoError } from '../../../../lib/internal/store.ts'
+import { deadlines } from '../../../base/topology/deadlines.ts'
 import { servedEnd } from '../../../core/store/shard-state.ts'
 import type { Reads, RespOutput, Snapshot } from '../../../core/store/store.ts'
 import { type LogIndex, none } from '../../raft/types.ts'
 import type { MemberDatabases } from '../databases.ts'
 import type { Leadership } from '../leadership.ts'
 import { isDamage } from '../table-repair.ts'
-import { type LogTime, waitMsMax } from '../time/log-time.ts'
+import type { LogTime } from '../time/log-time.ts'
 import { TimedSource } from '../time/timed-source.ts'
 
 export interface MemberReadsContext {
@@ -140,7 +141,7 @@ export class MemberReads implements Reads {
     const { time, leadership } = this.#context
     if (this.#stalenessMsMax === undefined) return time.reach(timeMs)
     // Without a leader, log time stands still and local reads return the applied state.
-    if (leadership.leader !== none) await time.reach(timeMs, waitMsMax).catch(() => undefined)
+    if (leadership.leader !== none) await time.reach(timeMs, deadlines.briefLogTime).catch(() => undefined)
   }
 
   /** An error is ignored here: reads that must wait make a call of their own. */

@@ -7,7 +7,6 @@
 //    one slow leader follows another. So the leadership does not chase slowness that varies, or that comes with the load
 //    of a leader. A hung disk is left regardless.
 
-import { isVoter } from '../../raft/membership.ts'
 import { type NodeId, none, type ProgressStatus, type Status } from '../../raft/types.ts'
 import type { Driver } from '../driver.ts'
 import type { Leadership } from '../leadership.ts'
@@ -22,6 +21,8 @@ export interface SlowLeaderContext {
   readonly tickMs: number
   readonly nowMs: () => number
   readonly proposeEmpty: () => void
+  /** @see rankSuccessors */
+  readonly successors: () => readonly ProgressStatus[]
   /** Begins a planned handover (writes/handover.ts). */
   readonly handOver: (to: NodeId) => void
   readonly onHandover: (to: NodeId, syncMs: number) => void
@@ -66,17 +67,17 @@ export class SlowLeader {
       this.#betterSinceMs.clear()
       return
     }
-    const heir = this.#chooseHeir(status, ownMs, waitedMs >= patientMs + 2 * usualMs, nowMs)
-    if (heir === undefined) {
+    const successor = this.#chooseSuccessor(status, ownMs, waitedMs >= patientMs + 2 * usualMs, nowMs)
+    if (successor === undefined) {
       this.#probe(nowMs)
       return
     }
     this.#betterSinceMs.clear()
-    this.#doubtedMs.set(heir, nowMs)
-    this.#context.onHandover(heir, ownMs)
+    this.#doubtedMs.set(successor, nowMs)
+    this.#context.onHandover(successor, ownMs)
     // A planned handover waits for the accepted writes, which a hung disk would not finish.
-    if (waitedMs >= Math.max(electionMs, 4 * usualMs)) driver.transferLeader(heir)
-    else this.#context.handOver(heir)
+    if (waitedMs >= Math.max(electionMs, 4 * usualMs)) driver.transferLeader(successor)
+    else this.#context.handOver(successor)
   }
 
   #remember({ membership, leader, term }: Status, slowMs: number, nowMs: number): void {
@@ -92,10 +93,10 @@ export class SlowLeader {
     }
   }
 
-  #chooseHeir(status: Status, ownMs: number, isHung: boolean, nowMs: number): NodeId | undefined {
+  #chooseSuccessor(status: Status, ownMs: number, isHung: boolean, nowMs: number): NodeId | undefined {
     const { electionMs } = this.#context
     const doublings = isHung ? 0 : Math.min(Math.max(0, this.#slowLeaders.count - slowLeadersMax), doublingsMax)
-    const proven = status.progress.filter((peer) => {
+    const proven = this.#context.successors().filter((peer) => {
       if (!this.#isBetter(peer, status, ownMs)) {
         this.#betterSinceMs.delete(peer.id)
         return false
@@ -105,11 +106,11 @@ export class SlowLeader {
       const isUrgent = ownMs >= electionMs && doublings === 0 && !this.#doubtedMs.has(peer.id)
       return peer.isActive && nowMs - sinceMs >= (isUrgent ? urgentMs : patientMs * 2 ** doublings)
     })
-    return proven.sort((a, b) => b.match - a.match)[0]?.id
+    return proven[0]?.id
   }
 
   #isBetter({ id, state, match }: ProgressStatus, status: Status, ownMs: number): boolean {
-    if (id === status.id || state !== 'replicate' || !isVoter(status.membership, id)) return false
+    if (state !== 'replicate') return false
     const report = this.#context.reports.of(id)
     if (report !== undefined) return report.mayLead && 2 * worstMsOf(report) <= ownMs
     // A member of an earlier release shows its disk only by storing entries before the leader does.

@@ -6,7 +6,9 @@
 
 import type { Fields } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
+import { type Deadline, deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import { StoreError } from '../../../core/store/store.ts'
+import { WaitingList } from '../../../core/store/waiting-list.ts'
 import type { Halves } from '../../raft/quorum.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { ClockWatch, type OnClock } from './clock-watch.ts'
@@ -39,8 +41,7 @@ export interface LogTimeContext {
 /** A call that waits until the clock is set and the applied records have reached `untilMs`. */
 interface Waiting {
   untilMs: number
-  readonly sinceMs: number
-  readonly timeoutMs: number
+  readonly deadline: Deadline
   readonly resolve: () => void
   readonly reject: (error: Error) => void
 }
@@ -48,10 +49,8 @@ interface Waiting {
 const askEveryMs = 500
 /** The interval while the clock is not set, and between requests for the same record. */
 const retryMs = 50
-/** How long a call waits without a leader or a majority. */
-export const waitMsMax = 2_000
-/** How long it waits otherwise, because a burst of writes may delay the record. */
-const applyMsMax = 10_000
+/** An answer that has waited through a pause would set the clock to the time before that pause. */
+const delayMsMax = 2_000
 /** If the first clocks of a majority differ by more than `agreedMs`, the others get `graceMs` to decide between them. */
 const agreedMs = 500
 const graceMs = 1_000
@@ -64,7 +63,7 @@ export class LogTime {
   readonly #clock: LogClock
   readonly #peers: PeerClocks
   readonly #watch: ClockWatch
-  #waiting: Waiting[] = []
+  readonly #waiting = new WaitingList<Waiting>()
   #askedMs = Number.NEGATIVE_INFINITY
   /** On the leader: the time up to which a record is needed. */
   #wantedMs = 0
@@ -112,11 +111,11 @@ export class LogTime {
   }
 
   /** Resolves once an applied record has this time, or the present time of the leader if that is earlier. */
-  reach(untilMs: number, timeoutMs = applyMsMax): Promise<void> {
+  reach(untilMs: number, deadline: Deadline = deadlines.logTime): Promise<void> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ untilMs, sinceMs: this.#context.monotonicMs(), timeoutMs, resolve, reject })
-      if (this.#waiting.length === 1) this.answerWaiting()
+      this.#waiting.add({ untilMs, deadline, resolve, reject }, this.#context.monotonicMs())
+      if (this.#waiting.count === 1) this.answerWaiting()
     })
   }
 
@@ -133,13 +132,9 @@ export class LogTime {
     if (Math.abs(nowMs - this.#askedMs) >= (this.#clock.isSet ? askEveryMs : retryMs)) this.#askVoters(nowMs)
     this.answerWaiting()
     const isLed = this.isSet && this.#context.leadership.leader !== none
-    // The record may wait for an earlier one, and each of them for two syncs.
-    const syncsMs = 4 * (this.#context.syncMs?.() ?? 0)
-    this.#waiting = this.#waiting.filter(({ sinceMs, timeoutMs, reject }) => {
-      const isLate = nowMs - sinceMs >= (isLed ? timeoutMs : waitMsMax) + syncsMs
-      if (isLate) reject(new StoreError('NO_LEADER', unconfirmed))
-      return !isLate
-    })
+    const waitMsOf = ({ deadline }: Waiting): number =>
+      msOf(isLed ? deadline : deadlines.briefLogTime, this.#context.syncMs?.())
+    this.#waiting.rejectLate(nowMs, waitMsOf, () => new StoreError('NO_LEADER', unconfirmed))
   }
 
   /** Measures the round trip to a member once. Only voters are asked regularly. */
@@ -169,18 +164,17 @@ export class LogTime {
     const { storage, leadership, isOutdated } = this.#context
     if (this.#pending !== undefined && this.#pending.timeMs <= storage.timeMs) this.#pending = undefined
     this.#propose()
-    if (this.#waiting.length === 0 || !this.#clock.isSet) return
+    if (this.#waiting.count === 0 || !this.#clock.isSet) return
     const nowMs = this.nowMs()
     // Such a leader commits no record on request, and all members of its version go by their own clocks.
     if (isOutdated(leadership.leader)) storage.expireUntil(nowMs)
     let untilMs = 0
-    this.#waiting = this.#waiting.filter((call) => {
+    for (const { call } of this.#waiting.all) {
       call.untilMs = Math.min(call.untilMs, nowMs)
       untilMs = Math.max(untilMs, call.untilMs)
-      if (call.untilMs <= storage.timeMs) call.resolve()
-      return call.untilMs > storage.timeMs
-    })
-    if (this.#waiting.length === 0) return
+    }
+    for (const { resolve } of this.#waiting.take(({ call }) => call.untilMs <= storage.timeMs)) resolve()
+    if (this.#waiting.count === 0) return
     if (leadership.isReady) this.advance(untilMs)
     else this.#request(untilMs)
   }
@@ -188,7 +182,7 @@ export class LogTime {
   /** Rejects all calls, including later ones. */
   close(error: Error): void {
     this.#closed ??= error
-    for (const { reject } of this.#waiting.splice(0)) reject(error)
+    this.#waiting.rejectAll(error)
   }
 
   #propose(): void {
@@ -226,14 +220,14 @@ export class LogTime {
   #answered(from: NodeId, askedMs: number, wallMs: number, logMs: unknown): void {
     const nowMs = this.#context.monotonicMs()
     const delayMs = nowMs - askedMs
-    // An answer that has waited through a pause would set the clock to the time before that pause.
-    if (!(delayMs >= 0 && delayMs <= waitMsMax)) return
+    if (!(delayMs >= 0 && delayMs <= delayMsMax)) return
     this.roundTrips.note(from, delayMs)
     this.roundTrips.update(this.#context.voters(), this.#context.id)
     this.#peers.notePeer(from, wallMs, askedMs, nowMs)
     if (from === this.#context.leadership.leader && isTime(logMs)) {
       this.#clock.follow({ lowMs: logMs, highMs: logMs + 1 + delayMs })
-      for (const call of this.#waiting) if (call.sinceMs <= askedMs) call.untilMs = Math.min(call.untilMs, logMs)
+      for (const { call, sinceMs } of this.#waiting.all)
+        if (sinceMs <= askedMs) call.untilMs = Math.min(call.untilMs, logMs)
     }
     this.#measure()
     this.answerWaiting()

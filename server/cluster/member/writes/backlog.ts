@@ -2,14 +2,18 @@
 // bound further writes wait in their order, and the server does not read from their connections. A decision counts
 // with the size of its arguments until it has run. It may write more, so the queue carries over the decisions that
 // follow when the bound is reached.
+//
+// The longest entry does not count if it exceeds the usual limit of an entry. Otherwise a single value of 70 MiB would use
+// up the backlog, and short writes would get BUSY until it is applied. A second long entry counts, so memory stays bounded.
 
+import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import type { Writes } from '../../../core/store/databases.ts'
 import { bytesOf } from '../../../core/store/decisions.ts'
 import { StoreError } from '../../../core/store/store.ts'
+import { WaitingList } from '../../../core/store/waiting-list.ts'
 import type { LogIndex } from '../../raft/types.ts'
 
 interface Waiting {
-  readonly sinceMs: number
   readonly start: () => void
   readonly reject: (error: Error) => void
 }
@@ -22,15 +26,16 @@ export interface BacklogQueue {
 
 export const entryWritesBytesMax: number = 8 << 20
 const backlogBytesMax = 64 << 20
-const waitMsMax = 2_000
 
 export class Backlog {
   readonly #nowMs: () => number
   readonly #queue: BacklogQueue
   /** In ascending order of the index. */
   readonly #entries: { readonly index: LogIndex; readonly bytes: number }[] = []
-  readonly #waiting: Waiting[] = []
+  readonly #waiting = new WaitingList<Waiting>()
   #bytes = 0
+  /** The size of the entry that does not count; 0 if there is none. */
+  #exemptBytes = 0
   /** When the proposed entries have reached the bound; undefined while they are below it. */
   #fullSinceMs: number | undefined
 
@@ -41,20 +46,21 @@ export class Backlog {
 
   /** The bytes that may be proposed until the bound is reached. */
   get roomBytes(): number {
-    return backlogBytesMax - this.#bytes
+    return backlogBytesMax - (this.#bytes - this.#exemptBytes)
   }
 
   /** Starts a write of any size once the backlog is below its bound. Rejects with BUSY if that takes too long. */
   admit<Result>(write: () => Promise<Result>): Promise<Result> {
-    if (this.#waiting.length === 0 && !this.#isFull) return write()
+    if (this.#waiting.count === 0 && !this.#isFull) return write()
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ sinceMs: this.#nowMs(), start: () => resolve(write()), reject })
+      this.#waiting.add({ start: () => resolve(write()), reject }, this.#nowMs())
     })
   }
 
   proposed(index: LogIndex, bytes: number): void {
     this.#entries.push({ index, bytes })
     this.#bytes += bytes
+    this.#exemptBytes = Math.max(this.#exemptBytes, exemptBytesOf(bytes))
     if (this.roomBytes <= 0) this.#fullSinceMs ??= this.#nowMs()
   }
 
@@ -63,23 +69,24 @@ export class Backlog {
     for (let first = this.#entries[0]; first !== undefined && first.index <= index; first = this.#entries[0]) {
       this.#entries.shift()
       this.#bytes -= first.bytes
+      if (first.bytes === this.#exemptBytes)
+        this.#exemptBytes = this.#entries.reduce((max, { bytes }) => Math.max(max, exemptBytesOf(bytes)), 0)
     }
     if (this.roomBytes > 0) this.#fullSinceMs = undefined
     this.#startWaiting()
   }
 
-  /** `syncMs`: the time of a slow sync. The entries that fill the backlog need up to two of them. */
+  /** `syncMs`: the time of a slow sync. */
   tick(syncMs: number): void {
-    const waitMs = waitMsMax + 2 * syncMs
+    const waitMs = msOf(deadlines.backlog, syncMs)
     this.#startWaiting()
     const nowMs = this.#nowMs()
-    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMs) this.#queue.rejectCarriedOver(new StoreError('BUSY', busy))
-    while (nowMs - (this.#waiting[0]?.sinceMs ?? nowMs) >= waitMs)
-      this.#waiting.shift()?.reject(new StoreError('BUSY', busy))
+    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMs) this.#queue.rejectCarriedOver(busy())
+    this.#waiting.rejectLate(nowMs, waitMs, busy)
   }
 
   close(error: Error): void {
-    for (const { reject } of this.#waiting.splice(0)) reject(error)
+    this.#waiting.rejectAll(error)
   }
 
   get #isFull(): boolean {
@@ -87,7 +94,7 @@ export class Backlog {
   }
 
   #startWaiting(): void {
-    while (this.#waiting.length > 0 && !this.#isFull) this.#waiting.shift()?.start()
+    while (this.#waiting.count > 0 && !this.#isFull) this.#waiting.shift()?.start()
   }
 }
 
@@ -108,4 +115,7 @@ export function splitIntoEntries(writes: readonly Writes[]): (readonly Writes[])
   return entries.length > 1 ? entries : [writes]
 }
 
-const busy = 'Writes arrive faster than the cluster commits them. Nothing was written; try again.'
+const exemptBytesOf = (entryBytes: number): number => (entryBytes > entryWritesBytesMax ? entryBytes : 0)
+
+const busy = (): Error =>
+  new StoreError('BUSY', 'Writes arrive faster than the cluster commits them. Nothing was written; try again.')

@@ -3,15 +3,12 @@
 //   hold new writes ─▶ answer the accepted ones ─▶ transfer ─▶ the held writes are referred to the new leader
 //
 // If the transfer fails, this member executes the held writes itself.
+import { type Deadline, deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import type { Driver } from '../driver.ts'
 import type { Leadership } from '../leadership.ts'
+import { tickMs } from '../timing.ts'
 import type { LeaderWrites } from './writes.ts'
-
-/** The transfer begins after this time even if accepted writes are not answered, for example with a failing disk. */
-const waitTicksMax = 30
-/** The transfer is cancelled before held writes time out, however long the election timeout is. */
-const holdTicksMax = 60
 
 export class Handover {
   readonly #driver: Driver
@@ -45,11 +42,12 @@ export class Handover {
     if (!this.#leadership.isHolding) return
     this.#ticks++
     const syncTicks = this.#syncTicks()
-    // The accepted writes need up to two syncs. So does the successor, for the last entries and for its term.
-    if (this.#ticks < 5 * syncTicks) this.#driver.postpone()
+    const hasPassed = (deadline: Deadline): boolean => this.#ticks * tickMs >= msOf(deadline, syncTicks * tickMs)
+    // The core would give up the transfer after an election timeout, which has no time for slow syncs.
+    if (this.#ticks < deadlines.handover.syncs * syncTicks) this.#driver.postpone()
     // A transfer to the leader itself cancels the one in progress.
-    if (this.#ticks >= holdTicksMax + 5 * syncTicks) this.#transfer(this.#leadership.leader)
-    if (this.#planned !== undefined && this.#ticks >= waitTicksMax + 2 * syncTicks) this.#transfer(this.#planned.to)
+    if (hasPassed(deadlines.handover)) this.#transfer(this.#leadership.leader)
+    if (this.#planned !== undefined && hasPassed(deadlines.acceptedWrites)) this.#transfer(this.#planned.to)
     if (this.#planned === undefined && this.#driver.status.transferee === none) this.#leadership.hold(false)
   }
 

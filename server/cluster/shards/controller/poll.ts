@@ -1,13 +1,13 @@
 // Asks the leaders of all shards for their state.
 
 import { type Fields, withinMs } from '../../../../lib/internal/base.ts'
+import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import type { Assessment } from '../../../base/topology/health/assessment.ts'
 import type { ShardHealth } from '../../../base/topology/shards/health.ts'
 import { mergeRanges, type ShardMap } from '../../../base/topology/shards/map.ts'
 import type { MoveProgress } from '../../../base/topology/shards/moves.ts'
 import type { ShardOperation } from '../../../base/topology/shards/operation.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
-import { leaderWaitMsWith } from '../../../core/store/waiting-list.ts'
 import { type ControlContext, mapOf } from './context.ts'
 
 export interface Report extends Pick<ShardRecord, 'owned' | 'move'> {
@@ -51,7 +51,7 @@ export async function ask(
   fields: Fields
 ): Promise<Fields> {
   const answer = shards.calls.call(shardId, `control.${name}`, { fields })
-  const ms = Math.min(leaderWaitMsWith(shards.calls.syncMsOf?.(shardId)), answerMsMax)
+  const ms = Math.min(msOf(deadlines.leader, shards.calls.syncMsOf?.(shardId)), answerMsMax)
   return (await withinMs(clock, ms, answer, `Its leader has not answered for ${Math.round(ms / 1_000)} s.`)).fields
 }
 

@@ -1,8 +1,8 @@
 // ShardConnections: the connections of this member to the members of all shards, and the rule for accepting theirs. A
 // connection is opened by its first call, and closed after a minute without one.
 
+import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import type { Shard, ShardMember } from '../../../base/topology/shards/map.ts'
-import { leaderWaitMsWith } from '../../../core/store/waiting-list.ts'
 import { hostsOf, parseAddress } from '../../transport/address.ts'
 import { faultOf, TransportFault } from '../../transport/fault.ts'
 import type { ShardRoute } from '../../transport/handshake.ts'
@@ -26,8 +26,6 @@ interface CallLimits {
 }
 
 const idleMsMax = 60_000
-/** A request to the controller contains a poll and an announcement, and each may wait for a commit (controller/poll.ts). */
-export const answerMsWith = (syncMs = 0): number => 1_000 + 2 * leaderWaitMsWith(syncMs)
 const stopping = 'This member is stopping.'
 /** The refused member recognizes these sentences, also those of version 0.3.0. */
 const replaced = 'A restored group has replaced shard'
@@ -57,7 +55,7 @@ export class ShardConnections {
     const { map, own, muted } = this.#live
     if (muted !== undefined && recipient.kind !== 'mapProbe') throw new TransportFault('CLOSED', muted)
     try {
-      const timeoutMs = answerMsWith(syncMs) + (request.bytes?.length ?? 0) / bytesPerMs
+      const timeoutMs = msOf(deadlines.shardCall, syncMs) + (request.bytes?.length ?? 0) / bytesPerMs
       return await this.#connectionTo(recipient).call(request, timeoutMs, queuedBytesMax)
     } catch (error) {
       const { message } = faultOf(error)

@@ -8,13 +8,14 @@
 // instead, because they rarely call other shards. It is missing if the disks are quick, and in varve 0.6.0.
 
 import { fieldsOf, isCount, withinMs } from '../../../../lib/internal/base.ts'
+import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import { type ShardCalls, type ShardMessage, unknownCall } from '../../../base/topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../../base/topology/shards/map.ts'
 import { parseMember } from '../../../base/topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../../base/topology/view.ts'
 import { faultOf } from '../../transport/fault.ts'
 import type { CallMessage } from '../../transport/shards/call-frames.ts'
-import { answerMsWith, type Recipient, type ShardConnections } from './connections.ts'
+import type { Recipient, ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
@@ -107,7 +108,7 @@ export class LeaderCalls implements ShardCalls {
   }
 
   #answerOwn(request: CallMessage, ownId: string, syncMs: number): Promise<CallMessage> {
-    const ms = answerMsWith(syncMs)
+    const ms = msOf(deadlines.shardCall, syncMs)
     const silence = `This member has not finished the request within ${Math.round(ms / 1_000)} s.`
     return withinMs(this.#context.clock, ms, this.answer(request, ownId), silence)
   }

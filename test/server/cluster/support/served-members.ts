@@ -199,6 +199,7 @@ export class ServedMembers {
       lastLeader: () => store.leadership.lastLeader,
       clock,
       tls,
+      successors: () => store.successors(),
       transfer: (to) => store.handover.begin(to),
       takesLongMessages: (peer) => !this.formerReleases.has(peer),
       takesMixedGroups: (peer) => !this.formerReleases.has(peer),

@@ -1,10 +1,10 @@
 // Tests the replies of the server, and the stored data, when its store loses the leader. Every write stores two entries
 // atomically, so that a partial write would be detected.
 import { describe, expect, test } from 'vitest'
+import { deadlines, msOf } from '../../../../server/base/topology/deadlines.ts'
 import { Client } from '../../../../server/client/client.ts'
 import { ClientStore } from '../../../../server/client/store.ts'
 import { type BasicStore, type Decision, type StoreError, writtenNothing } from '../../../../server/core/store/store.ts'
-import { leaderWaitMs } from '../../../../server/core/store/waiting-list.ts'
 import { Members } from '../../../server/cluster/support/members.ts'
 import { ids } from '../../../server/cluster/support/served-members.ts'
 import { type Random, randomOf } from '../../../server/support/random.ts'
@@ -85,7 +85,7 @@ async function startMembers(seed: number): Promise<Members> {
 /** Ends the calls that wait for a leader. */
 async function timeOut(members: Members): Promise<void> {
   await members.quiet()
-  members.jump(leaderWaitMs)
+  members.jump(msOf(deadlines.leader))
   members.tick()
 }
 

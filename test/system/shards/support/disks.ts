@@ -3,11 +3,11 @@
 import { cpSync, rmSync } from 'node:fs'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { systemClock } from '../../../../server/base/net/clock.ts'
+import { deadlines, msOf } from '../../../../server/base/topology/deadlines.ts'
 import { leaderOf, leads, memberOf } from '../../../../server/base/topology/view.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { aloneMs } from '../../../../server/cluster/member/membership/join.ts'
 import { startMsMax } from '../../../../server/cluster/shards/controller/loss-check.ts'
-import { answerMsWith } from '../../../../server/cluster/shards/links/connections.ts'
 import { electionMsMax } from '../../../../server/cluster/shards/links/guard.ts'
 import { LeaderCalls } from '../../../../server/cluster/shards/links/leader-calls.ts'
 import { mapProbeMsMax } from '../../../../server/cluster/shards/links/map-probe.ts'
@@ -33,7 +33,7 @@ export function configure(group: readonly ServedMember[], config: Config): void 
 export function startWithoutTimeouts(): void {
   const [{ after }, { tick }] = [systemClock, ClusterMember.prototype]
   const pauses = [aloneMs, startMsMax]
-  const limits = [mapProbeMsMax, answerMsWith(), electionMsMax]
+  const limits = [mapProbeMsMax, msOf(deadlines.shardCall), electionMsMax]
   systemClock.after = (ms, call) => after(pauses.includes(ms) ? 0 : limits.includes(ms) ? 60_000 : ms, call)
   // A slow sync would change the limit of a call, which would then not be recognized.
   const { syncMsOf } = LeaderCalls.prototype

@@ -38,6 +38,7 @@ async function start() {
       lastLeader: () => store.raftStatus.leader,
       clock: systemClock,
       tls: false,
+      successors: () => store.successors(),
       transfer: (to) => store.transferLeader(to),
       sendPeerMessage: (to, bytes) => {
         const message = Buffer.from(bytes)
