@@ -350,7 +350,10 @@ export class Members {
     const { member, store } = from
     if (member === undefined || store?.leadership.isReady !== true || this.#cut.has(`${from.id} ${to.id}`)) return
     to.store?.receiving(true)
-    await member.flush()
+    // A member with a full disk cannot flush, so its tables stay too old to be sent.
+    await member.flush().catch((error) => {
+      if (error.code !== 'VARVE_DISK_FULL') throw error
+    })
     const { version, unpin } = member.pin()
     try {
       if (version.flushed.index < index) return
