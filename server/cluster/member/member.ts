@@ -151,9 +151,7 @@ export class ClusterMember implements Store {
     this.#driver = driver
     const time = this.#makeTime()
     this.time = time
-    const { sendPeerMessage: send, freeBytes } = options
-    const handing = { successors: this.successors, handOver: (to: NodeId) => this.#handOverTo(to) }
-    const disks = new DiskSpace({ member, driver, leadership, send, freeBytes, ...handing })
+    const disks = this.#makeDiskSpace()
     this.#disks = disks
     this.#writes = new LeaderWrites({
       member,
@@ -191,6 +189,18 @@ export class ClusterMember implements Store {
     this.changeLog = new ChangeLog({ history, dispatcher, databases, refresh: () => this.refresh() })
     this.#expiries = member.logsExpiries ? new LeaderExpiries(this) : undefined
     this.#connectStorage()
+  }
+
+  #makeDiskSpace(): DiskSpace {
+    return new DiskSpace({
+      member: this.#member,
+      driver: this.#driver,
+      leadership: this.#leadership,
+      send: this.#options.sendPeerMessage,
+      freeBytes: this.#options.freeBytes,
+      successors: this.successors,
+      handOver: (to) => this.#handOverTo(to)
+    })
   }
 
   #connectStorage(): void {
