@@ -13,9 +13,10 @@ const programs = new CondaEnvironment('terraform', packages)
 const namespaces = ['--net', '--map-root-user']
 const port = '5000'
 
-// Unlike EC2, moto never frees the address of a terminated instance, so no node could be replaced.
+// Unlike EC2, moto never frees the address of a terminated instance, so no node could be replaced. On a busy machine
+// some of its replies are cut off, so the provider needs several attempts.
 const override = `provider "aws" {
-  max_retries = 2
+  max_retries = 6
 }
 
 resource "aws_instance" "node" {
