@@ -119,8 +119,9 @@ async function measure({ nodes, relay, containers, prefixes, replication, shape,
   const quietMs = { start: performance.now() + warmUpMs, end: performance.now() + warmUpMs + 1000 * seconds }
   await step('Writes without a transfer', () => sleep(quietMs.end - performance.now()))
   const fullestBefore = disks?.takeFullest()
-  // On a machine of its own, the new member would take no processor from the voters.
-  const stepBack = () => containers[replaced - 1] && prefixes[replaced - 1].push('nice', '-n', '19')
+  // On a machine of its own, the new member would take no processor from the voters. `nice` does not achieve that,
+  // because a voter that wakes up may still wait for the end of its time slice.
+  const stepBack = () => containers[replaced - 1] && prefixes[replaced - 1].push('chrt', '--idle', '0')
   const replacing = () => replace({ nodes, relay, writes, dataBytes, stepBack })
   const transfer = await step(`Member ${replaced} is replaced`, replacing).finally(() => writes.end())
 
