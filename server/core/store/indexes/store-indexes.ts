@@ -92,12 +92,12 @@ export class StoreIndexes implements Indexes {
   readonly #declaredIn = new Set<string>()
 
   constructor(context: IndexesContext) {
-    const { databases, member } = context
+    const { member } = context
     this.#context = context
     this.deletedRanges =
       member &&
       new DeletedRanges(
-        () => databases.source(true),
+        () => context.databases.source(true),
         () => member.status().term
       )
   }
