@@ -75,9 +75,9 @@ export const shardMutants: readonly Mutant[] = [
     edits: [
       {
         file: target,
-        find: 'const isWanted = ',
-        replace: `const last = record.ended.at(-1)
-        const isWanted = (move === undefined && isSame(last, name) && last.outcome === 'done') || `
+        find: '!isReceiving(move, name) || !isNext(header, received)) return',
+        replace: `!((move === undefined && isSame(record.ended.at(-1), name) && record.ended.at(-1).outcome === 'done') ||
+        (isReceiving(move, name) && isNext(header, received)))) return`
       }
     ]
   },
