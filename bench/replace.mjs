@@ -120,7 +120,7 @@ async function measure({ nodes, relay, containers, prefixes, replication, shape,
   await step('Writes without a transfer', () => sleep(quietMs.end - performance.now()))
   const fullestBefore = disks?.takeFullest()
   // On a machine of its own, the new member would take no processor from the voters. `nice` does not achieve that,
-  // because a voter that wakes up may still wait for the end of its time slice.
+  // because a voter that wakes up may still wait for the end of the new member's time slice.
   const stepBack = () => containers[replaced - 1] && prefixes[replaced - 1].push('chrt', '--idle', '0')
   const replacing = () => replace({ nodes, relay, writes, dataBytes, stepBack })
   const transfer = await step(`Member ${replaced} is replaced`, replacing).finally(() => writes.end())
