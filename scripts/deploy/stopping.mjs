@@ -22,7 +22,7 @@ export const failures = [
 ]
 
 /**
- * The nodes whose stop costs nothing, because they do not work anyway. Their own /canstop cannot say so: it needs the disk.
+ * The nodes that do not work, and so can be stopped at no cost. Their own /canstop is of no use, because it needs the disk.
  * Without a working majority only a node that does not answer counts, because any other may be about to recover.
  */
 function sickNodesIn(states) {
@@ -30,7 +30,7 @@ function sickNodesIn(states) {
   const silent = nodeNames.filter((name) => states.get(name).cluster === undefined)
   if (![...states.values()].some(({ isReached }) => isReached)) return []
   if (leaderOf(states) === undefined || health?.verdict === 'unavailable') return silent
-  // A node that only SSM does not reach may still vote. A leader of varve 0.5.0 or earlier tells just who is online.
+  // A node may still vote although SSM cannot reach it. Under varve 0.5.0 or earlier, the leader reports only which members are online.
   const members = states.get(leaderOf(states)).cluster?.members ?? []
   const offline = members.filter(({ online }) => online === false).map(({ name }) => name)
   const failing = (health?.findings ?? []).filter(({ kind }) => failures.includes(kind)).map(({ member }) => member)

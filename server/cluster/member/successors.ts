@@ -1,4 +1,4 @@
-// The one answer to "who leads next?". A leader hands over when it stops or is drained, and when its disk is full, slow
+// Ranks the members that can become the next leader. A leader hands over when it stops or is drained, and when its disk is full, slow
 // or damaged. Each of these callers takes the first voter of this ranking that meets its own condition.
 import type { NodeId, ProgressStatus, Status } from '../raft/types.ts'
 
