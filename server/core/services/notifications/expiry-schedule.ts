@@ -1,5 +1,5 @@
 // ExpirySchedule: keys by the time at which they expire, in buckets of a tenth of a second. Keys are latin1 text.
-import { DeletedRanges } from './deleted-ranges.ts'
+import { RangeSerials } from './range-serials.ts'
 
 const prunedAtOnce = 2_000
 const bucketsPassedAtOnce = 10_000
@@ -15,8 +15,8 @@ export class ExpirySchedule {
   #bytes = 0
   /** Counts the deleted ranges. A range hides the keys that were added before it, until `prune` has removed them. */
   #serial = 0
-  #deleted: DeletedRanges | undefined
-  #pruning: { readonly deleted: DeletedRanges; readonly keys: Iterator<string>; left: number } | undefined
+  #deleted: RangeSerials | undefined
+  #pruning: { readonly deleted: RangeSerials; readonly keys: Iterator<string>; left: number } | undefined
 
   get bytes(): number {
     return this.#bytes
@@ -31,7 +31,7 @@ export class ExpirySchedule {
   }
 
   deleteRange(from: string, to: string | undefined): void {
-    this.#deleted ??= new DeletedRanges()
+    this.#deleted ??= new RangeSerials()
     this.#deleted.add(from, to, ++this.#serial)
   }
 

@@ -13,7 +13,7 @@ import { spells } from '../../../base/protocol/request.ts'
 import { leads } from '../../../base/topology/view.ts'
 import { isZeroCopy } from '../../store/databases.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'
-import { DeletedRanges } from '../notifications/deleted-ranges.ts'
+import { RangeSerials } from '../notifications/range-serials.ts'
 
 interface Note {
   /** In latin1. */
@@ -28,7 +28,7 @@ interface Notes {
   /** By the hashes of their keys. Of two keys with the same hash, only the first has a note. */
   readonly byHash: Map<number, Note>
   /** The ranges that were deleted since the last pass of `countDue`. */
-  deleted: DeletedRanges | undefined
+  deleted: RangeSerials | undefined
 }
 
 const exactBytes = 2 * 2 ** 20
@@ -117,7 +117,7 @@ export class ExpiringKeys implements WriteObserver {
     if (notes === undefined || (notes.byHash.size === 0 && atMs === undefined) || operation.type === 'run') return
     if (operation.type === 'deleteRange') {
       const { gte, lt } = operation.range
-      notes.deleted ??= new DeletedRanges()
+      notes.deleted ??= new RangeSerials()
       notes.deleted.add(gte === undefined ? '' : textOf(gte), lt && textOf(lt), ++this.#serial)
       this.#nextPassMs = 0
       return

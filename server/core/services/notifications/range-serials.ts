@@ -1,6 +1,6 @@
-// DeletedRanges: for each key, the serial number of the last deleted range that includes it. Keys are latin1 text.
+// RangeSerials: for each key, the serial number of the last deleted range that includes it. Keys are latin1 text.
 
-export class DeletedRanges {
+export class RangeSerials {
   /** In ascending order. Each step holds up to the next one. */
   readonly #steps = [{ from: '', serial: 0 }]
 
