@@ -75,7 +75,7 @@ function printStatus(state: ClusterState): void {
 
 const transferSubcommand = (): Command =>
   addClientFlags(new Command('transfer'))
-    .description('move leadership to another member, by default to the most up-to-date one')
+    .description('move leadership to another member, by default to the most up-to-date healthy one')
     .argument('[member]', 'name of the new leader')
     .addHelpText('after', examples('varve cluster transfer', 'varve cluster transfer node2 --user root'))
     .action(async (member: string | undefined, flags: ClientFlags) => {
