@@ -54,11 +54,15 @@ export function sharesWait(first: AdmittedRequest, next: AdmittedRequest, caller
 /** The request as a part of a mixed group. A message is published in the order of the commits, as that of a script is. */
 export function asWrite(request: AdmittedRequest): AdmittedRequest {
   if (request.kind === 'write') return request
-  if (request.kind !== 'serve') return { ...request, kind: 'write', original: request }
-  const served = request.command
+  const { name, spelt, args, reply, requestId, transaction } = request
+  const command = request.kind === 'serve' ? inJob(request.command) : request.command
+  return { name, spelt, args, command, kind: 'write', reply, requestId, transaction, original: request }
+}
+
+function inJob(served: ResolvedCommand): ResolvedCommand {
   const command = inJobs.get(served) ?? { ...served, run: served.runInScript as NonNullable<ResolvedCommand['run']> }
   inJobs.set(served, command)
-  return { ...request, command, kind: 'write', original: request }
+  return command
 }
 
 /** Whether a follower sends this request of a mixed group to the leader. */

@@ -27,7 +27,8 @@ export function unwrapOnce(outer: AdmittedRequest, caller: Caller, clientName?: 
     'resp'
   )
   const isWrite = inner.kind === 'write' && takesRequestId(inner.command)
-  return { ...inner, kind: 'write', reply: inner.reply ?? (isWrite ? undefined : notAWrite), requestId }
+  const { name, spelt, args, command, reply } = inner
+  return { name, spelt, args, command, kind: 'write', reply: reply ?? (isWrite ? undefined : notAWrite), requestId }
 }
 
 export function wrapOnce(inner: CommandRequest, { sessionId: id, number, floor }: RequestId): CommandRequest {

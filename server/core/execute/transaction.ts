@@ -97,7 +97,7 @@ export function takeTransaction(sent: AdmittedRequest, caller: Caller): Admitted
   caller.transaction = undefined
   const requests = admitAgain(transaction, false, caller)
   if ('kind' in requests) return { ...sent, kind: 'local', command: { ...sent.command, run: () => requests } }
-  return { ...sent, ...transactionRequest(requests, [], caller) }
+  return { spelt: sent.spelt, ...transactionRequest(requests, [], caller) }
 }
 
 export async function completeTransactions(

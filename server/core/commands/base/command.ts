@@ -113,16 +113,21 @@ export interface Blocking {
  */
 export type RequestKind = 'answered' | 'local' | 'read' | 'write' | 'serve'
 
-/** A request that has passed `admit`. */
+/**
+ * A request that has passed `admit`. On a hot path, add an optional field with an object literal that names all fields. In V8,
+ * `{ ...request, original }` is slow, and so is each later use of its result.
+ */
 export interface AdmittedRequest extends CommandRequest {
   readonly command: ResolvedCommand
   readonly kind: RequestKind
   /** Takes the place of the execution: the request was refused, or queued in a transaction. */
   readonly reply: Reply | undefined
   /** Set for a write of a client session. */
-  readonly requestId?: RequestId
+  readonly requestId?: RequestId | undefined
   /** Set for the request that executes a transaction. */
-  readonly transaction?: { readonly requests: readonly AdmittedRequest[]; readonly watched: readonly Watched[] }
+  readonly transaction?:
+    | { readonly requests: readonly AdmittedRequest[]; readonly watched: readonly Watched[] }
+    | undefined
   /** Set if it has joined the writes of a mixed group (execute/mixed-groups.ts): the request as it was admitted. */
   readonly original?: AdmittedRequest
 }
