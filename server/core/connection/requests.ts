@@ -11,7 +11,7 @@ import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
 import { admitAlike, beginsRun } from '../execute/admit.ts'
-import { AtomicSections, shortSectionLength } from '../execute/atomic-sections.ts'
+import { AtomicSections } from '../execute/atomic-sections.ts'
 import { joins, serve, standsAlone } from '../execute/dispatch.ts'
 import { admitBurst } from '../execute/fast-path.ts'
 import { asWrite, endsAtLastWrite, mayMix, mixes, sharesWait } from '../execute/mixed-groups.ts'
@@ -33,6 +33,9 @@ const joinedBurstMax = 16
 /** Several atomic sections share a job up to this number of requests. */
 const joinedSectionsMax = 64
 
+const isPlain = (item: Decoded | AdmittedRequest): boolean =>
+  item.kind === 'burst' || ('args' in item && (item.name === 'GET' || (item.name === 'SET' && item.args.length === 2)))
+
 /**
  * Which wait the requests outside of atomic sections share by joining a mixed group.
  * - `nothing`: none, because writes do not wait.
@@ -48,6 +51,11 @@ export class Requests {
   readonly #decoded: Decoded[]
   readonly #caller: Caller
   readonly #language: 'resp' | 'line'
+  /**
+   * Whether several atomic sections share a job. In a long pipeline they do not, so that other clients are served after each.
+   * Plain GETs and SETs are the exception, because the fast path would run their whole chunk in one turn.
+   */
+  #joinsSections = true
   #at = 0
   #isOwn = false
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
@@ -124,7 +132,9 @@ export class Requests {
   /** `taken` are the requests that were taken last. The sections are searched once, and only if a chunk has several groups. */
   #sectionsFrom(taken: readonly AdmittedRequest[]): AtomicSections {
     if (this.#sections === undefined) {
-      this.#sections = AtomicSections.of([...taken, ...this.rest], this.#caller, this.isInLongPipeline)
+      const all = [...taken, ...this.rest]
+      this.#sections = AtomicSections.of(all, this.#caller, this.isInLongPipeline)
+      this.#joinsSections = !this.isInLongPipeline || all.every(isPlain)
       this.#position = taken.length
     }
     return this.#sections
@@ -163,7 +173,7 @@ export class Requests {
 
   /**
    * Accepts the requests up to the end of the section, after `from` that have joined the group already. Short sections that
-   * follow join too, because each job takes a turn. Returns the number of all that can join.
+   * follow may join too, because each job takes a turn. Returns the number of all that can join.
    */
   #countInSections(group: readonly AdmittedRequest[], from: number, countMax: number): number {
     const caller = this.#caller
@@ -171,7 +181,7 @@ export class Requests {
     if (!group.every((request) => mixes(first, request, caller))) return from
     const sections = this.#sections as AtomicSections
     const start = this.#position - group.length
-    const lengthMax = this.isInLongPipeline ? shortSectionLength : joinedSectionsMax
+    const lengthMax = this.#joinsSections ? joinedSectionsMax : 0
     const end = sections.lastEnd(sections.endOf(this.#position + from), start + lengthMax)
     const observers = caller.server.observers.activeFor(caller)
     const joinedMax = Math.min(end, start + countMax) - this.#position

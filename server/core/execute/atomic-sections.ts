@@ -24,11 +24,12 @@ type Item = Decoded | AdmittedRequest
 const uses = { none: 0, read: 1, write: 2, both: 3 } as const
 
 /**
- * Redis divides a long pipeline too, and other clients must not wait for a whole chunk of it in each turn. So its sections only
- * join requests that are at most this far apart. From this length on, a section ends before the next read, which keeps pairs
- * such as LRANGE and LTRIM together. It never has more than twice this length.
+ * A long pipeline may consist of many short ones, as on a connection that a program shares. So it has sections too, but other
+ * clients must not wait for a whole chunk of it in each turn. Its sections only join uses of a key that are at most `distance`
+ * requests apart. A section that still exceeds `length` is divided before each read that follows a write. For example, 500 pairs
+ * of LRANGE and LTRIM for one list become 500 sections.
  */
-export const shortSectionLength = 16
+const longPipelineMax = { distance: 16, length: 32 } as const
 /** A request with more arguments is longer than a chunk. */
 const argumentsMax = 4_096
 /** Keys are compared by a hash of their ends. If two have the same, a section is only longer than it has to be. */
@@ -162,18 +163,26 @@ class Finder {
     let start = 0
     let last = -1
     for (let position = 0; position < starts.length; position++) {
-      if (position > last || (this.#isLong && this.#divides(position, position - start))) start = position
+      if (position > last) {
+        this.#divide(starts, start, position)
+        start = position
+      }
       last = Math.max(last, starts[position] as number)
       if (start < position || last > position) last = Math.max(last, this.#execs?.get(position) ?? 0)
       starts[position] = start
     }
+    this.#divide(starts, start, starts.length)
     return starts
   }
 
-  /** Whether a section of a long pipeline that has this length ends before the request. */
-  #divides(position: number, length: number): boolean {
-    const beginsReads = this.#reads[position] === true && this.#reads[position - 1] === false
-    return length >= (beginsReads ? 1 : 2) * shortSectionLength
+  /** Divides the section from `first` up to `end`, if it is too long for a long pipeline. */
+  #divide(starts: number[], first: number, end: number): void {
+    if (!this.#isLong || end - first <= longPipelineMax.length) return
+    for (let position = first + 1, start = first; position < end; position++) {
+      const beginsReads = this.#reads[position] === true && this.#reads[position - 1] === false
+      if (beginsReads || position - start === longPipelineMax.length) start = position
+      starts[position] = start
+    }
   }
 
   #next(): number {
@@ -186,7 +195,7 @@ class Finder {
     this.#reads[position] = use === uses.read && this.#multi === undefined
     const hash = tableHash(bytes, Math.max(start, end - hashedBytesMax), end)
     const known = this.#byHash.get(hash)
-    if (known === undefined || (this.#isLong && position - known.last > shortSectionLength))
+    if (known === undefined || (this.#isLong && position - known.last > longPipelineMax.distance))
       this.#byHash.set(hash, { first: position, last: position, all: use })
     else {
       known.last = position

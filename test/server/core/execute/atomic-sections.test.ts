@@ -171,9 +171,21 @@ test('a long pipeline of one key takes its turns in short sections, which begin 
   const replies = await ask(times(3_000, () => 'EXISTS n, INCR n').join(', '))
   expect(replies).toEqual(times(3_000, (i) => [`:${Math.min(i, 1)}`, `:${i + 1}`]).flat())
   const jobs = runs.mock.contexts as Job[]
-  expect(Math.max(...jobs.map(({ requests }) => requests.length))).toBeLessThanOrEqual(17)
+  expect(Math.max(...jobs.map(({ requests }) => requests.length))).toBe(2)
   // Only the first job of a chunk of 16 KiB may begin within a pair.
   expect(jobs.filter(({ first }) => first.name === 'INCR').length).toBeLessThan(10)
+})
+
+test.each([
+  ['HSET k# f v, HGET k# f', 2],
+  ['SET k# v, GET k#', 64]
+])('a long pipeline of %s has jobs of %i requests', async (pair, length) => {
+  const ask = clientAt((await single('interval')).servers[0] as Server)
+  using runs = vi.spyOn(Job.prototype, 'run')
+  const replies = await ask(times(3_000, (i) => pair.replaceAll('#', `${i}`)).join(', '))
+  expect(replies.filter((reply) => reply === '$v')).toHaveLength(3_000)
+  const lengths = (runs.mock.contexts as Job[]).map(({ requests }) => requests.length).sort((a, b) => a - b)
+  expect(lengths[lengths.length >> 1]).toBe(length)
 })
 
 test.each([
@@ -184,7 +196,10 @@ test.each([
   ['GET k, MULTI, DEL k, INCR j, EXEC, PING', false, '0 0 0 0 0 5'],
   ['GET k, DEL, VARVE.ONCE 1 1 1 DEL k', false, '0 1 2'],
   [`GET k, ${'PING, '.repeat(16)}DEL k`, false, times(18, () => 0).join(' ')],
-  [`GET k, ${'PING, '.repeat(16)}DEL k`, true, times(18, (i) => i).join(' ')]
+  [`GET k, ${'PING, '.repeat(16)}DEL k`, true, times(18, (i) => i).join(' ')],
+  [times(16, () => 'GET k, DEL k').join(', '), true, times(32, () => 0).join(' ')],
+  [times(17, () => 'GET k, DEL k').join(', '), true, times(34, (i) => i - (i % 2)).join(' ')],
+  [times(34, () => 'INCR k').join(', '), true, times(34, (i) => i - (i % 32)).join(' ')]
 ])('the sections of %s, in a long pipeline: %s', async (line, isLong, starts) => {
   const { caller } = new Client(await served())
   const requests = line.split(', ').map((request) => encode(request.split(' ')))
