@@ -33,8 +33,9 @@ const joinedBurstMax = 16
 /** Several atomic sections share a job up to this number of requests. */
 const joinedSectionsMax = 64
 
-const isPlain = (item: Decoded | AdmittedRequest): boolean =>
-  item.kind === 'burst' || ('args' in item && (item.name === 'GET' || (item.name === 'SET' && item.args.length === 2)))
+/** Whether other clients are served after this request if it runs by itself. The fast path stores a plain SET at once. */
+const endsTurn = ({ kind, name, args }: AdmittedRequest): boolean =>
+  kind === 'write' && !(name === 'SET' && args.length === 2)
 
 /**
  * Which wait the requests outside of atomic sections share by joining a mixed group.
@@ -51,11 +52,6 @@ export class Requests {
   readonly #decoded: Decoded[]
   readonly #caller: Caller
   readonly #language: 'resp' | 'line'
-  /**
-   * Whether several atomic sections share a job. In a long pipeline they do not, so that other clients are served after each.
-   * Plain GETs and SETs are the exception, because the fast path would run their whole chunk in one turn.
-   */
-  #joinsSections = true
   #at = 0
   #isOwn = false
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
@@ -132,9 +128,7 @@ export class Requests {
   /** `taken` are the requests that were taken last. The sections are searched once, and only if a chunk has several groups. */
   #sectionsFrom(taken: readonly AdmittedRequest[]): AtomicSections {
     if (this.#sections === undefined) {
-      const all = [...taken, ...this.rest]
-      this.#sections = AtomicSections.of(all, this.#caller, this.isInLongPipeline)
-      this.#joinsSections = !this.isInLongPipeline || all.every(isPlain)
+      this.#sections = AtomicSections.of([...taken, ...this.rest], this.#caller, this.isInLongPipeline)
       this.#position = taken.length
     }
     return this.#sections
@@ -173,7 +167,10 @@ export class Requests {
 
   /**
    * Accepts the requests up to the end of the section, after `from` that have joined the group already. Short sections that
-   * follow may join too, because each job takes a turn. Returns the number of all that can join.
+   * follow join too, because each job takes a turn. Returns the number of all that can join.
+   *
+   * A long pipeline must not delay other clients more than it would without sections. So its job ends with the first section
+   * that has a write for which `endsTurn` holds, unless each job waits for a sync or a commit.
    */
   #countInSections(group: readonly AdmittedRequest[], from: number, countMax: number): number {
     const caller = this.#caller
@@ -181,12 +178,17 @@ export class Requests {
     if (!group.every((request) => mixes(first, request, caller))) return from
     const sections = this.#sections as AtomicSections
     const start = this.#position - group.length
-    const lengthMax = this.#joinsSections ? joinedSectionsMax : 0
-    const end = sections.lastEnd(sections.endOf(this.#position + from), start + lengthMax)
+    const end = sections.lastEnd(sections.endOf(this.#position + from), start + joinedSectionsMax)
     const observers = caller.server.observers.activeFor(caller)
     const joinedMax = Math.min(end, start + countMax) - this.#position
     let count = from
-    while (count < joinedMax && mixes(first, this.#acceptedAt(count, observers), caller)) count++
+    const yields = this.isInLongPipeline && caller.server.store.isAlwaysSynced !== true
+    for (let isLast = yields && group.some(endsTurn); count < joinedMax; count++) {
+      if (isLast && !sections.continuesAt(this.#position + count)) break
+      const next = this.#acceptedAt(count, observers)
+      if (!mixes(first, next, caller)) break
+      isLast ||= yields && endsTurn(next)
+    }
     return count
   }
 

@@ -24,12 +24,14 @@ type Item = Decoded | AdmittedRequest
 const uses = { none: 0, read: 1, write: 2, both: 3 } as const
 
 /**
- * A long pipeline may consist of many short ones, as on a connection that a program shares. So it has sections too, but other
- * clients must not wait for a whole chunk of it in each turn. Its sections only join uses of a key that are at most `distance`
- * requests apart. A section that still exceeds `length` is divided before each read that follows a write. For example, 500 pairs
- * of LRANGE and LTRIM for one list become 500 sections.
+ * A long pipeline may consist of many short ones, as on a connection that a program shares. So it has sections too, but short
+ * ones, because other clients wait for each. They only join uses of a key that are at most this far apart.
+ *
+ * A section ends before the next run of reads once it has this length, or if only a key that is used throughout holds it together.
+ * So 500 pairs of LRANGE and LTRIM for one list stay pairs, but 500 pairs of ZADD and ZCARD for one set are each divided.
+ * No section has more than twice this length.
  */
-const longPipelineMax = { distance: 16, length: 32 } as const
+const shortSectionLength = 16
 /** A request with more arguments is longer than a chunk. */
 const argumentsMax = 4_096
 /** Keys are compared by a hash of their ends. If two have the same, a section is only longer than it has to be. */
@@ -162,27 +164,23 @@ class Finder {
     const starts = this.#reaches
     let start = 0
     let last = -1
+    // Like `last`, but without the keys whose uses would not fit into one section of a long pipeline.
+    let lastNear = -1
     for (let position = 0; position < starts.length; position++) {
-      if (position > last) {
-        this.#divide(starts, start, position)
-        start = position
-      }
-      last = Math.max(last, starts[position] as number)
+      if (position > last || (this.#isLong && this.#divides(position, position - start, lastNear))) start = position
+      const reach = starts[position] as number
+      last = Math.max(last, reach)
+      if (reach - position < 2 * shortSectionLength) lastNear = Math.max(lastNear, reach)
       if (start < position || last > position) last = Math.max(last, this.#execs?.get(position) ?? 0)
       starts[position] = start
     }
-    this.#divide(starts, start, starts.length)
     return starts
   }
 
-  /** Divides the section from `first` up to `end`, if it is too long for a long pipeline. */
-  #divide(starts: number[], first: number, end: number): void {
-    if (!this.#isLong || end - first <= longPipelineMax.length) return
-    for (let position = first + 1, start = first; position < end; position++) {
-      const beginsReads = this.#reads[position] === true && this.#reads[position - 1] === false
-      if (beginsReads || position - start === longPipelineMax.length) start = position
-      starts[position] = start
-    }
+  /** Whether a section of a long pipeline that has this length ends before the request. */
+  #divides(position: number, length: number, lastNear: number): boolean {
+    const beginsReads = this.#reads[position] === true && this.#reads[position - 1] === false
+    return beginsReads ? position > lastNear || length >= shortSectionLength : length >= 2 * shortSectionLength
   }
 
   #next(): number {
@@ -195,7 +193,7 @@ class Finder {
     this.#reads[position] = use === uses.read && this.#multi === undefined
     const hash = tableHash(bytes, Math.max(start, end - hashedBytesMax), end)
     const known = this.#byHash.get(hash)
-    if (known === undefined || (this.#isLong && position - known.last > longPipelineMax.distance))
+    if (known === undefined || (this.#isLong && position - known.last > shortSectionLength))
       this.#byHash.set(hash, { first: position, last: position, all: use })
     else {
       known.last = position

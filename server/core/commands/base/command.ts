@@ -114,8 +114,8 @@ export interface Blocking {
 export type RequestKind = 'answered' | 'local' | 'read' | 'write' | 'serve'
 
 /**
- * A request that has passed `admit`. On a hot path, add an optional field with an object literal that names all fields. In V8,
- * `{ ...request, original }` is slow, and so is each later use of its result.
+ * A request that has passed `admit`. In V8, a spread that adds a field is slow, and so is each later use of its result. So
+ * `asWrite` and `unwrapOnce` copy a request by naming its fields, and a new field has to be added there too.
  */
 export interface AdmittedRequest extends CommandRequest {
   readonly command: ResolvedCommand

@@ -177,16 +177,21 @@ test('a long pipeline of one key takes its turns in short sections, which begin 
 })
 
 test.each([
-  ['HSET k# f v, HGET k# f', 2],
-  ['SET k# v, GET k#', 64]
-])('a long pipeline of %s has jobs of %i requests', async (pair, length) => {
-  const ask = clientAt((await single('interval')).servers[0] as Server)
-  using runs = vi.spyOn(Job.prototype, 'run')
-  const replies = await ask(times(3_000, (i) => pair.replaceAll('#', `${i}`)).join(', '))
-  expect(replies.filter((reply) => reply === '$v')).toHaveLength(3_000)
-  const lengths = (runs.mock.contexts as Job[]).map(({ requests }) => requests.length).sort((a, b) => a - b)
-  expect(lengths[lengths.length >> 1]).toBe(length)
-})
+  ['HSET k# f v, HGET k# f', 'interval', 2],
+  ['SET k# v, GET k#', 'interval', 64],
+  ['SET k# v, PING, EXISTS k#, GET k#', 'interval', 64],
+  ['EXISTS k#, HSET k# f v, HGET k# f, DEL k#', 'sync', 64]
+] as const)(
+  'a long pipeline of %s with the durability %s has jobs of %i requests',
+  async (pair, durability, length) => {
+    const ask = clientAt((await single(durability)).servers[0] as Server)
+    using runs = vi.spyOn(Job.prototype, 'run')
+    const replies = await ask(times(3_000, (i) => pair.replaceAll('#', `${i}`)).join(', '))
+    expect(replies.filter((reply) => reply === '$v')).toHaveLength(3_000)
+    const lengths = (runs.mock.contexts as Job[]).map(({ requests }) => requests.length).sort((a, b) => a - b)
+    expect(lengths[lengths.length >> 1]).toBe(length)
+  }
+)
 
 test.each([
   ['GET a, GET k, INCR u, DEL k, GET u, SET b 1, SET b 2', false, '0 1 1 1 1 5 6'],
@@ -197,7 +202,8 @@ test.each([
   ['GET k, DEL, VARVE.ONCE 1 1 1 DEL k', false, '0 1 2'],
   [`GET k, ${'PING, '.repeat(16)}DEL k`, false, times(18, () => 0).join(' ')],
   [`GET k, ${'PING, '.repeat(16)}DEL k`, true, times(18, (i) => i).join(' ')],
-  [times(16, () => 'GET k, DEL k').join(', '), true, times(32, () => 0).join(' ')],
+  [times(8, () => 'GET k, DEL k').join(', '), true, times(16, () => 0).join(' ')],
+  [times(9, (i) => `GET t${i}, INCR n, GET n, DEL t${i}`).join(', '), true, times(36, (i) => i - (i % 4)).join(' ')],
   [times(17, () => 'GET k, DEL k').join(', '), true, times(34, (i) => i - (i % 2)).join(' ')],
   [times(34, () => 'INCR k').join(', '), true, times(34, (i) => i - (i % 32)).join(' ')]
 ])('the sections of %s, in a long pipeline: %s', async (line, isLong, starts) => {
