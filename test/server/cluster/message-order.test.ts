@@ -100,13 +100,14 @@ function orderOf() {
   return { clock, arrive, delivered: () => texts.splice(0).join(' ') }
 }
 
-test('a later message shows that the awaited one is lost', () => {
+test('a later message shows that the awaited one is lost, and does not overtake those that have waited', () => {
   const { arrive, delivered } = orderOf()
   arrive('b1', 'a1')
   arrive('c1', 'b1')
   expect(delivered()).toBe('')
-  arrive('a2')
-  expect(delivered()).toBe('a2 b1 c1')
+  // a2 has followed c1, and is lost too.
+  arrive('a3')
+  expect(delivered()).toBe('b1 c1 a3')
 })
 
 test('so does a later message that is held itself', () => {
