@@ -367,18 +367,19 @@ export class Scheduler {
   }
 
   *#take(step: Step & { readonly isOptional: boolean; isCancelled?: true }): Task<void> {
+    const { activity, health } = this.#context
+    const wasRefusing = health.refusal !== undefined
     try {
       if ('estimate' in step) return yield* this.#estimate(step.estimate)
-      const { activity, health } = this.#context
-      const isUpkeep = health.refusal !== undefined || !['writing', 'pausing'].includes(activity())
+      const isUpkeep = wasRefusing || !['writing', 'pausing'].includes(activity())
       const outputs = yield* this.#compact(step.merge)
       if (!step.isOptional) return
       this.optional.noteMerged(step.merge, outputs)
       if (isUpkeep && reclaiming.has(step.merge.reason)) this.reclaims++
     } catch (error) {
       if (!this.#mayCompact || (step.isCancelled && isAborted(error))) return
-      if (!isFull(error) || 'estimate' in step || !(yield* this.#noteNoRoom(step.merge, step.isOptional, error)))
-        throw error
+      if (!isFull(error) || 'estimate' in step) throw error
+      if (!(yield* this.#noteNoRoom(step.merge, step.isOptional, error, wasRefusing))) throw error
     }
   }
 
@@ -393,11 +394,12 @@ export class Scheduler {
 
   // If the disk is too full for a due compaction, puts are refused. Otherwise level 0 would grow until writers have to wait
   // for ever. Returns whether the next compaction may follow at once.
-  *#noteNoRoom(compaction: Compaction, isOptional: boolean, error: VarveError): Task<boolean> {
+  *#noteNoRoom(compaction: Compaction, isOptional: boolean, error: VarveError, wasRefusing: boolean): Task<boolean> {
     const { health } = this.#context
     const hasGainedRoom = health.takeFromCopies(Number.POSITIVE_INFINITY)
     yield* health.measure()
-    if (hasGainedRoom) return true
+    // If puts have resumed since the compaction began, its error may be outdated. The next attempt shows that.
+    if (hasGainedRoom || (wasRefusing && health.refusal === undefined)) return true
     const bytes = neededBytesOf(compaction)
     // Puts need not wait for the room of a compaction that will not be picked again.
     health.noteFullDisk(error, !isOptional && bytes <= health.spaceBytes ? bytes : 0)

@@ -29,18 +29,18 @@ class Filling {
   healthWhenRefused: string | undefined
   counts = { puts: 0, refused: 0, stops: 0, deletes: 0 }
 
-  private constructor(machine: Machine, capacity: number, db: Database) {
+  private constructor(machine: Machine, capacity: number, db: Database, ownSeed: number) {
     this.machine = machine
     this.capacity = capacity
     this.db = db
-    this.#draws = drawsOf(randomOf(seed))
+    this.#draws = drawsOf(randomOf(ownSeed))
   }
 
-  static async open(capacity: number, options: OpenOptions): Promise<Filling> {
-    const machine = new Machine(seed)
+  static async open(capacity: number, options: OpenOptions, ownSeed = seed): Promise<Filling> {
+    const machine = new Machine(ownSeed)
     const db = await machine.run(machine.open({ ...small, ...options }))
     native.memoryCapacity(machine.fs, capacity)
-    return new Filling(machine, capacity, db)
+    return new Filling(machine, capacity, db, ownSeed)
   }
 
   async #refusedFor(write: Promise<void>): Promise<boolean> {
@@ -296,13 +296,13 @@ test('the consumers of a stream that has filled the disk go on, and a trim gives
 
 describe('a database that is stopped by a full disk', () => {
   /** Fills the disk up to the reserve, and records the events. */
-  async function stopped() {
+  async function stopped(ownSeed = seed) {
     const events: unknown[] = []
     const note = (event: unknown): void => {
       events.push(event)
     }
     const options = { limits: { diskReserveBytes: 400 << 10 }, events: { stall: note, recovered: note, health: note } }
-    const filling = await Filling.open(2 << 20, options)
+    const filling = await Filling.open(2 << 20, options, ownSeed)
     await filling.fill({ isCalm: true })
     // The space of the recycled segments is not enough.
     native.memoryCapacity(filling.machine.fs, filling.capacity - (200 << 10))
@@ -352,8 +352,9 @@ describe('a database that is stopped by a full disk', () => {
     await check(state)
   })
 
-  test('accepts writes as soon as resume() finds enough space', async () => {
-    const state = await stopped()
+  // With the second seed, a compaction fails on the full disk, and reports that only when there is space again.
+  test.each([seed, 2456921897])('accepts writes as soon as resume() finds enough space (seed %i)', async (ownSeed) => {
+    const state = await stopped(ownSeed)
     const { filling, machine, db, events } = state
     events.length = 0
     native.memoryCapacity(machine.fs, 1)
