@@ -85,8 +85,11 @@ function someCondition(name: string): [object, ((key: Key) => boolean) | undefin
   const given = (key: Key) => (name === 'both' ? key : key[0])
   const [a, b] = [draw(), draw()]
   const prefix = (a.at(-1) as string).slice?.(0, oneOf([1, 2, 1_024, 1_200, 70_000]))
+  // Each element of a prefix that is an array has to match a whole element.
   const begins = (key: Key) =>
-    compare(a.slice(0, -1), key) === 0 && bytesOf(key.at(-1) as string).indexOf(bytesOf(prefix)) === 0
+    name === 'both'
+      ? compare([a[0] as number, prefix], key) === 0
+      : bytesOf(key[0] as string).indexOf(bytesOf(prefix)) === 0
   const kind = oneOf(['missing', 'eq', 'eq', 'in', 'gt', 'range', name === 'n' ? 'eq' : 'prefix'])
   const isOrdered = !a.includes(lookalike) && !b.includes(lookalike)
   if (kind === 'missing') return [{ missing: true }, undefined]
