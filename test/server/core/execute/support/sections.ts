@@ -10,8 +10,10 @@ import { Violation } from './violation.ts'
 
 const commands = commandsOfTest(false)
 const chunkBytes = 16 * 2 ** 10
-/** With this much work of TEST.WORK, and so many requests, a pipeline stays within a short attempt. */
+/** With this much work, and this many requests, a pipeline stays within a short attempt. */
 const shortMax = { units: 2_400, requests: 32 }
+/** The work of a command such as SUNIONSTORE for each element of its result. */
+const storedUnits = 5
 
 function callOf([name = '', ...rest]: Words) {
   const named = commands.get(name)
@@ -31,9 +33,13 @@ function isException(words: Words): boolean {
 function isShort({ id, requests, replies, percent }: Answered, trace: Trace): boolean {
   const all = requests.map(({ words }) => words)
   const text = all.map((words) => words.join(' ')).join(' ')
+  const stored = all.reduce(
+    (sum, [name], i) => sum + ((name?.endsWith('STORE') && Number(String(replies[i]).slice(1))) || 0),
+    0
+  )
   const work = [...text.matchAll(/TEST\.WORK\S* \S+ (\d+) (\d+)/g)].reduce(
     (sum, [, before, after]) => sum + Number(before) + Number(after),
-    0
+    storedUnits * stored
   )
   if (percent < 100 || all.map(encode).join('').length >= chunkBytes) return false
   if (all.length > shortMax.requests || work > shortMax.units || all.some(isException)) return false
