@@ -65,6 +65,9 @@ export function perform(db, prefix, operation, options) {
   }, options)
 }
 
+/** A move that finds no element is a read, which waits for no sync (docs/library/durability.md). */
+export const countsAsWrite = ({ kind }, result) => kind !== 'move' || result !== undefined
+
 const [logSize, readCount] = [40, 20]
 const isAcknowledged = (id) => id % 4 === 0
 

@@ -5,7 +5,14 @@ import native from '#native'
 import { keyOption } from '../../../lib/options/values.ts'
 import { checkCollections } from '../../../lib/repair/collections/check.ts'
 import { campaign, meetsRareEvents, seedOf } from '../../support/campaign.ts'
-import { emptyState, operationsBetween, operationsOf, perform, stateIn } from '../../support/collection-workload.mjs'
+import {
+  countsAsWrite,
+  emptyState,
+  operationsBetween,
+  operationsOf,
+  perform,
+  stateIn
+} from '../../support/collection-workload.mjs'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { openMemory } from '../support/databases.ts'
@@ -75,7 +82,7 @@ test('after a crash, collections have their state after a whole number of operat
       // The crash hits the last operation at any point.
       await (operation.number > count ? new Promise(setImmediate) : done)
       if (operation.number > count) break
-      if (sync || isKill) promised = operation.number
+      if (isKill || (sync && countsAsWrite(operation, await done))) promised = operation.number
     }
     if (isKill) native.memoryKill(fs)
     else native.memoryCrash(fs, below(2 ** 31))
