@@ -9,10 +9,12 @@ import { LeftOutWarnings } from './left-out.ts'
 import { type BuildState, type IndexRecord, isBuiltFor, type Mark, markKey, recordOf, recordPrefix } from './records.ts'
 import type { StoredIndex } from './stored-index.ts'
 
+type Readable = Pick<Source, 'get' | 'page'>
+
 const limits = { entriesMax: 64, bytesMax: 2 ** 20 }
 
 /** Returns the records of the indexes of all spaces, including those by function. */
-export function recordsIn(source: Source, system: number): IndexRecord[] {
+export function recordsIn(source: Readable, system: number): IndexRecord[] {
   const records: IndexRecord[] = []
   for (let rest: PageRange | undefined = rangeOfPrefix(bytesOf(recordPrefix)); rest !== undefined; ) {
     const page = source.page(system, rest, limits)
@@ -22,7 +24,7 @@ export function recordsIn(source: Source, system: number): IndexRecord[] {
   return records
 }
 
-export const markIn = (source: Source, system: number, id: number, mark: Mark): Buffer | undefined =>
+export const markIn = (source: Readable, system: number, id: number, mark: Mark): Buffer | undefined =>
   source.get(system, bytesOf(markKey(id, mark)), true)?.value
 
 /** With these texts, varve 0.7.0 and earlier have refused a string that needs a stand-in (stand-ins.ts). */
@@ -30,7 +32,7 @@ const formerRefusals =
   /^(A key has a lone surrogate|A key is limited to|An index key and the key of its entry are limited)/
 
 /** Returns the state of the build; undefined if the index is complete, or if its build has to begin again. */
-export function buildStateIn(source: Source, system: number, id: number): BuildState | undefined {
+export function buildStateIn(source: Readable, system: number, id: number): BuildState | undefined {
   const value = markIn(source, system, id, 'build')
   const state = value && (jsonOf(value) as BuildState | undefined)
   if (typeof state?.next !== 'string' || typeof state.done !== 'number') return undefined
@@ -38,12 +40,12 @@ export function buildStateIn(source: Source, system: number, id: number): BuildS
 }
 
 /** Whether the index is neither complete nor being built. */
-export const isOutdatedIn = (source: Source, system: number, id: number): boolean =>
+export const isOutdatedIn = (source: Readable, system: number, id: number): boolean =>
   (markIn(source, system, id, 'complete') ?? markIn(source, system, id, 'build')) === undefined
 
 /** Returns the indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
 export function readCatalog(
-  source: Source,
+  source: Readable,
   system: number,
   earlier: readonly StoredIndex[] = [],
   warn?: (text: string) => void

@@ -91,7 +91,7 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
   }
 
   randomBytes(count: number): Uint8Array {
-    return this.#db.caller.server.store.databases.randomBytes(count)
+    return this.#execution.randomBytes(count)
   }
 
   requireFormat(format: DataFormat): void {

@@ -75,6 +75,8 @@ export interface Runner {
   hasTriedWrite?: boolean
   /** The random numbers that earlier executions have drawn. */
   readonly draws: number[]
+  /** The random ids of its short attempts, once it has needed the disk. */
+  readonly ids?: Uint8Array[] | undefined
   readonly waiting: Waiting | undefined
   runScript(db: Keyspace, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps
   runImported(db: Keyspace, requests: Iterable<CommandRequest>): Steps<void>
@@ -138,6 +140,7 @@ export class Execution {
   #sliced = 0
   #slicedMax = unlimited
   #drawn = 0
+  #usedIds = 0
   // The following concern its running request.
   fetched: Fetched = nothingFetched
   /** It has ended before, and was rolled back because of another one. */
@@ -176,6 +179,7 @@ export class Execution {
   /** Precedes the requests of a job in a short attempt. `isAtStart`: they begin with its first one. */
   beginJob(runner: Runner, isAtStart: boolean): void {
     this.#drawn = isAtStart ? 0 : runner.draws.length
+    this.#usedIds = isAtStart ? 0 : (runner.ids?.length ?? 0)
     this.#slicedMax = isQuery(runner.first) ? shortQueryUnitsMax : shortUnitsMax
     this.runner = runner
   }
@@ -212,6 +216,19 @@ export class Execution {
     if (this.#drawn === keptDrawsMax) return caller.server.random()
     if (this.#drawn === draws.length) draws.push(caller.server.random())
     return draws[this.#drawn++] as number
+  }
+
+  /**
+   * Like `random`, for the id of a new collection. With another id, each attempt would look for its members in another part of
+   * the tables. A sliced execution gets new ids, because it may store a part of its writes and then begin again.
+   */
+  randomBytes(count: number): Uint8Array {
+    const { caller, ids } = this.runner
+    const { databases } = caller.server.store
+    if (ids === undefined || this.mode !== 'short') return databases.randomBytes(count)
+    const at = this.#usedIds++
+    if (ids[at]?.length !== count) ids[at] = databases.randomBytes(count)
+    return ids[at] as Uint8Array
   }
 
   /** @see Keyspace.whole */

@@ -102,9 +102,10 @@ const noSource: Source = { nowMs: 0, get: refuse, page: refuse, prefetch: refuse
 interface Loads {
   count: number
   wastedUnits: number
-  /** The most work that an attempt has done, and the number of attempts that got no further. */
-  furthest: number
+  /** The work after which attempts have missed, and the number of the last ones that have missed at such a point again. */
+  readonly missedAt: Set<number>
   stalls: number
+  readonly ids: Uint8Array[]
   /** The outcome of the running load. Undefined if the job has given up loading. */
   running: Promise<PromiseSettledResult<unknown>[]> | undefined
 }
@@ -187,6 +188,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
         ? AtomicSections.of(requests, caller, output?.isInLongPipeline === true)
         : AtomicSections.none
     return this.#sections
+  }
+
+  /** A blocking command may run again after its writes are stored, so it must not use their ids again. */
+  get ids(): Uint8Array[] | undefined {
+    return this.waiting === undefined ? this.#loads?.ids : undefined
   }
 
   get count(): number {
@@ -472,11 +478,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #load(miss: unknown): void {
     if (!(miss instanceof CacheMiss) || !this.#mayRepeat) return
     const { first, units } = this
-    this.#loads ??= { count: 0, wastedUnits: 0, furthest: -1, stalls: 0, running: undefined }
+    this.#loads ??= { count: 0, wastedUnits: 0, missedAt: new Set(), stalls: 0, ids: [], running: undefined }
     const loads = this.#loads
     loads.wastedUnits += units + loadUnits
-    if (units <= loads.furthest) loads.stalls++
-    loads.furthest = Math.max(loads.furthest, units)
+    loads.stalls = loads.missedAt.has(units) ? loads.stalls + 1 : 0
+    loads.missedAt.add(units)
     loads.running = undefined
     const isWrite = first.kind === 'write'
     if (!isShortMiss(miss) || (isWrite && (loads.stalls >= fetchesMax || loads.wastedUnits > wastedUnitsMax))) return

@@ -3,7 +3,7 @@
 // Each change of the catalog writes `catalogKey`. So that entry identifies a catalog: by its sequence once it is stored,
 // and before that by the buffer of its value. Nothing has to be invalidated, neither after a rollback, a change of leader
 // or an installed snapshot, nor when the library changes an index.
-import type { Source } from '../../../../lib/internal/base.ts'
+import type { Source, WorkCounter } from '../../../../lib/internal/base.ts'
 import { catalogKey, readCatalog, recordsIn, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import { unwritten } from '../../../../lib/internal/workspace.ts'
 import { parsePositions, positionsKey, spaceNames } from '../databases.ts'
@@ -26,20 +26,29 @@ export class CatalogCache {
     this.#warn = warn
   }
 
-  /** It may throw a CacheMiss. */
-  in(source: Source): Catalog {
+  /** It may throw a CacheMiss. The work in `counter` tells a job that it has got further than at its last miss. */
+  in(source: Source, counter?: WorkCounter): Catalog {
     const entry = source.get(systemDatabase, catalogKey, false)
     if (entry === undefined) return this.#empty
     const version = entry.sequence === unwritten ? entry.value : entry.sequence
     const kept = this.#kept.get(version)
     if (kept !== undefined) return kept
-    const catalog = this.#read(source)
+    const catalog = this.#read({
+      get: (...asked) => {
+        counter?.spend(1)
+        return source.get(...asked)
+      },
+      page: (...asked) => {
+        counter?.spend(1)
+        return source.page(...asked)
+      }
+    })
     const [oldest = 0] = this.#kept.keys()
     if (this.#kept.set(version, catalog).size > keptMax) this.#kept.delete(oldest)
     return catalog
   }
 
-  #read(source: Source): Catalog {
+  #read(source: Pick<Source, 'get' | 'page'>): Catalog {
     const stored = source.get(systemDatabase, Buffer.from(positionsKey), true)
     const positions = parsePositions(stored && JSON.parse(stored.value.toString()))
     this.#lastRead = readCatalog(source, systemDatabase, this.#lastRead, this.#warn)

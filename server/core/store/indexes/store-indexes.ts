@@ -121,8 +121,8 @@ export class StoreIndexes implements Indexes {
     }
   }
 
-  catalogIn(source: Source): Catalog {
-    return this.#cache.in(source)
+  catalogIn(source: Source, counter?: WorkCounter): Catalog {
+    return this.#cache.in(source, counter)
   }
 
   applied(): Catalog {
@@ -278,14 +278,14 @@ export class StoreIndexes implements Indexes {
       only = write
     }
     if (only === undefined) return undefined
-    const indexes = this.#maintainedIn(workspace, only.space)
+    const indexes = this.#maintainedIn(workspace, only.space, budget)
     if (indexes.length === 0) return undefined
     return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours).keyInSteps(only.key, budget)
   }
 
   *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
     for (const changed of yield* changedIn(workspace, budget)) {
-      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
+      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database, budget))
       if (indexes.length === 0) continue
       const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours)
       yield* deriveAll(workspace, changed, derivation, budget)
@@ -312,8 +312,8 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */
-  #maintainedIn(workspace: Workspace, database: number): readonly StoredIndex[] {
-    const catalog = this.#catalogOf(workspace)
+  #maintainedIn(workspace: Workspace, database: number, counter: WorkCounter): readonly StoredIndex[] {
+    const catalog = this.#catalogOf(workspace, counter)
     if (this.#context.member !== undefined)
       for (const { id } of catalog.byFunction(database))
         if (!isOutdatedIn(workspace, systemDatabase, id)) noteOutdated(workspace, systemDatabase, id)
@@ -321,11 +321,11 @@ export class StoreIndexes implements Indexes {
   }
 
   /** `catalogIn` without a read of the store for each request of a batch. */
-  #catalogOf(workspace: Workspace): Catalog {
-    if (workspace.hasWriteOf(systemDatabase, catalogKey)) return this.catalogIn(workspace)
+  #catalogOf(workspace: Workspace, counter?: WorkCounter): Catalog {
+    if (workspace.hasWriteOf(systemDatabase, catalogKey)) return this.catalogIn(workspace, counter)
     let catalog = this.#beneath.get(workspace)
     if (catalog === undefined) {
-      catalog = this.catalogIn(workspace.beneath(systemDatabase).source)
+      catalog = this.catalogIn(workspace.beneath(systemDatabase).source, counter)
       this.#beneath.set(workspace, catalog)
     }
     return catalog

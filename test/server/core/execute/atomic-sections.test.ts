@@ -135,6 +135,22 @@ test('the leader holds few long replies for its followers, and leaves the other 
   expect(group.server(2).statistics.counts.hits).toBeGreaterThan(0)
 })
 
+test.each([
+  [
+    'reads a collection that it has made large',
+    'PING',
+    `HSET h f ${'v'.repeat(5_000)}, RENAME h g, HGET g other, DEL g`
+  ],
+  ['needs the catalog of many indexes', times(8, (i) => `FT.CREATE i${i} SCHEMA f TAG`).join(', '), 'HSET h f v']
+])('a section on cold data stays whole if it %s', async (_, setUp, middle) => {
+  const { servers, cold } = await single('interval')
+  const clients = servers.map(clientAt)
+  await clients[0]?.(`SET k v, ${setUp}`)
+  cold.cool(100)
+  const all = await Promise.all(clients.map((ask) => ask(`GET k, ${middle}, DEL k`)))
+  expect(all.map(([token]) => token).toSorted()).toEqual(['$v', '_$', '_$'])
+})
+
 test('sections stay whole during handovers and elections', async () => {
   const group = await ServedMembers.start(1)
   const clients = [2, 3].map((id) => clientAt(group.server(id)))
