@@ -398,11 +398,12 @@ export class Scheduler {
     const { health } = this.#context
     const hasGainedRoom = health.takeFromCopies(Number.POSITIVE_INFINITY)
     yield* health.measure()
+    if (hasGainedRoom) return true
     // If puts have resumed since the compaction began, its error may be outdated. The next attempt shows that.
-    if (hasGainedRoom || (wasRefusing && health.refusal === undefined)) return true
+    const hasResumed = wasRefusing && health.refusal === undefined
     const bytes = neededBytesOf(compaction)
     // Puts need not wait for the room of a compaction that will not be picked again.
-    health.noteFullDisk(error, !isOptional && bytes <= health.spaceBytes ? bytes : 0)
+    if (!hasResumed) health.noteFullDisk(error, !isOptional && bytes <= health.spaceBytes ? bytes : 0)
     if (isOptional) this.optional.noteFullDisk(compaction, health.spaceBytes)
     return false
   }
