@@ -109,7 +109,7 @@ test('a key that is given in place of its file is not shown', async () => {
 })
 
 test('varve config shows no key, and does not take it for a file', async () => {
-  const file = fileOf(`storage: { encryption_key: ${first} }`)
+  const file = fileOf(`storage: { encryption_key: ${first}, data_dir: ${JSON.stringify(scratch())} }`)
   expect(JSON.parse((await succeeds(['config', 'check', file, '--json'])).stdout).notes).toEqual([])
   for (const flags of [[], ['--json']]) {
     const { stdout } = await succeeds(['config', 'print', '-f', file, ...flags])
