@@ -27,9 +27,9 @@ const uses = { none: 0, read: 1, write: 2, both: 3 } as const
  * A long pipeline may consist of many short ones, as on a connection that a program shares. So it has sections too, but short
  * ones, because other clients wait for each. They only join uses of a key that are at most this far apart.
  *
- * A section ends before the next run of reads once it has this length, or if only a key that is used throughout holds it together.
- * So 500 pairs of LRANGE and LTRIM for one list stay pairs, but 500 pairs of ZADD and ZCARD for one set are each divided.
- * No section has more than twice this length.
+ * A section ends before the next run of reads once it has this length, and never has more than twice this length. It also
+ * ends there if it is held together only by keys whose uses would not fit into one section. So 500 pairs of LRANGE and LTRIM for
+ * one list stay pairs, but 500 pairs of ZADD and ZCARD for one set are divided between ZADD and ZCARD.
  */
 const shortSectionLength = 16
 /** A request with more arguments is longer than a chunk. */

@@ -179,6 +179,7 @@ export class Execution {
   /** Precedes the requests of a job in a short attempt. `isAtStart`: they begin with its first one. */
   beginJob(runner: Runner, isAtStart: boolean): void {
     this.#drawn = isAtStart ? 0 : runner.draws.length
+    // The requests that it keeps may have used any of the ids.
     this.#usedIds = isAtStart ? 0 : (runner.ids?.length ?? 0)
     this.#slicedMax = isQuery(runner.first) ? shortQueryUnitsMax : shortUnitsMax
     this.runner = runner
@@ -219,7 +220,7 @@ export class Execution {
   }
 
   /**
-   * Like `random`, for the id of a new collection. With another id, each attempt would look for its members in another part of
+   * Like `random`, for the id of a new collection or timer. With another id, each attempt would read another part of
    * the tables. A sliced execution gets new ids, because it may store a part of its writes and then begin again.
    */
   randomBytes(count: number): Uint8Array {

@@ -94,7 +94,7 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   get #catalog(): Catalog {
-    return this.#stored.isOffered ? this.#stored.catalogIn(this.#db.workspace) : new Catalog()
+    return this.#stored.isOffered ? this.#stored.catalogIn(this.#db.workspace, this.#db.execution) : new Catalog()
   }
 
   /** The number of the database before a swap of the same transaction. */

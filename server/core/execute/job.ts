@@ -102,8 +102,9 @@ const noSource: Source = { nowMs: 0, get: refuse, page: refuse, prefetch: refuse
 interface Loads {
   count: number
   wastedUnits: number
-  /** The work after which attempts have missed, and the number of the last ones that have missed at such a point again. */
+  /** The units of work at which attempts have missed. */
   readonly missedAt: Set<number>
+  /** The number of consecutive attempts that have missed at a point that was already in `missedAt`. */
   stalls: number
   readonly ids: Uint8Array[]
   /** The outcome of the running load. Undefined if the job has given up loading. */
@@ -190,9 +191,9 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     return this.#sections
   }
 
-  /** A blocking command may run again after its writes are stored, so it must not use their ids again. */
+  /** They are safe to use again, because a job makes no further attempt once one may have been stored. */
   get ids(): Uint8Array[] | undefined {
-    return this.waiting === undefined ? this.#loads?.ids : undefined
+    return this.#loads?.ids
   }
 
   get count(): number {

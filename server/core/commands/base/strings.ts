@@ -54,9 +54,10 @@ export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny
 }
 
 /** Members of an earlier release cannot store a head, and an index needs the whole value of each write. */
-function allowsPages({ caller, database, workspace }: Keyspace, key: Uint8Array): boolean {
+function allowsPages(db: Keyspace, key: Uint8Array): boolean {
+  const { caller, database, workspace } = db
   const { cluster, indexes } = caller.server.store
-  return supports(cluster?.version, features.pagedBitmaps) && !indexes.mayCoverValue(workspace, database, key)
+  return supports(cluster?.version, features.pagedBitmaps) && !indexes.mayCoverValue(workspace, database, key, db)
 }
 
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */

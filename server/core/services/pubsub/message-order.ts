@@ -66,7 +66,7 @@ export class MessageOrder {
   deliver(channel: Buffer, message: Buffer, kind: ChannelKind, place: MessagePlace): number {
     const { broker, nowMs } = this.#context
     const sender = this.#senderOf(place.member)
-    // The messages that wait for a lost one come first, because this one may follow them through another lost one.
+    // A gap shows a loss. Up to `releasedMax` held messages go first, because this one may follow a lost message that followed them.
     if (this.#heldBytes > 0 && place.number !== undefined && place.number > sender.arrived + 1)
       this.passed(place.member, place.number - 1)
     sender.isLate = false

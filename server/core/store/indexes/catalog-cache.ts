@@ -26,7 +26,7 @@ export class CatalogCache {
     this.#warn = warn
   }
 
-  /** It may throw a CacheMiss. The work in `counter` tells a job that it has got further than at its last miss. */
+  /** It may throw a CacheMiss. Each read counts as work, so that a job can tell its misses apart. */
   in(source: Source, counter?: WorkCounter): Catalog {
     const entry = source.get(systemDatabase, catalogKey, false)
     if (entry === undefined) return this.#empty

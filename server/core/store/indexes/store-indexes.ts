@@ -145,9 +145,9 @@ export class StoreIndexes implements Indexes {
     }
   }
 
-  mayCoverValue(workspace: Workspace, database: number, key: Key): boolean {
+  mayCoverValue(workspace: Workspace, database: number, key: Key, counter: WorkCounter): boolean {
     if (!this.mayExist) return false
-    const catalog = this.#catalogOf(workspace)
+    const catalog = this.#catalogOf(workspace, counter)
     const { space } = workspace.beneath(database)
     const text = textOf(key)
     const covers = ({ definition: { fields, coversHashes, keys } }: StoredIndex): boolean =>

@@ -22,7 +22,7 @@ export interface Indexes {
   /** `mayExist` for one database. A swap counts once it is stored. */
   mayExistIn(database: number): boolean
   /** It may throw a CacheMiss, and ignores the version of the cluster. */
-  catalogIn(source: Source): Catalog
+  catalogIn(source: Source, counter?: WorkCounter): Catalog
   /** The catalog of the applied state. It may wait for the disk. */
   applied(): Catalog
   appliedIds(): number[]
@@ -31,7 +31,7 @@ export interface Indexes {
   /** Has such indexes built again once the cluster offers them. A shard cannot have a unique one. */
   markUnmaintained(workspace: Workspace, isShard: boolean): void
   /** Whether an index may read the string at a key. */
-  mayCoverValue(workspace: Workspace, database: number, key: Uint8Array): boolean
+  mayCoverValue(workspace: Workspace, database: number, key: Uint8Array, counter: WorkCounter): boolean
   /** Notices that the last index of a space is gone. `isLocked`: a sliced execution holds the write lock. */
   beginBatch(workspace: Workspace, isLocked: boolean): void
   /** The indexes change their databases with the spaces. */
