@@ -19,7 +19,10 @@ import type { Execution } from './execution.ts'
 
 /** @see DatabaseView */
 interface View extends Omit<Keyspace, 'collections'> {
-  readonly execution: Pick<Execution, 'workspace' | 'mode' | 'isRehearsal' | 'units' | 'fetched' | 'random'>
+  readonly execution: Pick<
+    Execution,
+    'workspace' | 'mode' | 'isRehearsal' | 'units' | 'fetched' | 'random' | 'randomBytes'
+  >
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delSilently(key: Key): void
   countWrite(isGranted: boolean, bytes: number): void

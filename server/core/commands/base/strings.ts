@@ -54,10 +54,11 @@ export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny
 }
 
 /** Members of an earlier release cannot store a head, and an index needs the whole value of each write. */
-function allowsPages(db: Keyspace, key: Uint8Array): boolean {
-  const { caller, database, workspace } = db
+function allowsPages({ caller, database, workspace, collections }: Keyspace, key: Uint8Array): boolean {
   const { cluster, indexes } = caller.server.store
-  return supports(cluster?.version, features.pagedBitmaps) && !indexes.mayCoverValue(workspace, database, key, db)
+  return (
+    supports(cluster?.version, features.pagedBitmaps) && !indexes.mayCoverValue(workspace, database, key, collections)
+  )
 }
 
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */

@@ -141,7 +141,8 @@ test.each([
     'PING',
     `HSET h f ${'v'.repeat(5_000)}, RENAME h g, HGET g other, DEL g`
   ],
-  ['needs the catalog of many indexes', times(8, (i) => `FT.CREATE i${i} SCHEMA f TAG`).join(', '), 'HSET h f v']
+  ['needs the catalog of many indexes', times(8, (i) => `FT.CREATE i${i} SCHEMA f TAG`).join(', '), 'HSET h f v'],
+  ['needs it for a bitmap', times(8, (i) => `FT.CREATE i${i} SCHEMA f TAG`).join(', '), 'SETBIT b 1000000 1']
 ])('a section on cold data stays whole if it %s', async (_, setUp, middle) => {
   const { servers, cold } = await single('interval')
   const clients = servers.map(clientAt)
