@@ -67,7 +67,7 @@ test('the client and the help of all commands load neither the engine nor the se
 test('the shell and the import into a server do not load the engine, which needs the addon', async () => {
   const { files } = await loadedBy(`const { load } = ${requiring('bundles/loader.cjs')}
     load('cli-shell', 'server/cli/shell/session.ts')
-    load('cli-redis', 'server/cli/import/redis/open-file.ts')`)
+    load('cli-redis', 'server/migration/import/redis/open-file.ts')`)
   expect(files).not.toContain('database.cjs')
 })
 

@@ -37,17 +37,17 @@ export const features = {
   'the client': 'server/client/calls server/client/leader server/core/commands/sessions',
   'the command line': 'server/cli/commands server/cli/data server/cli/cluster server/cli/shell server/cli/doctor-redis',
   'import and export':
-    'server/cli/import/csv server/cli/import/json server/cli/import/aof server/cli/follow server/cli/export/export',
+    'server/migration/import/csv server/migration/import/json server/migration/import/aof server/migration/follow server/migration/export/export',
   clusters: 'server/cluster/raft/election server/cluster/member/node server/cluster/forwarding/waits',
   shards: 'server/cluster/shards/ownership/clients server/cluster/shards/moves/indexes',
-  'the simulator': 'server/cli/simulation/simulation'
+  'the simulator': 'server/simulation/simulation'
 }
 
 /** Only `npm run test:long` runs these files, as it does the single tests that have the tag `long`. */
 export const longOnly = `long/
   lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/changes/many-feeds
   lib/components/starts lib/engine/load/faults
-  server/cli/import/live server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
+  server/migration/import/live server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
   server/core/collections/bitmaps server/core/commands/search/queries server/core/scripts/cluster
   server/core/store/index-campaign server/start/archive server/start/collections server/start/streams
   system/adapters/level-suite system/adapters/level-threads
@@ -92,7 +92,7 @@ export const longParts = {
   'mixed-model': { tests: 'lib/campaigns/' },
   metamorphic: { tests: 'system/library/metamorphic' },
   library: { tests: 'lib/ native-binding/' },
-  simulation: { tests: 'server/cli/simulation/ system/cluster/simulation' },
+  simulation: { tests: 'server/simulation/ system/cluster/simulation' },
   commands: { tests: 'server/core/commands/' },
   server: { tests: 'server/' },
   'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/short-writes' },
@@ -190,7 +190,7 @@ export const releaseCheck = {
     system/library/campaigns/faults system/library/campaigns/short-writes system/library/campaigns/damage
     system/library/campaigns/repair system/library/campaigns/busy-crashes system/library/campaigns/copy-faults
     system/library/campaigns/member-crashes system/library/campaigns/encrypted/
-    server/cli/simulation/simulation server/cli/simulation/lasting system/cluster/simulation system/shards/simulation
+    server/simulation/simulation server/simulation/lasting system/cluster/simulation system/shards/simulation
     system/cluster/kill system/cluster/all-killed system/cluster/power-cut system/cluster/exactly-once
     system/cluster/transactions system/cluster/partition`,
   /** The skips that a release may have, with their reasons. Those of test/skips.txt apply only to CI. */

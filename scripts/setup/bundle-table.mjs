@@ -14,7 +14,11 @@ export const entries = [
 ]
 
 /** What a process or a thread runs. These belong to no bundle, and nothing imports them. */
-export const programs = ['server/cli.ts', 'server/core/lua/worker.ts', 'server/cli/import/redis/checksum-thread.ts']
+export const programs = [
+  'server/cli.ts',
+  'server/core/lua/worker.ts',
+  'server/migration/import/redis/checksum-thread.ts'
+]
 
 /**
  * The entry files through which the server imports the library. They belong to no bundle: the build takes each name
@@ -111,26 +115,26 @@ const rules = [
     /^server\/base\/(config\/(redis-parameters|version)|net\/(addresses|keep-alive|loopback|pem|tls-causes))$/
   ],
   ['common', /^server\/base\/files\//],
-  ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
+  ['cli', /^server\/(cli\/(habits|program)|tooling\/terminal\/(exit|help-flags|leading-flags|output|paths))$/],
   [
     'slots',
     /^server\/base\/topology\/(slots|shards\/(health|map|map-parser|move-steps|operation|route-table|slot-set|status|suspension))$/
   ],
   // The tests of the library use these without the server.
-  ['virtual-time', /^server\/cli\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
-  ['simulation', /^server\/cli\/simulation\//],
+  ['virtual-time', /^server\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
+  ['simulation', /^server\/simulation\//],
   ['client-indexes', /^server\/client\/indexes\//],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!redis-flags$|serve$|signals$)/],
-  ['cli-support', /^server\/cli\/(connection|local|terminal|serve)\//],
-  ['cli-support', /^server\/cli\/(export\/formulas|import\/(entry|report))$/],
+  ['cli-support', /^server\/(tooling|cli\/serve)\//],
+  ['cli-support', /^server\/migration\/(export\/formulas|import\/(entry|report))$/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
   ['cli-copies', /^server\/cli\/copies\//],
-  ['cli-follow', /^server\/cli\/import\/redis\/follow\//],
-  ['cli-aof', /^server\/cli\/import\/redis\/aof\//],
-  ['cli-redis', /^server\/cli\/(import\/redis\/|source-options$)/],
-  ['cli-$1', /^server\/cli\/(bench|doctor|export|import|indexes|shell)\b/],
+  ['cli-follow', /^server\/migration\/import\/redis\/follow\//],
+  ['cli-aof', /^server\/migration\/import\/redis\/aof\//],
+  ['cli-redis', /^server\/(migration\/import\/redis\/|cli\/source-options$)/],
+  ['cli-$1', /^server\/(?:cli|migration)\/(bench|doctor|export|import|indexes|shell)\b/],
   ['cli-commands', /^server\/cli\//],
   ['shard-links', /^server\/cluster\/shards\/((links|addresses|indexes|moves)\/|sharding$|directory-marks$)/],
   ['shard-control', /^server\/cluster\/shards\/(controller|etcd)\//],

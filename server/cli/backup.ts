@@ -9,22 +9,28 @@ import { slotsText } from '../base/topology/shards/slot-set.ts'
 import { below } from '../cluster/shards/copies/folders.ts'
 import { refusePlainFolder } from '../cluster/shards/copies/plain-folders.ts'
 import type { BackupStatus } from '../core/backup/backups.ts'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { betweenHandovers } from './connection/handovers.ts'
-import { importPhasesOf } from './connection/open-import.ts'
-import { textIn } from './connection/replies.ts'
-import { type ShardWire, withServerOrShards } from './connection/shards.ts'
-import type { Wire } from './connection/wire.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { betweenHandovers } from '../tooling/connection/handovers.ts'
+import { importPhasesOf } from '../tooling/connection/open-import.ts'
+import { textIn } from '../tooling/connection/replies.ts'
+import { type ShardWire, withServerOrShards } from '../tooling/connection/shards.ts'
+import type { Wire } from '../tooling/connection/wire.ts'
+import {
+  addBucketFlags,
+  type BucketFlags,
+  bucketOptionsOf,
+  refuseBucketFlags,
+  spanText
+} from '../tooling/local/bucket.ts'
+import { copying, copyingFromServed, type JsonFlag } from '../tooling/local/copying.ts'
+import { importPhaseAt, warnOfImport } from '../tooling/local/open-import.ts'
+import { keyFor } from '../tooling/local/storage-key.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, plural, print, printJson, say } from '../tooling/terminal/output.ts'
+import { isBucketUrl } from '../tooling/terminal/paths.ts'
+import { Progress } from '../tooling/terminal/progress.ts'
 import { makeBases } from './copies/archive-base.ts'
 import { placesIn, unlessMissing } from './copies/places.ts'
-import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './local/bucket.ts'
-import { copying, copyingFromServed, type JsonFlag } from './local/copying.ts'
-import { importPhaseAt, warnOfImport } from './local/open-import.ts'
-import { keyFor } from './local/storage-key.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, plural, print, printJson, say } from './terminal/output.ts'
-import { isBucketUrl } from './terminal/paths.ts'
-import { Progress } from './terminal/progress.ts'
 
 interface BackupFlags extends ClientFlags, BucketFlags {
   readonly archive?: boolean

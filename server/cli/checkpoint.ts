@@ -2,9 +2,9 @@
 // possible.
 
 import { Command } from 'commander'
-import { copyingFromServed, type JsonFlag } from './local/copying.ts'
-import { importPhaseAt, warnOfImport } from './local/open-import.ts'
-import { examples, plural, print, printJson } from './terminal/output.ts'
+import { copyingFromServed, type JsonFlag } from '../tooling/local/copying.ts'
+import { importPhaseAt, warnOfImport } from '../tooling/local/open-import.ts'
+import { examples, plural, print, printJson } from '../tooling/terminal/output.ts'
 
 export const checkpointCommand = (): Command =>
   new Command('checkpoint')

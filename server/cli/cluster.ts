@@ -1,16 +1,16 @@
 // `varve cluster` with its subcommands `status` and `transfer`. The others are in cluster/.
 import { Command } from 'commander'
+import { addClientFlags, type ClientFlags, targetOf, withClient, withTarget } from '../tooling/connection/address.ts'
+import { askState, type ClusterState } from '../tooling/connection/cluster-state.ts'
+import { changeAtAnyMember } from '../tooling/connection/leader.ts'
+import { textIn } from '../tooling/connection/replies.ts'
+import { mapAt, removedNote } from '../tooling/connection/shards.ts'
+import type { Wire } from '../tooling/connection/wire.ts'
+import { alignedRows, examples, print, printJson } from '../tooling/terminal/output.ts'
 import { drainSubcommand } from './cluster/drain.ts'
 import { memberSubcommands } from './cluster/members.ts'
 import { recoverSubcommand } from './cluster/recover.ts'
 import { verifySubcommand } from './cluster/verify.ts'
-import { addClientFlags, type ClientFlags, targetOf, withClient, withTarget } from './connection/address.ts'
-import { askState, type ClusterState } from './connection/cluster-state.ts'
-import { changeAtAnyMember } from './connection/leader.ts'
-import { textIn } from './connection/replies.ts'
-import { mapAt, removedNote } from './connection/shards.ts'
-import type { Wire } from './connection/wire.ts'
-import { alignedRows, examples, print, printJson } from './terminal/output.ts'
 
 export const clusterCommand = (): Command => {
   const cluster = new Command('cluster')

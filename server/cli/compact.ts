@@ -3,10 +3,10 @@
 import { Command, Option } from 'commander'
 import type { CopyOptions, Database, Stats } from '../../lib/index.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
-import { copyingFrom, type JsonFlag } from './local/copying.ts'
-import { effectiveConfig } from './local/server-config.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, plural, print, printJson } from './terminal/output.ts'
+import { copyingFrom, type JsonFlag } from '../tooling/local/copying.ts'
+import { effectiveConfig } from '../tooling/local/server-config.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, plural, print, printJson } from '../tooling/terminal/output.ts'
 
 const compressions = ['none', 'lz4', 'zstd'] as const
 type Compression = (typeof compressions)[number]

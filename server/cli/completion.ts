@@ -1,7 +1,7 @@
 // `varve completion bash|zsh|fish|powershell`: prints a completion script, generated from the definitions of the
 // commands.
 import { Argument, Command } from 'commander'
-import { examples, print } from './terminal/output.ts'
+import { examples, print } from '../tooling/terminal/output.ts'
 
 const shells = ['bash', 'zsh', 'fish', 'powershell'] as const
 

@@ -7,10 +7,10 @@ import type { KeyName } from '../base/config/keys.ts'
 import type { Effective } from '../base/config/load.ts'
 import { isEncryptionKey, secretFileFault } from '../base/config/secret-files.ts'
 import { faultsOf, type Rule, validate } from '../start/validation.ts'
+import { effectiveConfig, loadServerConfig } from '../tooling/local/server-config.ts'
+import { exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../tooling/terminal/output.ts'
 import { tryStart } from './config-trial.ts'
-import { effectiveConfig, loadServerConfig } from './local/server-config.ts'
-import { exitCodes } from './terminal/exit.ts'
-import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface CheckFlags {
   readonly strict?: boolean

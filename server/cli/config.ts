@@ -3,11 +3,17 @@
 import { Command, InvalidArgumentError } from 'commander'
 import { nearest, withoutSecrets } from '../../lib/internal/base.ts'
 import { redisParameters } from '../base/config/redis-parameters.ts'
+import { addressOf, parsePort } from '../tooling/connection/address.ts'
+import {
+  readSettings,
+  type Settings,
+  settingNames,
+  settingsPath,
+  writeSetting
+} from '../tooling/connection/settings.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson } from '../tooling/terminal/output.ts'
 import { checkSubcommand, printSubcommand } from './config-check.ts'
-import { addressOf, parsePort } from './connection/address.ts'
-import { readSettings, type Settings, settingNames, settingsPath, writeSetting } from './connection/settings.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, print, printJson } from './terminal/output.ts'
 
 export const configCommand = (): Command =>
   new Command('config')

@@ -6,12 +6,12 @@ import { Command } from 'commander'
 import { systemClock } from '../base/net/clock.ts'
 import { isLoopback } from '../base/net/loopback.ts'
 import type { Follower } from '../http/console/directory/follower.ts'
-import { parseHost, parsePort } from './connection/address.ts'
-import { databaseExit } from './local/database-errors.ts'
-import { keyFor } from './local/storage-key.ts'
+import { parseHost, parsePort } from '../tooling/connection/address.ts'
+import { databaseExit } from '../tooling/local/database-errors.ts'
+import { keyFor } from '../tooling/local/storage-key.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../tooling/terminal/exit.ts'
+import { examples, outliveReaders, print, printJson, say } from '../tooling/terminal/output.ts'
 import { untilSignal } from './serve/signals.ts'
-import { codeOf, exit, exitCodes, messageOf } from './terminal/exit.ts'
-import { examples, outliveReaders, print, printJson, say } from './terminal/output.ts'
 
 interface ConsoleFlags {
   readonly host: string

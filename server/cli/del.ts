@@ -1,9 +1,9 @@
 // `varve del <key>`: deletes a key.
 import { Command } from 'commander'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { writeDirectly } from './connection/direct-write.ts'
-import { withOwner } from './connection/shard-routing.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { writeDirectly } from '../tooling/connection/direct-write.ts'
+import { withOwner } from '../tooling/connection/shard-routing.ts'
+import { examples, print, printJson } from '../tooling/terminal/output.ts'
 
 export const delCommand = (): Command =>
   addClientFlags(new Command('del'))

@@ -9,11 +9,11 @@ import { changeKeyIn, type KeyOption, parseKey, rewriteIn } from '../../lib/inte
 import { encryptionObstacle } from '../cluster/member/membership/member-list.ts'
 import { NodeMetadata } from '../cluster/member/node-metadata.ts'
 import { removeWorkingCopies } from '../cluster/member/recovery/working-copy.ts'
-import { copying, type JsonFlag } from './local/copying.ts'
-import { leftoverText } from './local/database-errors.ts'
-import { keyFor, keyInFile } from './local/storage-key.ts'
-import { exit, exitCodes, messageOf } from './terminal/exit.ts'
-import { examples, plural, print, printJson, say } from './terminal/output.ts'
+import { copying, type JsonFlag } from '../tooling/local/copying.ts'
+import { leftoverText } from '../tooling/local/database-errors.ts'
+import { keyFor, keyInFile } from '../tooling/local/storage-key.ts'
+import { exit, exitCodes, messageOf } from '../tooling/terminal/exit.ts'
+import { examples, plural, print, printJson, say } from '../tooling/terminal/output.ts'
 
 interface Flags extends JsonFlag {
   readonly newKeyFile?: string

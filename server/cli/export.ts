@@ -5,27 +5,34 @@ import { Command, Option } from 'commander'
 import type { Database } from '../../lib/index.ts'
 import type { ImportPhase } from '../core/store/import-record.ts'
 import { importPhaseIn } from '../core/store/open-import.ts'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { type TypeReport, typeSentences } from './connection/collections.ts'
-import { filledDatabases } from './connection/databases.ts'
-import { isEncryptedAt } from './connection/encryption.ts'
-import { importPhasesOf } from './connection/open-import.ts'
-import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './connection/range.ts'
-import { withServerOrShards } from './connection/shards.ts'
-import type { Wire } from './connection/wire.ts'
-import { Counts } from './export/counts.ts'
-import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from './export/dataset.ts'
-import { formatOf, linesOf, type TextFormat } from './export/format.ts'
-import { type Chunks, writeExport } from './export/output.ts'
-import type { RdbContent, RdbNotes } from './export/rdb.ts'
-import { withDatasetOfShards } from './export/shards.ts'
-import { type Pages, pagesOfServer, pagesOfSpace } from './export/sources.ts'
-import { withTrueTimes } from './export/true-times.ts'
-import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from './local/directory.ts'
-import { warnOfImport } from './local/open-import.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, plural, printJson, say } from './terminal/output.ts'
-import { Progress, perSecond } from './terminal/progress.ts'
+import { Counts } from '../migration/export/counts.ts'
+import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from '../migration/export/dataset.ts'
+import { formatOf, linesOf, type TextFormat } from '../migration/export/format.ts'
+import { type Chunks, writeExport } from '../migration/export/output.ts'
+import type { RdbContent, RdbNotes } from '../migration/export/rdb.ts'
+import { withDatasetOfShards } from '../migration/export/shards.ts'
+import { type Pages, pagesOfServer, pagesOfSpace } from '../migration/export/sources.ts'
+import { withTrueTimes } from '../migration/export/true-times.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { type TypeReport, typeSentences } from '../tooling/connection/collections.ts'
+import { filledDatabases } from '../tooling/connection/databases.ts'
+import { isEncryptedAt } from '../tooling/connection/encryption.ts'
+import { importPhasesOf } from '../tooling/connection/open-import.ts'
+import {
+  type KeyRange,
+  printable,
+  type RangeFlags,
+  rangeOf,
+  rangeOptions,
+  stringsIn
+} from '../tooling/connection/range.ts'
+import { withServerOrShards } from '../tooling/connection/shards.ts'
+import type { Wire } from '../tooling/connection/wire.ts'
+import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from '../tooling/local/directory.ts'
+import { warnOfImport } from '../tooling/local/open-import.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, plural, printJson, say } from '../tooling/terminal/output.ts'
+import { Progress, perSecond } from '../tooling/terminal/progress.ts'
 
 type ExportFormat = TextFormat | 'rdb'
 
@@ -270,7 +277,7 @@ async function exportText(file: string, format: TextFormat, flags: ExportFlags, 
 }
 
 async function exportRdb(file: string, flags: ExportFlags, dataset: Dataset): Promise<Done> {
-  const { firstExpiringHash, rdbOf } = await import('./export/rdb.ts')
+  const { firstExpiringHash, rdbOf } = await import('../migration/export/rdb.ts')
   const run = new Run(file, flags)
   const range = rangeOf(flags)
   async function* pages() {

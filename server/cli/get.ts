@@ -1,12 +1,12 @@
 // `varve get <key>`: prints the value of a key.
 import { Command } from 'commander'
 import { nounOf } from '../base/protocol/type-names.ts'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { bytesIn } from './connection/replies.ts'
-import { withOwner } from './connection/shard-routing.ts'
-import { isReplyError, type Wire } from './connection/wire.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { bytesIn } from '../tooling/connection/replies.ts'
+import { withOwner } from '../tooling/connection/shard-routing.ts'
+import { isReplyError, type Wire } from '../tooling/connection/wire.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson } from '../tooling/terminal/output.ts'
 
 export const getCommand = (): Command =>
   addClientFlags(new Command('get'))

@@ -3,29 +3,29 @@
 import { Command, Option } from 'commander'
 import type { Space } from '../../lib/index.ts'
 import { refuseShard } from '../cluster/shards/copies/directory.ts'
-import { addClientFlags, type ClientFlags, targetOf } from './connection/address.ts'
-import { TypeCounts, type TypeReport, typeSentences } from './connection/collections.ts'
-import { withServerOrShards } from './connection/shards.ts'
-import type { Target as Server } from './connection/wire.ts'
-import { CoveredStrings, type ListIndexes } from './import/covered-strings.ts'
-import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits } from './import/entry.ts'
-import type { Input } from './import/input.ts'
-import { Preview } from './import/preview.ts'
-import { type ImportFormat, importFormats, isEntry } from './import/read.ts'
-import type { FollowFlags } from './import/redis/follow/import.ts'
-import { type Method, methods, type SourceFlags } from './import/redis/live/source.ts'
-import { Report } from './import/report.ts'
-import { type FileOptions, mayBeStore, openFile } from './import/source.ts'
-import type { StoreOptions } from './import/stores/input.ts'
-import { ServerTarget } from './import/targets/server.ts'
-import { ShardsTarget } from './import/targets/shards.ts'
-import type { Failure, Target } from './import/targets/target.ts'
-import { refuseOtherStore, spaceNeedsDirectory, spaceOf, withDirectory } from './local/directory.ts'
+import { CoveredStrings, type ListIndexes } from '../migration/import/covered-strings.ts'
+import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits } from '../migration/import/entry.ts'
+import type { Input } from '../migration/import/input.ts'
+import { Preview } from '../migration/import/preview.ts'
+import { type ImportFormat, importFormats, isEntry } from '../migration/import/read.ts'
+import type { FollowFlags } from '../migration/import/redis/follow/import.ts'
+import { type Method, methods, type SourceFlags } from '../migration/import/redis/live/source.ts'
+import { Report } from '../migration/import/report.ts'
+import { type FileOptions, mayBeStore, openFile } from '../migration/import/source.ts'
+import type { StoreOptions } from '../migration/import/stores/input.ts'
+import { ServerTarget } from '../migration/import/targets/server.ts'
+import { ShardsTarget } from '../migration/import/targets/shards.ts'
+import type { Failure, Target } from '../migration/import/targets/target.ts'
+import { addClientFlags, type ClientFlags, targetOf } from '../tooling/connection/address.ts'
+import { TypeCounts, type TypeReport, typeSentences } from '../tooling/connection/collections.ts'
+import { withServerOrShards } from '../tooling/connection/shards.ts'
+import type { Target as Server } from '../tooling/connection/wire.ts'
+import { refuseOtherStore, spaceNeedsDirectory, spaceOf, withDirectory } from '../tooling/local/directory.ts'
+import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../tooling/terminal/output.ts'
+import { isServerUrl } from '../tooling/terminal/paths.ts'
+import { Progress, perSecond } from '../tooling/terminal/progress.ts'
 import { refuseOptions, sourceOptions } from './source-options.ts'
-import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from './terminal/exit.ts'
-import { examples, print, printJson, say } from './terminal/output.ts'
-import { isServerUrl } from './terminal/paths.ts'
-import { Progress, perSecond } from './terminal/progress.ts'
 
 interface ImportFlags extends ClientFlags, SourceFlags, FollowFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
   readonly format?: ImportFormat
@@ -166,12 +166,12 @@ function parseSourceDb(text: string): number {
 }
 
 async function run(file: string, flags: ImportFlags): Promise<void> {
-  if (flags.users) return (await import('./import/redis/users.ts')).importUsers(file, flags)
+  if (flags.users) return (await import('../migration/import/redis/users.ts')).importUsers(file, flags)
   if (flags.compare !== undefined && !flags.follow && !flags.finish)
     throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
   if (flags.startOver && !flags.follow) throw exit(exitCodes.usage, '--start-over needs --follow.')
   if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))
-    return (await import('./import/redis/follow/import.ts')).follow(file, flags)
+    return (await import('../migration/import/redis/follow/import.ts')).follow(file, flags)
   if (flags.space !== undefined && flags.dir === undefined) {
     throw exit(exitCodes.usage, spaceNeedsDirectory)
   }
@@ -201,7 +201,7 @@ async function openInput(file: string, flags: ImportFlags, reading: Reading, tar
         'A server has no format and no columns: leave out --from, --format, --key and --value.'
       )
     }
-    return (await import('./import/redis/live/input.ts')).openServer(file, reading, target)
+    return (await import('../migration/import/redis/live/input.ts')).openServer(file, reading, target)
   }
   refuseOptions(serverOptions(), flags)
   if (from === undefined) {
@@ -209,7 +209,7 @@ async function openInput(file: string, flags: ImportFlags, reading: Reading, tar
     return openFile(file, flags.format, reading)
   }
   if (reading.key !== undefined) throw exit(exitCodes.usage, 'A database has no columns: leave out --key.')
-  const { openStore } = await import('./import/stores/input.ts')
+  const { openStore } = await import('../migration/import/stores/input.ts')
   return openStore(file, { ...reading, from, compressed, hasSpaces: dir !== undefined })
 }
 
@@ -252,7 +252,7 @@ async function withTarget(
     )
   }
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
-  const { DirectoryTarget } = await import('./import/targets/directory.ts')
+  const { DirectoryTarget } = await import('../migration/import/targets/directory.ts')
   return await withDirectory(dir, false, async (db) => {
     await refuseShard(db)
     return use(new DirectoryTarget(db, { space, db: flags.db }), async (place) => {

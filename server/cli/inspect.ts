@@ -3,9 +3,9 @@
 
 import { Command } from 'commander'
 import { inspectLevels, inspectManifest, inspectTable, inspectWal, type KeyOption } from '../../lib/internal/tools.ts'
-import { databaseExit } from './local/database-errors.ts'
-import { keyFor } from './local/storage-key.ts'
-import { examples, print } from './terminal/output.ts'
+import { databaseExit } from '../tooling/local/database-errors.ts'
+import { keyFor } from '../tooling/local/storage-key.ts'
+import { examples, print } from '../tooling/terminal/output.ts'
 
 interface Subject {
   readonly name: string

@@ -1,7 +1,7 @@
 // `varve ping`: checks that a server answers; with `--file` also that it is ready.
 import { Command, Option } from 'commander'
-import { addClientFlags, type ClientFlags, targetOf, withTarget } from './connection/address.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../tooling/connection/address.ts'
+import { examples, print, printJson } from '../tooling/terminal/output.ts'
 
 interface PingFlags extends ClientFlags {
   readonly file?: string
@@ -25,7 +25,7 @@ export const pingCommand = (): Command =>
       )
     )
     .action(async ({ file, ...flags }: PingFlags) => {
-      const { ownServer, targetOfEnvironment } = await import('./connection/own-server.ts')
+      const { ownServer, targetOfEnvironment } = await import('../tooling/connection/own-server.ts')
       const own = file === undefined ? undefined : await ownServer(file)
       const target = own?.target ?? (await targetOfEnvironment(flags)) ?? (await targetOf(flags))
       await withTarget(target, async (client) => {

@@ -3,13 +3,13 @@
 import { Command, CommanderError } from 'commander'
 import { withoutCredentials } from '../../lib/internal/base.ts'
 import { version } from '../base/config/version.ts'
+import { addKeyFlag, takeKeyFlags, warnOfUnusedKey } from '../tooling/local/storage-key.ts'
+import { exitCodes, isExit } from '../tooling/terminal/exit.ts'
+import { withHelpSpeltOut } from '../tooling/terminal/help-flags.ts'
+import { withFlagsLast } from '../tooling/terminal/leading-flags.ts'
+import { examples, say } from '../tooling/terminal/output.ts'
+import { refuseUrls } from '../tooling/terminal/paths.ts'
 import { withAdvice, withOwnCommandName } from './habits.ts'
-import { addKeyFlag, takeKeyFlags, warnOfUnusedKey } from './local/storage-key.ts'
-import { exitCodes, isExit } from './terminal/exit.ts'
-import { withHelpSpeltOut } from './terminal/help-flags.ts'
-import { withFlagsLast } from './terminal/leading-flags.ts'
-import { examples, say } from './terminal/output.ts'
-import { refuseUrls } from './terminal/paths.ts'
 
 const exitCodesHelp = `
 

@@ -3,17 +3,17 @@
 import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { isSubEntryKey } from '../../lib/internal/collections.ts'
-import { copying, type JsonFlag } from './local/copying.ts'
-import { keyFor } from './local/storage-key.ts'
+import { copying, type JsonFlag } from '../tooling/local/copying.ts'
+import { keyFor } from '../tooling/local/storage-key.ts'
 import {
   CollectionProgress,
   collectionJson,
   collectionText,
   indexText,
   keyText
-} from './terminal/damaged-collections.ts'
-import { exitCodes } from './terminal/exit.ts'
-import { entriesOf, examples, plural, print, printJson, say } from './terminal/output.ts'
+} from '../tooling/terminal/damaged-collections.ts'
+import { exitCodes } from '../tooling/terminal/exit.ts'
+import { entriesOf, examples, plural, print, printJson, say } from '../tooling/terminal/output.ts'
 
 interface RepairFlags extends JsonFlag {
   readonly dryRun?: boolean

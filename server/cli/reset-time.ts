@@ -1,9 +1,9 @@
 // `varve reset-time <dir>`: sets the time of a closed data directory back to the clock.
 
 import { Command } from 'commander'
-import { copying, type JsonFlag } from './local/copying.ts'
-import { keyFor } from './local/storage-key.ts'
-import { examples, print, printJson, say } from './terminal/output.ts'
+import { copying, type JsonFlag } from '../tooling/local/copying.ts'
+import { keyFor } from '../tooling/local/storage-key.ts'
+import { examples, print, printJson, say } from '../tooling/terminal/output.ts'
 
 export const resetTimeCommand = (): Command =>
   new Command('reset-time')

@@ -1,7 +1,7 @@
 // `varve scan`: prints the entries of a key range in key order.
 import { Command } from 'commander'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { summaryOf } from './connection/collections.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { summaryOf } from '../tooling/connection/collections.ts'
 import {
   jsonEntry,
   type KeyRange,
@@ -11,9 +11,9 @@ import {
   rangeOf,
   rangeOptions,
   stringsIn
-} from './connection/range.ts'
-import { withRouter } from './connection/shard-routing.ts'
-import { examples, plural, print, say, wrote } from './terminal/output.ts'
+} from '../tooling/connection/range.ts'
+import { withRouter } from '../tooling/connection/shard-routing.ts'
+import { examples, plural, print, say, wrote } from '../tooling/terminal/output.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
   readonly keysOnly?: boolean

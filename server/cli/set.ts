@@ -1,10 +1,10 @@
 // `varve set <key> <value>`: stores a value.
 import { Command, InvalidArgumentError } from 'commander'
 import { durationMs } from '../base/config/readers.ts'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { writeDirectly } from './connection/direct-write.ts'
-import { withOwner } from './connection/shard-routing.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { writeDirectly } from '../tooling/connection/direct-write.ts'
+import { withOwner } from '../tooling/connection/shard-routing.ts'
+import { examples, print, printJson } from '../tooling/terminal/output.ts'
 
 interface SetFlags extends ClientFlags {
   /** In milliseconds. */

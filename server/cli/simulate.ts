@@ -1,11 +1,11 @@
 // `varve simulate`: runs simulated clusters that are determined by a seed. It needs no server and writes no files.
 import { readFileSync } from 'node:fs'
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { Fault } from './simulation/plan.ts'
-import type { Shrinkable, Shrunk } from './simulation/shrink.ts'
-import type { TraceListener } from './simulation/trace.ts'
-import { exit, exitCodes, messageOf } from './terminal/exit.ts'
-import { examples, print, printJson, say } from './terminal/output.ts'
+import type { Fault } from '../simulation/plan.ts'
+import type { Shrinkable, Shrunk } from '../simulation/shrink.ts'
+import type { TraceListener } from '../simulation/trace.ts'
+import { exit, exitCodes, messageOf } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../tooling/terminal/output.ts'
 
 interface Flags {
   readonly seed: number
@@ -131,16 +131,16 @@ function subjectOf({ shards, lasting, production }: Flags): Promise<Subject> {
 }
 
 async function modelSubject(): Promise<Subject> {
-  const { seedClassOf, simulate } = await import('./simulation/simulation.ts')
-  const { faultKinds } = await import('./simulation/plan.ts')
+  const { seedClassOf, simulate } = await import('../simulation/simulation.ts')
+  const { faultKinds } = await import('../simulation/plan.ts')
   // The cast is safe: `readPlan` has checked the kinds of the faults.
   const one = (options: Options) => simulate(options as Parameters<typeof simulate>[0])
   return { steps: 5_000, flag: '', kinds: faultKinds, classOf: seedClassOf, simulate: one }
 }
 
 async function productionSubject(): Promise<Subject> {
-  const { productionClassOf, simulateProduction } = await import('./simulation/production/simulation.ts')
-  const { productionFaultKinds } = await import('./simulation/production/plan.ts')
+  const { productionClassOf, simulateProduction } = await import('../simulation/production/simulation.ts')
+  const { productionFaultKinds } = await import('../simulation/production/plan.ts')
   const one = (options: Options) => simulateProduction(options as Parameters<typeof simulateProduction>[0])
   return {
     steps: 3_000,
@@ -152,19 +152,19 @@ async function productionSubject(): Promise<Subject> {
 }
 
 async function lastingSubject(): Promise<Subject> {
-  const { lastingClassOf, simulateLasting } = await import('./simulation/production/simulation.ts')
+  const { lastingClassOf, simulateLasting } = await import('../simulation/production/simulation.ts')
   return { steps: 3_000, flag: '--lasting ', kinds: [], classOf: lastingClassOf, simulate: simulateLasting }
 }
 
 async function shardsSubject(): Promise<Subject> {
-  const { shardClassOf, simulateShards } = await import('./simulation/shards/simulation.ts')
-  const { shardFaultKinds } = await import('./simulation/shards/plan.ts')
+  const { shardClassOf, simulateShards } = await import('../simulation/shards/simulation.ts')
+  const { shardFaultKinds } = await import('../simulation/shards/plan.ts')
   const one = (options: Options) => simulateShards(options as Parameters<typeof simulateShards>[0])
   return { steps: 3_000, flag: '--shards ', kinds: shardFaultKinds, classOf: shardClassOf, simulate: one }
 }
 
 async function readPlan(path: string, kinds: readonly string[]): Promise<readonly Fault<string>[]> {
-  const { planOf } = await import('./simulation/plan.ts')
+  const { planOf } = await import('../simulation/plan.ts')
   try {
     return planOf(JSON.parse(readFileSync(path, 'utf8')), kinds)
   } catch (error) {
@@ -180,7 +180,7 @@ export function lineOf({ seed, seedClass, traceHash, totals, violation }: Outcom
 }
 
 async function showShrunk(subject: Subject, options: Options, outcome: Outcome, flags: Flags): Promise<void> {
-  const { shrink } = await import('./simulation/shrink.ts')
+  const { shrink } = await import('../simulation/shrink.ts')
   const { listener: _, ...quiet } = options
   const shrunk = await shrink(outcome, (changed) => subject.simulate({ ...quiet, ...changed }))
   if (flags.json) {

@@ -1,7 +1,7 @@
 // The options of `varve import` and `varve doctor` for a server of Redis as their source.
 import { InvalidArgumentError, Option } from 'commander'
-import { defaultTimeoutSeconds } from './import/redis/live/source.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
+import { defaultTimeoutSeconds } from '../migration/import/redis/live/source.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
 
 const timeoutSecondsMax = 86_400
 

@@ -5,12 +5,12 @@ import { shardOf, slotsOfShard } from '../base/topology/shards/map.ts'
 import { sizeOf } from '../base/topology/shards/slot-set.ts'
 import { openImportNote, phaseNamed } from '../core/store/open-import.ts'
 import { countedKeysMax } from '../core/store/store.ts'
-import { addClientFlags, type ClientFlags, withClient } from './connection/address.ts'
-import { pairsIn, textIn } from './connection/replies.ts'
-import { mapAt } from './connection/shards.ts'
-import { isReplyError, type Wire } from './connection/wire.ts'
-import { capital } from './terminal/exit.ts'
-import { examples, print, printJson, sizeText } from './terminal/output.ts'
+import { addClientFlags, type ClientFlags, withClient } from '../tooling/connection/address.ts'
+import { pairsIn, textIn } from '../tooling/connection/replies.ts'
+import { mapAt } from '../tooling/connection/shards.ts'
+import { isReplyError, type Wire } from '../tooling/connection/wire.ts'
+import { capital } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson, sizeText } from '../tooling/terminal/output.ts'
 
 interface Field {
   /** The name and the value in JSON. */

@@ -1,13 +1,13 @@
 // `varve user add|list|del`: manages the users of a server, or of all shards. Passwords come from a prompt or
 // stdin, never from arguments.
 import { Command, InvalidArgumentError, Option } from 'commander'
-import { addClientFlags, type ClientFlags } from './connection/address.ts'
-import { newPassword } from './connection/password.ts'
-import { itemsIn } from './connection/replies.ts'
-import { changeEverywhere, listEverywhere } from './connection/shard-settings.ts'
-import type { Wire } from './connection/wire.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { newPassword } from '../tooling/connection/password.ts'
+import { itemsIn } from '../tooling/connection/replies.ts'
+import { changeEverywhere, listEverywhere } from '../tooling/connection/shard-settings.ts'
+import type { Wire } from '../tooling/connection/wire.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, print, printJson } from '../tooling/terminal/output.ts'
 
 export const userCommand = (): Command =>
   new Command('user')

@@ -6,16 +6,21 @@ import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
 import type { VerifiedBackup, VerifiedEncryption, VerifyBackupOptions } from '../../lib/index.ts'
 import { durationMs } from '../base/config/readers.ts'
+import { type Access, accessTo, addBucketFlags, type BucketFlags, bucketOptionsOf } from '../tooling/local/bucket.ts'
+import { databaseExit } from '../tooling/local/database-errors.ts'
+import { keyFor, keysOfVerification } from '../tooling/local/storage-key.ts'
+import {
+  CollectionProgress,
+  collectionJson,
+  collectionText,
+  indexText
+} from '../tooling/terminal/damaged-collections.ts'
+import { exit, exitCodes } from '../tooling/terminal/exit.ts'
+import { examples, plural, print, printJson, say } from '../tooling/terminal/output.ts'
+import { isBucketUrl } from '../tooling/terminal/paths.ts'
+import { Progress } from '../tooling/terminal/progress.ts'
 import { type DrillFlags, drill } from './copies/drill.ts'
 import { placesIn } from './copies/places.ts'
-import { type Access, accessTo, addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
-import { databaseExit } from './local/database-errors.ts'
-import { keyFor, keysOfVerification } from './local/storage-key.ts'
-import { CollectionProgress, collectionJson, collectionText, indexText } from './terminal/damaged-collections.ts'
-import { exit, exitCodes } from './terminal/exit.ts'
-import { examples, plural, print, printJson, say } from './terminal/output.ts'
-import { isBucketUrl } from './terminal/paths.ts'
-import { Progress } from './terminal/progress.ts'
 
 type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verify>> & Pick<VerifiedBackup, 'encryption'>
 

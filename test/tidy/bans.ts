@@ -17,7 +17,7 @@ interface Ban {
 // The only files of the engine that may use the clock, timers and random numbers of the system. All other files receive
 // them from their callers, so that the simulator can replace them.
 const shells =
-  /^lib\/(options\/options|base\/timers|names\/dialling)\.ts$|^server\/cluster\/member\/node\.ts$|^server\/cli\/simulation\/production\/time\.ts$/
+  /^lib\/(options\/options|base\/timers|names\/dialling)\.ts$|^server\/cluster\/member\/node\.ts$|^server\/simulation\/production\/time\.ts$/
 // The socket between the processes of a shared directory exists only in the real file system.
 const localSocket = /^lib\/sharing\/processes\/(channel|socket|socket-file)\.ts$/
 const typescript = /\.ts$/
@@ -56,7 +56,7 @@ export const bans: readonly Ban[] = [
     what: 'a clock, timer or randomness in the engine',
     pattern:
       /\bDate\.now\b|\bnew Date\(\)|\bMath\.random\b|\bperformance\.now\b|\bset(Timeout|Interval)\(|(?<!store\.)\brandom(Bytes|Int|UUID)\((?!\w+: )/g,
-    files: /^lib\/|^server\/(cluster\/(?!forwarding|shards)|cli\/simulation\/)/,
+    files: /^lib\/|^server\/(cluster\/(?!forwarding|shards)|simulation\/)/,
     except: shells,
     instead: 'the clock or random source that is passed in',
     look: 'code'
@@ -72,7 +72,7 @@ export const bans: readonly Ban[] = [
     what: 'commander outside the command line',
     pattern: /['"]commander['"]/g,
     files: /^(lib|server)\//,
-    except: /^server\/cli(\.ts$|\/(?!import\/|export\/|simulation\/))/,
+    except: /^server\/(cli\.ts$|cli\/|tooling\/)/,
     instead: 'a plain function that server/cli/ calls',
     look: 'text'
   },

@@ -18,10 +18,12 @@ const base = (folders: string): string[] => below('server/base', folders)
 const core = (folders: string): string[] => below('server/core', folders)
 const commands = (folders: string): string[] => below('server/core/commands', folders)
 const cluster = (folders: string): string[] => below('server/cluster', folders)
-const cli = (folders: string): string[] => below('server/cli', folders)
+const tooling = (folders: string): string[] => below('server/tooling', folders)
 
 /** The folders of server/, lowest first. Each imports only earlier ones, with all of its subfolders. */
-export const serverLayers: readonly string[] = server('base core client cluster http start cli cli.ts')
+export const serverLayers: readonly string[] = server(
+  'base core client cluster http start simulation tooling migration cli cli.ts'
+)
 
 /** What every definition of a command may use. */
 const forCommands = [
@@ -40,7 +42,7 @@ const forTransfers = [
   ...commands('base import hyperloglog'),
   ...cluster('shards/copies'),
   ...server('start'),
-  ...cli('terminal local connection')
+  ...tooling('terminal local connection')
 ]
 
 /** For each folder, the other folders that its files may import. The lowest layers come first. */
@@ -271,7 +273,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
 
   // The simulator replaces the disks, the threads and the time of the engine.
-  'server/cli/simulation': [
+  'server/simulation': [
     'lib',
     ...internal('base names collections store member tools'),
     ...base('protocol net peers topology'),
@@ -279,25 +281,25 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...cluster('raft transport snapshots member shards/moves shards/links'),
     ...server('start')
   ],
-  'server/cli/terminal': ['lib', ...internal('base'), ...base('protocol net'), ...server('start')],
-  'server/cli/local': [
+  'server/tooling/terminal': ['lib', ...internal('base'), ...base('protocol net'), ...server('start')],
+  'server/tooling/local': [
     'lib',
     ...internal('base tools'),
     ...base('topology config'),
     ...core('backup store'),
     ...cluster('member shards/copies'),
     ...server('start'),
-    ...cli('terminal')
+    ...tooling('terminal')
   ],
-  'server/cli/connection': [
+  'server/tooling/connection': [
     ...internal('base names collections'),
     ...base('protocol rdb files net topology config'),
     ...core('store'),
     ...server('client'),
-    ...cli('terminal local')
+    ...tooling('terminal local')
   ],
-  'server/cli/export': forTransfers,
-  'server/cli/import': [...forTransfers, ...internal('json'), ...cli('export')],
+  'server/migration/export': forTransfers,
+  'server/migration/import': [...forTransfers, ...internal('json'), ...server('migration/export')],
   'server/cli': [
     'lib',
     ...internal('base collections client indexes member tools'),
@@ -305,10 +307,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...core('backup store auth logging commands'),
     ...cluster('member shards/copies shards/etcd'),
     ...server('client http/console start'),
-    ...cli('simulation terminal local connection import export')
+    ...server('simulation migration/import migration/export'),
+    ...tooling('terminal local connection')
   ],
   // The program `varve`.
-  'server/cli.ts': [...server('cli'), ...cli('terminal')],
+  'server/cli.ts': [...server('cli'), ...tooling('terminal')],
 
   // The sources of libraries, which the build copies there.
   'native/vendor': [],

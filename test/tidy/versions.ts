@@ -8,7 +8,8 @@ const otherVersions = [
   /^lib\/base\/features\.ts$/,
   /^lib\/disk\/data-key\.ts$/,
   /^server\/base\/rdb\//,
-  /^server\/cli\/(doctor\/redis\/|import\/stores\/|import\/redis\/(?!follow\/target\.ts$))/,
+  /^server\/cli\/doctor\/redis\//,
+  /^server\/migration\/import\/(stores\/|redis\/(?!follow\/target\.ts$))/,
   /^server\/cluster\/transport\/message-codec\.ts$/
 ]
 

@@ -3,12 +3,12 @@
 import { Command, InvalidArgumentError } from 'commander'
 import { noBytes, prefixEnd } from '../../../lib/internal/base.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
-import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
-import { ShardRouter } from '../connection/shard-routing.ts'
-import { type Target, Wire } from '../connection/wire.ts'
-import { connectionExit } from '../terminal/exit.ts'
-import { examples, print, printJson, say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
+import { addClientFlags, type ClientFlags, targetOf } from '../../tooling/connection/address.ts'
+import { ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import { type Target, Wire } from '../../tooling/connection/wire.ts'
+import { connectionExit } from '../../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 import { type LoadResult, runLoad, withWire } from './load.ts'
 
 interface BenchFlags extends ClientFlags {

@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net'
 import { ReplyError, ReplyParser } from '../../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../base/protocol/resp-requests.ts'
-import { dial, type Target, Wire } from '../connection/wire.ts'
+import { dial, type Target, Wire } from '../../tooling/connection/wire.ts'
 import { Latencies } from './latency.ts'
 
 export interface Load {

@@ -1,7 +1,7 @@
 // `varve certs <dir> [hosts...]`: makes, renews and lists the certificates of servers and clients, and their CA.
 import { Command, InvalidArgumentError, Option } from 'commander'
-import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
-import { examples, print, printJson } from '../terminal/output.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
+import { examples, print, printJson } from '../../tooling/terminal/output.ts'
 import type { CertificateRequest, Described, Issued } from './directory.ts'
 
 interface CertsFlags extends Omit<CertificateRequest, 'hosts'> {

@@ -9,8 +9,8 @@ import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { replaceFileSync } from '../../base/files/replace-file.ts'
 import { certificatesIn, explicitCurveFault } from '../../base/net/pem.ts'
-import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
-import { say } from '../terminal/output.ts'
+import { exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
+import { say } from '../../tooling/terminal/output.ts'
 import { type Authority, hostsOf, issue, newAuthority, newKey } from './issue.ts'
 
 export interface CertificateRequest {

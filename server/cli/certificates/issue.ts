@@ -11,7 +11,7 @@ import {
 import { isIP } from 'node:net'
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema'
 import * as x509 from '@peculiar/asn1-x509'
-import { exit, exitCodes } from '../terminal/exit.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
 
 export interface Authority {
   readonly certificate: X509Certificate

@@ -1,12 +1,12 @@
 // `varve cluster drain <member>`: ends with 0 once the member can be stopped.
 import { Command } from 'commander'
+import { addClientFlags, type ClientFlags } from '../../tooling/connection/address.ts'
+import { Leader } from '../../tooling/connection/leader.ts'
+import { isTemporary, retry, temporaryExit } from '../../tooling/connection/retry.ts'
+import { isReplyError, type Wire } from '../../tooling/connection/wire.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../../tooling/terminal/output.ts'
 import { parseCount } from '../backup.ts'
-import { addClientFlags, type ClientFlags } from '../connection/address.ts'
-import { Leader } from '../connection/leader.ts'
-import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
-import { isReplyError, type Wire } from '../connection/wire.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
-import { examples, print, printJson, say } from '../terminal/output.ts'
 
 interface DrainFlags extends ClientFlags {
   readonly cancel?: boolean

@@ -1,14 +1,14 @@
 // `varve cluster add`, `replace`, `remove`, `promote` and `upgrade finalize`. The cluster completes a change by itself,
 // so the commands can be interrupted while they show its progress.
 import { Command } from 'commander'
+import { addClientFlags, type ClientFlags } from '../../tooling/connection/address.ts'
+import type { ClusterState, MemberState } from '../../tooling/connection/cluster-state.ts'
+import { Leader } from '../../tooling/connection/leader.ts'
+import { textIn } from '../../tooling/connection/replies.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 import { parseCount } from '../backup.ts'
-import { addClientFlags, type ClientFlags } from '../connection/address.ts'
-import type { ClusterState, MemberState } from '../connection/cluster-state.ts'
-import { Leader } from '../connection/leader.ts'
-import { textIn } from '../connection/replies.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
-import { examples, print, printJson, say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
 
 interface InvitationFlags extends ClientFlags {
   readonly replica?: boolean

@@ -5,12 +5,12 @@ import { hostname } from 'node:os'
 import { Command } from 'commander'
 import type { Recovered } from '../../cluster/member/recovery/recover.ts'
 import { recordAt } from '../../cluster/shards/copies/directory.ts'
-import { databaseExit } from '../local/database-errors.ts'
-import { refuseOtherStore } from '../local/directory.ts'
-import { keyFor } from '../local/storage-key.ts'
-import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
-import { examples, print, printJson, say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
+import { databaseExit } from '../../tooling/local/database-errors.ts'
+import { refuseOtherStore } from '../../tooling/local/directory.ts'
+import { keyFor } from '../../tooling/local/storage-key.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
+import { examples, print, printJson, say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 
 interface RecoverFlags {
   readonly dryRun?: boolean

@@ -15,14 +15,14 @@ import {
   shardNameOf
 } from '../../cluster/shards/copies/assign-slots.ts'
 import { applyAssignment, recordAt } from '../../cluster/shards/copies/directory.ts'
-import { type ClientFlags, withClient } from '../connection/address.ts'
-import { textIn } from '../connection/replies.ts'
-import type { JsonFlag } from '../local/copying.ts'
-import { databaseExit } from '../local/database-errors.ts'
-import { keyFor } from '../local/storage-key.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
-import { plural, print, printJson, say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
+import { type ClientFlags, withClient } from '../../tooling/connection/address.ts'
+import { textIn } from '../../tooling/connection/replies.ts'
+import type { JsonFlag } from '../../tooling/local/copying.ts'
+import { databaseExit } from '../../tooling/local/database-errors.ts'
+import { keyFor } from '../../tooling/local/storage-key.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
+import { plural, print, printJson, say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 
 export interface RejoinFlags extends ClientFlags {
   readonly acceptLoss?: boolean

@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { archiveSpans, backups, type ListBackupsOptions } from '../../../lib/index.ts'
 import { below, foldersIn, hasCopies, isSet, isShardFolder } from '../../cluster/shards/copies/folders.ts'
-import { codeOf, exit, exitCodes } from '../terminal/exit.ts'
-import { isBucketUrl } from '../terminal/paths.ts'
+import { codeOf, exit, exitCodes } from '../../tooling/terminal/exit.ts'
+import { isBucketUrl } from '../../tooling/terminal/paths.ts'
 
 export const unlessMissing = (error: unknown): undefined => {
   if (codeOf(error) !== 'VARVE_NOT_FOUND') throw error

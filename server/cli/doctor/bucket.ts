@@ -2,9 +2,9 @@
 
 import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
 import { openBucket } from '../../../lib/internal/tools.ts'
-import { spanText } from '../local/bucket.ts'
-import { keyErrorText } from '../local/database-errors.ts'
-import { codeOf, messageOf } from '../terminal/exit.ts'
+import { spanText } from '../../tooling/local/bucket.ts'
+import { keyErrorText } from '../../tooling/local/database-errors.ts'
+import { codeOf, messageOf } from '../../tooling/terminal/exit.ts'
 import { placeFindings } from './copies.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 

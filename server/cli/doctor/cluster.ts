@@ -3,10 +3,10 @@
 
 import { type Assessment, concernsOf } from '../../base/topology/health/assessment.ts'
 import { NodeMetadata } from '../../cluster/member/node-metadata.ts'
-import { withTarget } from '../connection/address.ts'
-import { askState } from '../connection/cluster-state.ts'
-import { ownServer } from '../connection/own-server.ts'
-import { messageOf } from '../terminal/exit.ts'
+import { withTarget } from '../../tooling/connection/address.ts'
+import { askState } from '../../tooling/connection/cluster-state.ts'
+import { ownServer } from '../../tooling/connection/own-server.ts'
+import { messageOf } from '../../tooling/terminal/exit.ts'
 import { type Finding, warning, well } from './finding.ts'
 
 const unchecked = 'the other members were not checked: run "varve cluster status"'

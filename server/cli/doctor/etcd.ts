@@ -2,7 +2,7 @@
 import type { EtcdConfig } from '../../base/config/config.ts'
 import { systemClock } from '../../base/net/clock.ts'
 import { Etcd } from '../../cluster/shards/etcd/etcd.ts'
-import { messageOf } from '../terminal/exit.ts'
+import { messageOf } from '../../tooling/terminal/exit.ts'
 import { bad, type Finding, well } from './finding.ts'
 
 export const etcdFindings = (config: EtcdConfig): Promise<Finding[]> =>

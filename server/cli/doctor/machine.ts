@@ -7,8 +7,8 @@ import { dirname, join } from 'node:path'
 import { about, inspectSyncs, type SyncMethod } from '../../../lib/internal/tools.ts'
 import { connectionsDefault, connectionsFor, descriptorLimit } from '../../base/config/machine.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
-import { codeOf, messageOf } from '../terminal/exit.ts'
-import { sizeText } from '../terminal/output.ts'
+import { codeOf, messageOf } from '../../tooling/terminal/exit.ts'
+import { sizeText } from '../../tooling/terminal/output.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 
 /** If `directory` does not exist, the disk of its nearest existing parent is checked. */

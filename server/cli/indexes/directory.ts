@@ -14,8 +14,8 @@ import {
   verifyIndex
 } from '../../../lib/internal/indexes.ts'
 import type { Found } from '../../client/indexes/replies.ts'
-import { spaceOf, withDirectory } from '../local/directory.ts'
-import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { spaceOf, withDirectory } from '../../tooling/local/directory.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
 import type { IndexHost, KeyQuery } from './host.ts'
 
 type BytesSpace = Space<Buffer, Buffer>

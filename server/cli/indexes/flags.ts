@@ -1,8 +1,8 @@
 // The flags that choose between a server and a data directory.
 import { type Command, Option } from 'commander'
-import { addClientFlags, type ClientFlags } from '../connection/address.ts'
-import { spaceNeedsDirectory } from '../local/directory.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
+import { addClientFlags, type ClientFlags } from '../../tooling/connection/address.ts'
+import { spaceNeedsDirectory } from '../../tooling/local/directory.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
 import { withDirectoryHost } from './directory.ts'
 import type { IndexHost } from './host.ts'
 import { withServerHost } from './server.ts'

@@ -8,10 +8,10 @@ import {
 } from '../../../lib/internal/client.ts'
 import { printable } from '../../base/protocol/printable.ts'
 import { indexKeyText, parseIndexKey } from '../../base/protocol/queries.ts'
-import { databaseExit } from '../local/database-errors.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
-import { alignedRows, examples, print, printJson, say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
+import { databaseExit } from '../../tooling/local/database-errors.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
+import { alignedRows, examples, print, printJson, say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 import { addHostFlags, type HostFlags, withHost } from './flags.ts'
 
 interface CreateFlags extends HostFlags {

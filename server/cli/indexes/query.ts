@@ -3,9 +3,16 @@ import { Command, Option } from 'commander'
 import type { Explanation, IndexRange } from '../../../lib/index.ts'
 import { type Operator, parseIndexKey, queryLimits } from '../../base/protocol/queries.ts'
 import type { Found } from '../../client/indexes/replies.ts'
-import { jsonEntry, printable, type RangeFlags, rangeOf, rangeOptions, textOrBase64 } from '../connection/range.ts'
-import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
-import { alignedRows, examples, print, printJson, wrote } from '../terminal/output.ts'
+import {
+  jsonEntry,
+  printable,
+  type RangeFlags,
+  rangeOf,
+  rangeOptions,
+  textOrBase64
+} from '../../tooling/connection/range.ts'
+import { exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
+import { alignedRows, examples, print, printJson, wrote } from '../../tooling/terminal/output.ts'
 import { addHostFlags, type HostFlags, withHost } from './flags.ts'
 import type { IndexHost, KeyQuery } from './host.ts'
 

@@ -12,11 +12,11 @@ import {
   verificationOf
 } from '../../client/indexes/replies.ts'
 import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
-import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
-import { changeAtAnyMember } from '../connection/leader.ts'
-import { retry } from '../connection/retry.ts'
-import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
-import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { type ClientFlags, targetOf, withTarget } from '../../tooling/connection/address.ts'
+import { changeAtAnyMember } from '../../tooling/connection/leader.ts'
+import { retry } from '../../tooling/connection/retry.ts'
+import { isReplyError, type Target, type Wire } from '../../tooling/connection/wire.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
 import type { IndexHost, KeyQuery } from './host.ts'
 
 const pollMs = 100

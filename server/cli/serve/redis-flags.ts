@@ -4,7 +4,7 @@ import { table } from '../../base/config/keys.ts'
 import type { FlagValues } from '../../base/config/load.ts'
 import { speltValue } from '../../base/config/readers.ts'
 import { redisParameters } from '../../base/config/redis-parameters.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
+import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
 
 /** As in Redis, the value of some flags can consist of several arguments. */
 export function addRedisFlags(command: Command): Command {

@@ -1,6 +1,6 @@
 // The signals and the request that stop `varve serve`.
 import type { Log, OpenLog } from '../../core/logging/log.ts'
-import { exitCodes } from '../terminal/exit.ts'
+import { exitCodes } from '../../tooling/terminal/exit.ts'
 
 // Windows has no SIGTERM. It sends SIGBREAK for Ctrl-Break, and SIGHUP when the console is closed or the machine shuts
 // down.

@@ -11,14 +11,14 @@ import {
   type Obstacle,
   uniqueIndexText
 } from '../../base/topology/shards/cross-slots.ts'
-import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
-import { askState } from '../connection/cluster-state.ts'
-import { targetOfMember } from '../connection/shards.ts'
-import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
-import { parseDuration } from '../local/duration.ts'
-import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
-import { alignedRows, examples, print, printJson, say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
+import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../../tooling/connection/address.ts'
+import { askState } from '../../tooling/connection/cluster-state.ts'
+import { targetOfMember } from '../../tooling/connection/shards.ts'
+import { isReplyError, type Target, type Wire } from '../../tooling/connection/wire.ts'
+import { parseDuration } from '../../tooling/local/duration.ts'
+import { exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
+import { alignedRows, examples, print, printJson, say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 import { request } from './requests.ts'
 
 interface Watched {

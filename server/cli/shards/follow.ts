@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isActive, type ShardOperation, titleOf } from '../../base/topology/shards/operation.ts'
 import type { ShardsStatus } from '../../base/topology/shards/status.ts'
-import { exit, interruptedExitCode, isExit } from '../terminal/exit.ts'
-import { say } from '../terminal/output.ts'
-import { Progress } from '../terminal/progress.ts'
+import { exit, interruptedExitCode, isExit } from '../../tooling/terminal/exit.ts'
+import { say } from '../../tooling/terminal/output.ts'
+import { Progress } from '../../tooling/terminal/progress.ts'
 import { moveText } from './report.ts'
 import { pollMs, type ShardedCluster } from './requests.ts'
 

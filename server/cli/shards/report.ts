@@ -6,7 +6,7 @@ import { type ShardOperation, titleOf } from '../../base/topology/shards/operati
 import { intersectionOf, type Slots, sizeOf } from '../../base/topology/shards/slot-set.ts'
 import type { ShardStatus, ShardsStatus, Transfer } from '../../base/topology/shards/status.ts'
 import { slotCount } from '../../base/topology/slots.ts'
-import { alignedRows, plural, sizeText } from '../terminal/output.ts'
+import { alignedRows, plural, sizeText } from '../../tooling/terminal/output.ts'
 
 const pictureColumns = 32
 

@@ -10,15 +10,15 @@ import {
   type ShardChange,
   type ShardsStatus
 } from '../../base/topology/shards/status.ts'
-import { withTarget } from '../connection/address.ts'
-import { Leader } from '../connection/leader.ts'
-import { textIn } from '../connection/replies.ts'
-import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
-import { type Membership, ShardRouter } from '../connection/shard-routing.ts'
-import { copyUsersAndFunctions } from '../connection/shard-settings.ts'
-import { isReplyError, type Target, Wire } from '../connection/wire.ts'
-import { capital, codeOf, connectionExit, exit, exitCodes } from '../terminal/exit.ts'
-import { say } from '../terminal/output.ts'
+import { withTarget } from '../../tooling/connection/address.ts'
+import { Leader } from '../../tooling/connection/leader.ts'
+import { textIn } from '../../tooling/connection/replies.ts'
+import { isTemporary, retry, temporaryExit } from '../../tooling/connection/retry.ts'
+import { type Membership, ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import { copyUsersAndFunctions } from '../../tooling/connection/shard-settings.ts'
+import { isReplyError, type Target, Wire } from '../../tooling/connection/wire.ts'
+import { capital, codeOf, connectionExit, exit, exitCodes } from '../../tooling/terminal/exit.ts'
+import { say } from '../../tooling/terminal/output.ts'
 
 export const pollMs = 200
 /** Shorter waits are normal, and are not reported. */

@@ -1,11 +1,11 @@
 // What differs between shards besides their keys, when one is added or removed. A failure here is only a warning, because
 // a lost shard has to be removable, and the command line may not reach every shard.
-import type { Leader } from '../connection/leader.ts'
-import { bytesIn, itemsIn, mapIn, pairsIn } from '../connection/replies.ts'
-import { ShardRouter } from '../connection/shard-routing.ts'
-import type { Wire } from '../connection/wire.ts'
-import { messageOf } from '../terminal/exit.ts'
-import { say } from '../terminal/output.ts'
+import type { Leader } from '../../tooling/connection/leader.ts'
+import { bytesIn, itemsIn, mapIn, pairsIn } from '../../tooling/connection/replies.ts'
+import { ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import type { Wire } from '../../tooling/connection/wire.ts'
+import { messageOf } from '../../tooling/terminal/exit.ts'
+import { say } from '../../tooling/terminal/output.ts'
 import type { ShardedCluster } from './requests.ts'
 
 interface Settings {

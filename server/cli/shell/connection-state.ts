@@ -1,8 +1,8 @@
 // ConnectionState: what the commands of a shell have changed on its connection. The prompt shows it, and a new
 // connection is brought into the same state, except for a transaction.
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
-import { databaseOf } from '../connection/databases.ts'
-import { isReplyError, type Target, Wire } from '../connection/wire.ts'
+import { databaseOf } from '../../tooling/connection/databases.ts'
+import { isReplyError, type Target, Wire } from '../../tooling/connection/wire.ts'
 
 export class ConnectionState {
   database: number

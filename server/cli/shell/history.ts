@@ -2,7 +2,7 @@
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isSecret } from '../../core/commands/secret-lines.ts'
-import { stateHome } from '../local/homes.ts'
+import { stateHome } from '../../tooling/local/homes.ts'
 
 const linesMax = 1_000
 const ownerOnly = 0o600

@@ -3,10 +3,10 @@
 
 import { createInterface, type Interface } from 'node:readline'
 import { Command } from 'commander'
-import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
-import { isEncryptedAt } from '../connection/encryption.ts'
-import { exitCodes } from '../terminal/exit.ts'
-import { examples, say } from '../terminal/output.ts'
+import { addClientFlags, type ClientFlags, targetOf } from '../../tooling/connection/address.ts'
+import { isEncryptedAt } from '../../tooling/connection/encryption.ts'
+import { exitCodes } from '../../tooling/terminal/exit.ts'
+import { examples, say } from '../../tooling/terminal/output.ts'
 import { historyPath, keepHistory, readHistory } from './history.ts'
 import type { Shell } from './session.ts'
 

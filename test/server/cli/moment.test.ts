@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { parseMoment } from '../../../server/cli/terminal/moment.ts'
+import { parseMoment } from '../../../server/tooling/terminal/moment.ts'
 import { pageAt } from '../../support/pages.ts'
 
 const nowMs = Date.parse('2026-12-01T12:00:00Z')

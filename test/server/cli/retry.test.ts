@@ -1,9 +1,9 @@
 // Tests which errors the retry loop of the command line outlasts.
 import { expect, test } from 'vitest'
 import { ReplyError } from '../../../server/base/protocol/resp-replies.ts'
-import { retry, temporaryExit } from '../../../server/cli/connection/retry.ts'
-import { replyError } from '../../../server/cli/connection/wire.ts'
-import { exit, exitCodes } from '../../../server/cli/terminal/exit.ts'
+import { retry, temporaryExit } from '../../../server/tooling/connection/retry.ts'
+import { replyError } from '../../../server/tooling/connection/wire.ts'
+import { exit, exitCodes } from '../../../server/tooling/terminal/exit.ts'
 
 const endless = { timeoutMs: Number.POSITIVE_INFINITY, pauseMs: 0 }
 const reply = (word: string): Error => replyError(new ReplyError(`${word} reason`))

@@ -1,7 +1,7 @@
 // Streams on the command line: export and import keep all that a stream has.
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { run } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 

@@ -1,7 +1,7 @@
 // The leader's builds of indexes, on members in memory.
 import { expect, test, vi } from 'vitest'
 import type { MembershipControl } from '../../../server/base/topology/membership.ts'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { ServedMembers } from './support/served-members.ts'
 
 const size = 2_000

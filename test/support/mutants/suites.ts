@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs'
 import { afterAll, describe, test } from 'vitest'
 import { inRoot } from '../../../scripts/support/project.mjs'
 import { mixedMutants } from '../../lib/support/mixed/mutants.ts'
-import { mutants as coreMutants } from '../../server/cli/simulation/support/mutants.ts'
-import { lastingMutants, productionMutants } from '../../server/cli/simulation/support/production-mutants.ts'
-import { shardMutants } from '../../server/cli/simulation/support/shard-mutants.ts'
 import { pipelineMutants } from '../../server/cluster/support/pipelines/mutants.ts'
 import { successorMutants } from '../../server/cluster/support/successors.ts'
 import { turnMutants } from '../../server/core/execute/support/mutants.ts'
+import { mutants as coreMutants } from '../../server/simulation/support/mutants.ts'
+import { lastingMutants, productionMutants } from '../../server/simulation/support/production-mutants.ts'
+import { shardMutants } from '../../server/simulation/support/shard-mutants.ts'
 import { recoveryMutants } from '../../server/support/recovery/mutants.ts'
 import { report, seedOf } from '../campaign.ts'
 import type { Mutant } from './patches.ts'
@@ -23,7 +23,7 @@ interface Suite {
 }
 
 const simulation = (file: string, exportName: string): RandomTest => ({
-  file: `server/cli/simulation/${file}`,
+  file: `server/simulation/${file}`,
   exportName,
   steps: 3_000
 })

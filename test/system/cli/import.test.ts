@@ -1,4 +1,4 @@
-// Tests the command `varve import` with a server, and its progress output. test/server/cli/import/ tests how files are
+// Tests the command `varve import` with a server, and its progress output. test/server/migration/import/ tests how files are
 // read.
 
 import { spawn } from 'node:child_process'
@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Progress, progressLine } from '../../../server/cli/terminal/progress.ts'
+import { Progress, progressLine } from '../../../server/tooling/terminal/progress.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { LineClient } from '../../support/line-client.ts'

@@ -11,7 +11,7 @@ test('a temporary directory is removed although a file is added after it was lis
       if (String(path).endsWith('first')) fs.writeFileSync(path + '-late', '')
       unlinkSync(path)
     }
-    import('./dist/server/cli/local/temporary-directory.js').then(async ({ commandDirectory }) => {
+    import('./dist/server/tooling/local/temporary-directory.js').then(async ({ commandDirectory }) => {
       fs.writeFileSync((await commandDirectory(process.argv[1])).path + '/first', '')
     })`
   expect(await runNode(['-e', program, parent.path])).toMatchObject({ code: 0, stderr: '' })

@@ -1,6 +1,6 @@
 // Runs all supported client libraries under load through the planned events of a cluster, and through kill -9.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { campaign, isLong, report } from '../../support/campaign.ts'
 import { built } from '../released/support/builds.ts'
 import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters } from './support/counters.ts'

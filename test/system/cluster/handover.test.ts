@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { campaign } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'

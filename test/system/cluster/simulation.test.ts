@@ -1,13 +1,13 @@
 // Runs whole clusters of production code under faults: no seed may violate a guarantee, and the same seed must give the
 // same simulation, including all bytes on its disks.
 import { describe, expect, test } from 'vitest'
-import { productionClasses } from '../../../server/cli/simulation/production/plan.ts'
+import { productionClasses } from '../../../server/simulation/production/plan.ts'
 import {
   type ProductionOptions,
   type ProductionOutcome,
   type ProductionTotals,
   simulateProduction
-} from '../../../server/cli/simulation/production/simulation.ts'
+} from '../../../server/simulation/production/simulation.ts'
 import { campaign, isLong, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
 
 const steps = 3_000

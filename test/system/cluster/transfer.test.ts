@@ -1,6 +1,6 @@
 // Imports, exports and restores a large collection on members with real sockets and disks.
 import { expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 import { served } from '../../server/support/served.ts'

@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
-import type { Wire } from '../../../server/cli/connection/wire.ts'
+import type { Wire } from '../../../server/tooling/connection/wire.ts'
 import { directoryOf, dumpOf, logOf, partsOf, rdbOf, records } from '../../server/cli/support/aof.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'

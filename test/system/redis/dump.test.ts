@@ -1,6 +1,6 @@
 // Copies every type in every encoding from the real servers to varve and back, with DUMP, RESTORE and MIGRATE.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { Wire } from '../../../server/cli/connection/wire.ts'
+import type { Wire } from '../../../server/tooling/connection/wire.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import type { RedisOnPort } from '../../server/support/redis-server.ts'
 import { type Content, connectTo, contentOf, keyContentOf, type Reachable } from './support/content.ts'

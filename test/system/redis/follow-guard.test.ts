@@ -1,7 +1,7 @@
 // What a following import may erase, and how a command takes over from it, beyond the cells of follow-table.test.ts.
 import { describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { startSentinel } from '../../server/support/redis-server.ts'
 import { skipUnless } from '../../support/skip.ts'

@@ -1,7 +1,7 @@
 // A server with a small heap stores large writes, or refuses them and goes on.
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
-import { Wire } from '../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { scratch } from '../../support/directory.ts'
 import { startServerProcess } from '../../support/varve.ts'
 

@@ -1,9 +1,9 @@
 // Tests the counting of requests that shards would refuse, and `varve shards check`.
 import { expect, test, vi } from 'vitest'
 import type { CrossSlotReport } from '../../../server/base/topology/shards/cross-slots.ts'
-import { Wire } from '../../../server/cli/connection/wire.ts'
 import { Client } from '../../../server/client/index.ts'
 import type { Server } from '../../../server/start/server.ts'
+import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { together } from '../../server/cluster/shards/ownership/support.ts'
 import { ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'

@@ -1,8 +1,8 @@
 // Runs sharded clusters of production code with moves and faults: no seed may violate a guarantee.
 import { describe, expect, test } from 'vitest'
 import { lineOf } from '../../../server/cli/simulate.ts'
-import { shardClasses } from '../../../server/cli/simulation/shards/plan.ts'
-import { simulateShards } from '../../../server/cli/simulation/shards/simulation.ts'
+import { shardClasses } from '../../../server/simulation/shards/plan.ts'
+import { simulateShards } from '../../../server/simulation/shards/simulation.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { varve } from '../../support/varve.ts'
 

@@ -4,12 +4,12 @@ import { setTimeout } from 'node:timers/promises'
 import { valueBytesForMemory } from '../../../base/protocol/long-arguments.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
-import { shown } from '../../import/entry.ts'
-import { SourceConnection, withoutControls } from '../../import/redis/live/connection.ts'
-import { keyCountsOf, pagesOfKeys, selectEach } from '../../import/redis/live/keys.ts'
-import { infoIn, type Node, partOf } from '../../import/redis/live/nodes.ts'
-import { exitCodes, isExit } from '../../terminal/exit.ts'
-import { Progress } from '../../terminal/progress.ts'
+import { shown } from '../../../migration/import/entry.ts'
+import { SourceConnection, withoutControls } from '../../../migration/import/redis/live/connection.ts'
+import { keyCountsOf, pagesOfKeys, selectEach } from '../../../migration/import/redis/live/keys.ts'
+import { infoIn, type Node, partOf } from '../../../migration/import/redis/live/nodes.ts'
+import { exitCodes, isExit } from '../../../tooling/terminal/exit.ts'
+import { Progress } from '../../../tooling/terminal/progress.ts'
 
 /** Counts keys, and remembers the first of them. */
 export class Tally {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { defaultConfig } from '../../../../server/base/config/config.ts'
 import { loadConfig } from '../../../../server/base/config/load.ts'
-import { effectiveConfig } from '../../../../server/cli/local/server-config.ts'
+import { effectiveConfig } from '../../../../server/tooling/local/server-config.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 
 const directory = temporaryDirectory()

@@ -10,7 +10,7 @@ import {
   valueReply
 } from '../../../../server/base/protocol/reply.ts'
 import { encodeResp } from '../../../../server/base/protocol/resp-encoder.ts'
-import { Random } from '../../../../server/cli/simulation/random.ts'
+import { Random } from '../../../../server/simulation/random.ts'
 import { seedOf } from '../../../support/campaign.ts'
 
 const value = (length: number): Reply => valueReply(Buffer.alloc(length, String(length)))

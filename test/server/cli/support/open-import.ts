@@ -1,6 +1,7 @@
 // Leaves an open import in a server, as a stopped `varve import --follow` does.
-import type { Wire } from '../../../../server/cli/connection/wire.ts'
+
 import { heldTime, type ImportPhase } from '../../../../server/core/store/import-record.ts'
+import type { Wire } from '../../../../server/tooling/connection/wire.ts'
 
 /** The true times. `past` has passed, and `never` is too late to be held. */
 export const times = { past: 1_500_000_000_000, key: 4e12, field: 4.1e12, never: 9e12 } as const

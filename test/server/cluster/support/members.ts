@@ -19,11 +19,11 @@ import {
 } from '../../../../lib/member/member.ts'
 import { turn } from '../../../../server/base/net/turn.ts'
 import type { CatchUp } from '../../../../server/base/topology/catch-up.ts'
-import { EngineTime } from '../../../../server/cli/simulation/production/engine-time.ts'
 import type { StoredMembership } from '../../../../server/cluster/member/log/log.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import { type InstallSnapshot, type NodeId, none, type PeerMessage } from '../../../../server/cluster/raft/types.ts'
+import { EngineTime } from '../../../../server/simulation/production/engine-time.ts'
 import { Machine } from '../../../lib/support/machine.ts'
 
 /** Each member has a path of its own, because errors name the files. */

@@ -1,9 +1,9 @@
 // The geo commands where a comparison with Redis sees nothing: the work and the memory of a search, and its order for equal
 // distances. test/system/server/differential.test.ts compares their replies.
 import { expect, test, vi } from 'vitest'
-import { Random } from '../../../../server/cli/simulation/random.ts'
 import { Area } from '../../../../server/core/commands/geo/area.ts'
 import { nearest } from '../../../../server/core/commands/geo/sphere.ts'
+import { Random } from '../../../../server/simulation/random.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { callOf } from '../../support/decoding-client.ts'
 import { databaseStore, served } from '../../support/served.ts'

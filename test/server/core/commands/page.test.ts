@@ -1,10 +1,10 @@
 // Tests the snapshot that a connection keeps for PAGE.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { KeptSnapshot, snapshotIdleMs } from '../../../../server/core/services/kept-snapshot.ts'
 import type { PinnedDatabase } from '../../../../server/core/store/reading.ts'
 import type { Pinned } from '../../../../server/core/store/store.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { type LocalServer, startServer } from '../../cli/support/local-server.ts'
 
 let server: LocalServer

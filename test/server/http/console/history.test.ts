@@ -1,7 +1,7 @@
 // Tests the figures and the history of a server's overview, in virtual time.
 import { expect, onTestFinished, test } from 'vitest'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { History } from '../../../../server/core/services/statistics/history.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { startServer } from '../../cli/support/local-server.ts'
 import { serveConsole } from './support/console.ts'
 import { Ticks } from './support/ticks.ts'

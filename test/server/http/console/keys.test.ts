@@ -1,7 +1,7 @@
 // Tests the calls with which the console lists keys and reads values.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
 import type { AdminServer } from '../../../../server/http/admin-server.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { type LocalServer, startServer } from '../../cli/support/local-server.ts'
 import { useCheapHashes } from '../../support/users.ts'
 import { allSteps, bytes, type Call, callerOf, type Sent } from './support/calls.ts'

@@ -1,7 +1,7 @@
 // Tests the console's list of indexes and its queries.
 import { expect, onTestFinished, test } from 'vitest'
 import { defaultConfig } from '../../../../server/base/config/config.ts'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { startServer } from '../../cli/support/local-server.ts'
 import { useCheapHashes } from '../../support/users.ts'
 import { allSteps, callerOf } from './support/calls.ts'

@@ -1,11 +1,11 @@
 // Tests that a failing simulation is shrunk and that the smaller simulation fails too. The failure comes from a disk
 // that reports writes as durable too early.
 import { expect, test } from 'vitest'
-import { type Fault, planOf } from '../../../../server/cli/simulation/plan.ts'
-import { shrink } from '../../../../server/cli/simulation/shrink.ts'
-import { type ModelOptions, type ModelOutcome, simulate } from '../../../../server/cli/simulation/simulation.ts'
-import type { ViolationReport } from '../../../../server/cli/simulation/violation.ts'
-import { forgetfulDisk } from '../../../server/cli/simulation/support/forgetful.ts'
+import { type Fault, planOf } from '../../../../server/simulation/plan.ts'
+import { shrink } from '../../../../server/simulation/shrink.ts'
+import { type ModelOptions, type ModelOutcome, simulate } from '../../../../server/simulation/simulation.ts'
+import type { ViolationReport } from '../../../../server/simulation/violation.ts'
+import { forgetfulDisk } from '../../../server/simulation/support/forgetful.ts'
 
 interface Failing {
   readonly options: ModelOptions

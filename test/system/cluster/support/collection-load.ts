@@ -1,9 +1,9 @@
 // CollectionLoad: clients that run the simulation's workload of collections on all members, and never retry.
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { Collections } from '../../../../server/cli/simulation/collections.ts'
-import { Random } from '../../../../server/cli/simulation/random.ts'
-import type { ClientConnection } from '../../../../server/cli/simulation/transactions.ts'
+import { Collections } from '../../../../server/simulation/collections.ts'
+import { Random } from '../../../../server/simulation/random.ts'
+import type { ClientConnection } from '../../../../server/simulation/transactions.ts'
 import { DecodingClient } from '../../../server/support/decoding-client.ts'
 import type { Load, Member } from './load.ts'
 

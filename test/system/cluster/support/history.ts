@@ -1,7 +1,7 @@
 // History: the operations of all clients. There are two kinds of keys: registers, which all clients read and write and
 // whose history must be linearizable; and keys that are written once, of which no acknowledged one may be lost.
-import { checkHistory, type HistoryOperation, type Verdict } from '../../../../server/cli/simulation/linearizability.ts'
-import { type Call, type Reply, registerModel } from '../../../../server/cli/simulation/models.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from '../../../../server/simulation/linearizability.ts'
+import { type Call, type Reply, registerModel } from '../../../../server/simulation/models.ts'
 
 export class History {
   readonly operations: HistoryOperation<Call, Reply>[] = []

@@ -1,7 +1,7 @@
 // The load of a rolling upgrade: keys that are written once, and have to be on every member afterwards.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import type { Node } from './nodes.ts'
 
 /** Writes new keys at whichever node takes them, and adds the acknowledged ones to `keys`. */

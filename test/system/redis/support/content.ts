@@ -1,6 +1,6 @@
 // Reads all data of a server with ordinary commands, in a form that is the same for Redis, Valkey and varve.
 import { createHash } from 'node:crypto'
-import { type Target, Wire } from '../../../../server/cli/connection/wire.ts'
+import { type Target, Wire } from '../../../../server/tooling/connection/wire.ts'
 
 /** A server on 127.0.0.1, unless it has a host. */
 export type Reachable = Partial<Target> & { readonly port: number }

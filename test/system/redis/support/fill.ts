@@ -2,7 +2,7 @@
 // function libraries.
 import { createHash } from 'node:crypto'
 import { expect } from 'vitest'
-import type { Wire } from '../../../../server/cli/connection/wire.ts'
+import type { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { connectTo, type Reachable } from './content.ts'
 
 type Word = string | number | Buffer

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import type { Node } from '../../cluster/support/nodes.ts'
 
 const patiently = { timeout: 120_000, interval: 100 }

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import type { ClusterProcesses, Node } from '../../cluster/support/nodes.ts'
 
 export function hashesOf({ directory }: Pick<Node, 'directory'>): Record<string, string> {

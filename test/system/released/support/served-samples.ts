@@ -1,7 +1,7 @@
 // ServedSamples: copies of the samples of a release in one database, which servers of any version write and read.
 import type { Release } from '../../../../scripts/support/releases.mjs'
 import { serving } from '../../../../scripts/support/servers.mjs'
-import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { spawnServer } from '../../../support/varve.ts'
 import { built } from './builds.ts'
 import { readSamples, writeSamples } from './samples.mjs'

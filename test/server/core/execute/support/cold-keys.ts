@@ -3,8 +3,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { textOf } from '../../../../../lib/base/key-text.ts'
 import { DiskMiss, type Source } from '../../../../../lib/base/source.ts'
-import { hashText } from '../../../../../server/cli/simulation/random.ts'
 import type { DatabaseStore } from '../../../../../server/core/store/stand-alone.ts'
+import { hashText } from '../../../../../server/simulation/random.ts'
 
 /** As for a stored source, the miss of a longer page is long. */
 const shortPageEntriesMax = 64
