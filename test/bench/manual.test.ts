@@ -1,8 +1,8 @@
 // The figures in the manual are those of the stored result of `npm run bench -- manual`.
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
-import { machinesOf, pageFiles, resultFile, withFigures } from '../../bench/manual/pages.mjs'
-import { sections } from '../../bench/manual/sections.mjs'
+import { machinesOf, pageFiles, resultFile, withFigures } from '../../bench/figures/manual/pages.mjs'
+import { sections } from '../../bench/figures/manual/sections.mjs'
 import { sharing } from '../../bench/support/engines.mjs'
 
 const textOf = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')

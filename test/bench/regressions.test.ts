@@ -1,8 +1,15 @@
 // The verdicts of the benchmark `regressions`, from given figures.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { costs as listed } from '../../bench/regressions/costs.mjs'
-import { type Cost, compare, type Figures, limitsOf, type Side, tolerances } from '../../bench/regressions/verdict.mjs'
+import { costs as listed } from '../../bench/gates/regressions/costs.mjs'
+import {
+  type Cost,
+  compare,
+  type Figures,
+  limitsOf,
+  type Side,
+  tolerances
+} from '../../bench/gates/regressions/verdict.mjs'
 import { inRoot } from '../../scripts/support/project.mjs'
 import { lastRelease } from '../../scripts/support/releases.mjs'
 

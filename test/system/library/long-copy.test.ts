@@ -1,6 +1,6 @@
 // The small form of `npm run bench -- long_copy`. test/lib/backup/copies/giving-way.test.ts has the copies on a small disk.
 import { expect, test } from 'vitest'
-import { drill } from '../../../bench/long-copy/drill.mjs'
+import { drill } from '../../../bench/profiling/long-copy/drill.mjs'
 import { seaweed, startSeaweed } from '../../support/buckets/seaweed.ts'
 import { scratch } from '../../support/directory.ts'
 

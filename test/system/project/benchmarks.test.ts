@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { pageFiles, resultFile, withFigures } from '../../../bench/manual/pages.mjs'
-import { sections } from '../../../bench/manual/sections.mjs'
-import { programNames } from '../../../bench/regressions/measure.mjs'
-import { compileProbe, Probe } from '../../../bench/regressions/probe.mjs'
-import type { Comparison } from '../../../bench/regressions/verdict.mjs'
+import { pageFiles, resultFile, withFigures } from '../../../bench/figures/manual/pages.mjs'
+import { sections } from '../../../bench/figures/manual/sections.mjs'
+import { programNames } from '../../../bench/gates/regressions/measure.mjs'
+import { compileProbe, Probe } from '../../../bench/gates/regressions/probe.mjs'
+import type { Comparison } from '../../../bench/gates/regressions/verdict.mjs'
 import { engines as rivals } from '../../../bench/support/engines.mjs'
 import { suites } from '../../../bench/support/request.mjs'
 import { canPart } from '../../../scripts/support/network/network.mjs'
@@ -197,9 +197,10 @@ test('workloads: those of the default, and every name', async () => {
   expect(named.length).toBeGreaterThanOrEqual(12)
 })
 
-test('micro: every file of bench/micro', async () => {
+test('micro: every file of bench/profiling/micro', async () => {
   const { stdout } = await trial(...suites.micro.names)
-  for (const path of pathsUnder('bench/micro', /\.mjs$/)) expect(stdout).toContain(`${/(\w+)\.mjs/.exec(path)?.[1]}: `)
+  for (const path of pathsUnder('bench/profiling/micro', /\.mjs$/))
+    expect(stdout).toContain(`${/(\w+)\.mjs/.exec(path)?.[1]}: `)
 })
 
 test('soak, and a picture of its curves', async () => {
@@ -293,7 +294,7 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('failo
 
 test('every file in bench/ belongs to a suite', () => {
   const files = Object.values(suites).map(({ file }) => file.replace('.', 'bench'))
-  const others = ['bench/run.mjs', 'bench/opening-process.mjs', 'bench/serve-process.mjs']
+  const others = ['bench/run.mjs', 'bench/profiling/opening-process.mjs', 'bench/profiling/serve-process.mjs']
   expect(pathsUnder('bench', /^bench\/[^/]+\.mjs$/)).toEqual([...files, ...others].sort())
 })
 

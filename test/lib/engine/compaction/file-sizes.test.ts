@@ -1,6 +1,6 @@
 // Files grow with the database. Most tests run the picker on the metadata of a model.
 import { beforeAll, describe, expect, test, vi } from 'vitest'
-import { GiB, lastLevel, MiB, Model, writeFactorsOf } from '../../../../bench/terabyte/model.mjs'
+import { GiB, lastLevel, MiB, Model, writeFactorsOf } from '../../../../bench/profiling/terabyte/model.mjs'
 import { fileBytesOn } from '../../../../lib/engine/compaction/file-sizes.ts'
 import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
 import type { Compaction } from '../../../../lib/engine/compaction/picker.ts'
