@@ -429,7 +429,7 @@ export class Components {
 
   /** Refuses further calls, ends those that wait, and cancels the running copies. */
   beginClosing(): void {
-    this.spaces.blocked.gate?.close()
+    this.spaces.blocked.endHolds()
     this.isClosed = true
     this.shortRun.beginClosing()
     this.#collections?.endWaits()

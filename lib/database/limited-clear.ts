@@ -1,5 +1,5 @@
 // `clear` with a limit: reads the first keys of a range and deletes them, at its place in the order of calls. One batch
-// is a decision. More keys, and any number outside of the owner, are held work, for which the calls on the space wait.
+// is a decision. More keys, and any number outside of the owner, are sliced work, for which the calls on the space wait.
 
 import { textOf } from '../base/key-text.ts'
 import { CacheMiss, type PageRange } from '../base/source.ts'
@@ -33,7 +33,7 @@ export function clearSome(
   const target = { space, keys: undefined }
   // A decision would wait for the build of a unique index, which deletes need not.
   if (settings.attach || limit > limits.slicedOperations || spaces.blocked.guardOf([space]) !== undefined)
-    return spaces.blocked.holdCall(target, () => clearing.inBatches())
+    return spaces.blocked.runSlicedCall(target, () => clearing.inBatches())
   return decisions.write(target, (tier, isForced) => clearing.nextBatch(tier === tiers.mayBlock, !isForced))
 }
 
@@ -55,7 +55,7 @@ class Clearing {
     this.#rest = range
     this.#left = limit
     this.#sync = sync
-    this.#note = components.spaces.blocked.gate?.noteLater()
+    this.#note = components.spaces.blocked.noteLater()
   }
 
   get #hasMore(): boolean {

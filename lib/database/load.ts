@@ -47,7 +47,7 @@ export class EntryLoad {
 
   async run(entries: Iterable<unknown> | AsyncIterable<unknown>): Promise<number> {
     this.#check()
-    this.#components.spaces.blocked.gate?.force()
+    this.#components.spaces.blocked.force()
     if (
       typeof entries !== 'object' ||
       entries === null ||

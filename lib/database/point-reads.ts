@@ -116,9 +116,9 @@ export class PointReads {
     return this.#components.writer.inOrder(read, snapshot, [key])
   }
 
-  /** @see BlockedWrites.delayRead */
+  /** @see BlockedWrites.beforeRead */
   #delay<Result>(keys: Target['keys'], read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
-    return this.#components.spaces.blocked.delayRead({ space: this.#space, keys }, read)
+    return this.#components.spaces.blocked.beforeRead({ space: this.#space, keys }, read)
   }
 
   /** The reader for a snapshot. It differs from the usual one only after all tables were replaced. */
@@ -182,7 +182,7 @@ export class PointReads {
     const snapshot = options?.snapshot
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-    if (snapshot === undefined) this.#components.spaces.blocked.gate?.force({ space: this.#space, keys: [keyed] })
+    if (snapshot === undefined) this.#components.spaces.blocked.force(this.#space, keyed)
     this.#components.writer.drainSync()
     this.#space.usage?.touch(encodedKeyHash(keyed))
     const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
@@ -230,7 +230,7 @@ export class PointReads {
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     checkTarget(target)
     const { sequence, nowMs } = pointOf(options)
-    if (sequence < 0) this.#components.spaces.blocked.gate?.force({ space: this.#space, keys: [keyed] })
+    if (sequence < 0) this.#components.spaces.blocked.force(this.#space, keyed)
     this.#components.writer.drainSync()
     this.#space.usage?.touch(encodedKeyHash(keyed))
     const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
@@ -364,7 +364,7 @@ export class PointReads {
    */
   getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
     this.checkReadable()
-    this.#components.spaces.blocked.gate?.force({ space: this.#space, keys: undefined })
+    this.#components.spaces.blocked.force(this.#space)
     if (this.#components.writer.drain() !== undefined) return undefined
     return this.#reader.getRespEncoded(keys, respOutput)
   }

@@ -54,8 +54,8 @@ export class RangeReads {
     this.#checkReadable()
     const bounds = boundsOf(options, encodingsOf(options, this.#encodings).keyEncoding)
     const { sequence, nowMs } = pointOf(options)
-    const gate = sequence < 0 ? this.#components.spaces.blocked.gate : undefined
-    const delayed = gate?.read({ space: this.#space, keys: undefined }, () => this.count(options))
+    const blocked = sequence < 0 ? this.#components.spaces.blocked : undefined
+    const delayed = blocked?.afterHeldWrites({ space: this.#space, keys: undefined }, () => this.count(options))
     if (delayed !== undefined) return delayed
     const read = (): Promise<number> => {
       const atMs = nowMs === 0 ? time.now() : nowMs
@@ -115,8 +115,8 @@ export class RangeReads {
     this.#checkReadable()
     const { snapshot } = options
     snapshot?.check()
-    if (snapshot === undefined)
-      components.spaces.blocked.gate?.forceIn(this.#space, boundsOf(options, encodings.keyEncoding))
+    if (snapshot === undefined && components.spaces.blocked.isGated)
+      components.spaces.blocked.forceIn(this.#space, boundsOf(options, encodings.keyEncoding))
     const at = snapshot ?? components.now()
     // The view of a snapshot's own engine never changes.
     const own = snapshot?.engine

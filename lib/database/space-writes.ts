@@ -249,7 +249,7 @@ export class SpaceWrites {
     const { valueEncoding } = this.#encodings
     const keyed = keys.map((key) => this.#place(key, this.#encodings))
     for (const { key } of keyed) this.#points.noteUse(key)
-    const note = this.#components.spaces.blocked.gate?.noteLater()
+    const note = this.#components.spaces.blocked.noteLater()
     return this.#components.conditional.decide(
       this.#space,
       keyed,
@@ -286,7 +286,7 @@ export class SpaceWrites {
     const place = this.#place(key, encodings)
     const { space } = place
     this.#points.noteUse(place.key)
-    const note = components.spaces.blocked.gate?.noteLater()
+    const note = components.spaces.blocked.noteLater()
     const decide = ([stored]: readonly (StoredEntry | undefined)[]): ConditionalOutcome<Value | undefined> => {
       const entry = stored && toEntry<Value>(place.key, stored, encodings.valueEncoding)
       const result = checkedUpdate(change(entry?.value), invalid)

@@ -221,11 +221,11 @@ export class CollectionCalls {
     sync: boolean,
     more?: Partial<Call>
   ): Promise<unknown> {
-    const { gate } = space.owner.blocked
-    if (gate !== undefined) {
+    const { blocked } = space.owner
+    if (blocked.isGated) {
       const target = { space, keys: request.keys }
       const again = (): Promise<unknown> => this.#call(kind, space, request, sync, more)
-      const gated = kind === 'write' ? gate.write(target, again) : gate.read(target, again)
+      const gated = kind === 'write' ? blocked.beforeWrite(target, again) : blocked.afterHeldWrites(target, again)
       if (gated !== undefined) return gated
     }
     return new Promise((resolve, reject) => {
@@ -240,7 +240,7 @@ export class CollectionCalls {
     const { blocked } = this.context.spaces
     if (this.#blocked === undefined || !blocked.isJoinable(this.#blocked.ended)) {
       const calls: Call[] = []
-      this.#blocked = { calls, ended: blocked.hold(() => this.#startBlocked(calls)) }
+      this.#blocked = { calls, ended: blocked.runSliced(() => this.#startBlocked(calls)) }
     }
     this.#blocked.calls.push(call)
     blocked.claim({ space: call.space, keys: call.request.keys })

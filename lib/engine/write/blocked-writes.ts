@@ -1,18 +1,22 @@
-// BlockedWrites: holds writes back before they reach the Writer. Unlike the write queue, which delays all later reads
+// BlockedWrites: delays writes before they reach the Writer. Unlike the write queue, which delays all later reads
 // and writes, it delays only those of the spaces or keys concerned. There are two causes:
 //
 // - A space has a *guard* while a unique index of it is built, because the index cannot detect a duplicate until it
 //   is complete. A batch with a put that touches the space is blocked.
-// - *Held work* is a long call of a collection, which runs over many turns of the event loop (`hold`). It *claims* its
+// - *Sliced work* is a long call of a collection, which runs over many turns of the event loop (`runSliced`). It *claims* its
 //   keys, and a batch that touches one of them is blocked.
 //
-// 1. Blocked writes and held work form one chain of promises, and run in the order of their calls.
+// 1. Blocked writes and sliced work form one chain of promises, and run in the order of their calls.
 // 2. A batch is also blocked if it touches a space that has a blocked write. So the writes of a space keep their order.
-// 3. A read of a key waits for the blocked writes and the held work on that key (`blockedAt`).
-// 4. Writes within `pass` are never blocked. Held work writes in this way. So does a decision, which must write at
+// 3. A read of a key waits for the blocked writes and the sliced work on that key (`blockedAt`).
+// 4. Writes within `pass` are never blocked. Sliced work writes in this way. So does a decision, which must write at
 //    once, and therefore waits before it reads (`inOrder`).
 //
-// Before all of this, a call may have to wait for a transaction (transactions/write-gate.ts).
+// For example, while `clear({ limit: 50_000 })` deletes in one space, a get in that space waits, but a put into another does not.
+//
+// Before all of this, a transaction may hold a call (transactions/write-gate.ts). Its gate is private to this class, so a call
+// enters the order here: a batch by `write`, a read-modify-write by `inOrder`, a read by `beforeRead`, and a call that cannot wait by
+// `force`. The Writer and its queue come after that. docs/internals/waits.md lists all waits.
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'
@@ -21,27 +25,29 @@ import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import { textOfKey } from '../../bytes/codec.ts'
+import type { Bounds } from '../read/bounds.ts'
 import type { Turn } from '../read/turn.ts'
 import { type Blockable, type Blocked, blockedAt, isWriteBehind, lastWriteOf, type Target } from './claims.ts'
-import type { WriteGate } from './transactions/write-gate.ts'
+import type { Note, WriteGate } from './transactions/write-gate.ts'
 
-/** The keys of one blocked write, or of held work. */
+/** The keys of one blocked write, or of sliced work. */
 type Claims = Map<Blockable, string[]>
 
 /** The cost of submitting an operation, in point reads. */
 const operationWeight = 8
 
 export class BlockedWrites {
-  /** Is set only while a transaction conflicts with plain writes. */
-  gate: WriteGate | undefined = undefined
-  /** Precedes the work of `holdCall`, and throws if that has waited too long since its call. */
+  /** Whether a transaction conflicts with plain writes, and may hold some. Only `useGate` changes it. */
+  isGated = false
+  /** Precedes the work of `runSlicedCall`, and throws if that has waited too long since its call. */
   checkWait: (calledMs: number) => void = noop
   readonly #turn: Turn
+  #gate: WriteGate | undefined
   readonly #guards = new Map<Promise<void>, Blockable>()
-  /** The end of the chain; undefined if nothing is blocked or held. */
+  /** The end of the chain; undefined if nothing is blocked, and no sliced work runs. */
   #last: Promise<void> | undefined
-  /** The last held work. */
-  #held: { readonly last: Promise<void>; readonly claims: Claims; isJoinable: boolean } | undefined
+  /** The last sliced work. */
+  #sliced: { readonly last: Promise<void>; readonly claims: Claims; isJoinable: boolean } | undefined
   #isPassing = false
 
   constructor(turn: Turn) {
@@ -50,7 +56,7 @@ export class BlockedWrites {
 
   /** Whether a write might be blocked. If not, its caller can skip `write` and use the Writer directly. */
   get isActive(): boolean {
-    return (this.#guards.size > 0 || this.#last !== undefined || this.gate !== undefined) && !this.#isPassing
+    return (this.#guards.size > 0 || this.#last !== undefined || this.isGated) && !this.#isPassing
   }
 
   get isPassing(): boolean {
@@ -82,7 +88,7 @@ export class BlockedWrites {
   lastOf(spaces?: readonly Blockable[]): Promise<void> | undefined {
     if (this.#last === undefined) return undefined
     if (spaces?.some(({ blocked }) => blocked !== undefined) === false) return undefined
-    if (this.#held !== undefined) this.#held.isJoinable = false
+    if (this.#sliced !== undefined) this.#sliced.isJoinable = false
     return this.#last
   }
 
@@ -91,43 +97,43 @@ export class BlockedWrites {
    * not wait for the build of a unique index.
    */
   beforeFlush(): Promise<void> | undefined {
-    this.gate?.force()
+    this.force()
     return this.#guards.size === 0 ? this.lastOf() : undefined
   }
 
-  /** Resolves when the held work has ended; undefined if there is none. */
-  get held(): Promise<void> | undefined {
-    return this.#held && this.lastOf()
+  /** Resolves when the sliced work has ended; undefined if there is none. */
+  get slicedWork(): Promise<void> | undefined {
+    return this.#sliced && this.lastOf()
   }
 
   /**
    * Runs `work` after the blocked writes, and resolves when it has ended. It has to write within `pass`, or its writes
    * would wait for the work itself.
    */
-  hold(work: () => Promise<void>): Promise<void> {
+  runSliced(work: () => Promise<void>): Promise<void> {
     const claims: Claims = new Map()
     const last = this.#add(claims, Promise.resolve(this.#last).then(work))
-    this.#held = { last, claims, isJoinable: true }
+    this.#sliced = { last, claims, isJoinable: true }
     return last
   }
 
   /**
-   * Whether the caller of `hold` may add further calls to its work; `last` is what `hold` has returned. It may not once
+   * Whether the caller of `runSliced` may add further calls to its work; `last` is what `runSliced` has returned. It may not once
    * anything waits for the work, because the added calls would overtake that.
    */
   isJoinable(last: Promise<void>): boolean {
-    return last === this.#last && this.#held?.isJoinable === true
+    return last === this.#last && this.#sliced?.isJoinable === true
   }
 
-  /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
+  /** Lets reads and writes of the keys wait for the work of the last `runSliced`. REQUIRES: it is joinable. */
   claim({ space, keys }: Target): void {
-    const blocked = this.#claim(this.#held?.claims as Claims, space, keys?.map(textOfKey) ?? [])
+    const blocked = this.#claim(this.#sliced?.claims as Claims, space, keys?.map(textOfKey) ?? [])
     if (keys === undefined) blocked.range = blocked.last
   }
 
-  /** `hold` and `claim` for one call. Resolves to its result. */
-  holdCall<Result>(target: Target, work: () => Promise<Result>): Promise<Result> {
-    const gated = this.gate?.write(target, () => this.holdCall(target, work))
+  /** `runSliced` and `claim` for one call. Resolves to its result. */
+  runSlicedCall<Result>(target: Target, work: () => Promise<Result>): Promise<Result> {
+    const gated = this.beforeWrite(target, () => this.runSlicedCall(target, work))
     if (gated !== undefined) return gated
     const calledMs = timers.monotonicMs()
     const begin = async (): Promise<Result> => {
@@ -135,7 +141,7 @@ export class BlockedWrites {
       return work()
     }
     return new Promise((resolve, reject) => {
-      void this.hold(() => begin().then(resolve, reject))
+      void this.runSliced(() => begin().then(resolve, reject))
       this.claim(target)
     })
   }
@@ -147,7 +153,7 @@ export class BlockedWrites {
    */
   inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
     if (!this.isActive) return begin()
-    const note = this.gate?.noteLater()
+    const note = this.noteLater()
     if (note === undefined) return this.#inOrder(target, begin)
     return this.#inOrder(target, begin).then((result) => {
       if (result === false) note((written) => written.remove(target))
@@ -156,7 +162,7 @@ export class BlockedWrites {
   }
 
   #inOrder<Result>(target: Target, begin: () => Promise<Result>): Promise<Result> {
-    const gated = this.gate?.write(target, () => this.inOrder(target, begin))
+    const gated = this.beforeWrite(target, () => this.inOrder(target, begin))
     if (gated !== undefined) return gated
     const { space, keys, isOpen } = target
     const guard = (): Promise<void> | undefined => this.guardOf(isOpen ? undefined : [space])
@@ -176,8 +182,49 @@ export class BlockedWrites {
    * Returns undefined if a read of the target may begin at once. Otherwise it calls `read` after the earlier writes that
    * concern it. With `isDue`, that must not ask again, or it would also wait for later writes.
    */
-  delayRead<Result>(target: Target, read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
-    return this.gate?.read(target, () => read(false)) ?? lastWriteOf(target)?.then(() => read(true))
+  beforeRead<Result>(target: Target, read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
+    return this.afterHeldWrites(target, () => read(false)) ?? lastWriteOf(target)?.then(() => read(true))
+  }
+
+  /**
+   * `beforeRead` for a read that orders itself among the blocked writes, or need not see them. Without a target it waits for
+   * all writes that transactions hold.
+   */
+  afterHeldWrites<Result>(target: Target | undefined, read: () => Promise<Result>): Promise<Result> | undefined {
+    return this.#gate?.read(target, read)
+  }
+
+  /**
+   * Precedes a write that orders itself among the blocked writes. Returns undefined unless a transaction holds it, and otherwise
+   * calls `submit` later. Without a target, the write may concern any key.
+   */
+  beforeWrite<Result>(target: Target | undefined, submit: () => Promise<Result>): Promise<Result> | undefined {
+    return this.#gate?.write(target, submit)
+  }
+
+  /** Precedes a call that cannot wait. Submits the held writes if the call has to see one. Default: any key of any space. */
+  force(space?: Blockable, key?: string | Uint8Array): void {
+    this.#gate?.force(space && { space, keys: key === undefined ? undefined : [key] })
+  }
+
+  /** `force` for a range. */
+  forceIn(space: Blockable, bounds: Bounds): void {
+    this.#gate?.forceIn(space, bounds)
+  }
+
+  /** For a write whose keys are known only later: returns the function that reports them to the transaction that makes it. */
+  noteLater(): Note | undefined {
+    return this.#gate?.noteLater()
+  }
+
+  useGate(gate: WriteGate | undefined): void {
+    this.#gate = gate
+    this.isGated = gate !== undefined
+  }
+
+  /** Ends the holds of transactions, because the database closes. */
+  endHolds(): void {
+    this.#gate?.close()
   }
 
   /** Runs `work`, whose writes are not blocked. */
@@ -200,7 +247,7 @@ export class BlockedWrites {
     const batch = prepared ?? new Batch(512)
     if (prepared === undefined) batch.beginBatch()
     const spaces = fill(batch)
-    const gated = this.gate?.writeBatch(batch, spaces, () => this.write(() => spaces, submit, batch))
+    const gated = this.#gate?.writeBatch(batch, spaces, () => this.write(() => spaces, submit, batch))
     if (gated !== undefined) return gated
     const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
     const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))
@@ -222,7 +269,7 @@ export class BlockedWrites {
       await this.#turn.spend(operations * operationWeight)
       for (let waiting = guard(); waiting !== undefined; waiting = guard()) await waiting
       // If each caller were answered at once, concurrent loops of writes would never let the chain end.
-      const rest = this.#held === undefined && this.#guards.size === 0 ? this.#last : undefined
+      const rest = this.#sliced === undefined && this.#guards.size === 0 ? this.#last : undefined
       return { written: submit().finally(() => rest) }
     })
     void this.#add(claims, submitted)
@@ -235,14 +282,14 @@ export class BlockedWrites {
       throw wouldBlock('A synchronous put cannot wait for the build of a unique index.')
     if (isBehind(batch, spaces))
       throw wouldBlock('A synchronous write cannot wait for an earlier write that is blocked, or runs in slices.')
-    this.gate?.note((written) => written.addBatch(batch, spaces))
+    this.#gate?.note((written) => written.addBatch(batch, spaces))
   }
 
   /** Appends to the chain. The claims are released when `submitted` settles. */
   #add(claims: Claims, submitted: Promise<unknown>): Promise<void> {
     const end = (): void => {
       if (this.#last === last) this.#last = undefined
-      if (this.#held?.last === last) this.#held = undefined
+      if (this.#sliced?.last === last) this.#sliced = undefined
       for (const [space, keys] of claims) release(space, keys, last)
     }
     const last: Promise<void> = submitted.then(end, end)
@@ -284,7 +331,7 @@ function release(space: Blockable, keys: readonly string[], ended: Promise<void>
   if (blocked.write === ended) blocked.write = undefined
 }
 
-/** Whether the batch has to wait for an earlier blocked write, or for held work. */
+/** Whether the batch has to wait for an earlier blocked write, or for sliced work. */
 function isBehind(batch: Batch, spaces: readonly Blockable[]): boolean {
   if (spaces.every(({ blocked }) => blocked === undefined)) return false
   if (spaces.some(({ blocked }) => blocked?.write !== undefined)) return true

@@ -1,9 +1,9 @@
-// Claims: the keys of a space that blocked writes and held work (blocked-writes.ts) have claimed, and what a call has to
+// Claims: the keys of a space that blocked writes and sliced work (blocked-writes.ts) have claimed, and what a call has to
 // wait for because of them.
 
 import { textOfKey } from '../../bytes/codec.ts'
 
-/** The blocked writes and the held work of one space. Each is represented by a promise of its end. */
+/** The blocked writes and the sliced work of one space. Each is represented by a promise of its end. */
 export interface Blocked {
   /** Resolves when they have been submitted or refused. */
   last: Promise<void>
@@ -11,7 +11,7 @@ export interface Blocked {
   readonly keys: Map<string, Promise<void>>
   /** The last of them that may write any key, such as the deletion of a range. */
   range: Promise<void> | undefined
-  /** The last blocked write. Undefined if there is only held work, which writes of other keys may overtake. */
+  /** The last blocked write. Undefined if there is only sliced work, which writes of other keys may overtake. */
   write: Promise<void> | undefined
 }
 

@@ -50,7 +50,10 @@ export class Decisions {
   ): Promise<Result> {
     const blocked = this.#blocked
     // The writes of a server or of another thread may have to wait for a transaction, too.
-    const gated = spaces === undefined ? blocked.gate?.write(undefined, () => this.run(spaces, decide)) : undefined
+    const gated =
+      spaces === undefined && blocked.isGated
+        ? blocked.beforeWrite(undefined, () => this.run(spaces, decide))
+        : undefined
     if (gated !== undefined) return gated
     const earlier = blocked.lastOf(spaces)
     if (earlier !== undefined) await earlier

@@ -96,9 +96,10 @@ export class LocalReader implements QueryReader {
     let own: Partial<FrozenWrites> | undefined
     if (transaction !== undefined)
       own = coverHashes(indexes) ? await transaction.freeze() : { pending: transaction.attempt.pendingOf(space).copy() }
-    const { gate } = space.owner.blocked
+    const { blocked } = space.owner
     const again = (): Promise<LocalReader> => LocalReader.open(scope, indexes, options)
-    const delayed = given === undefined ? gate?.read({ space, keys: undefined }, again) : undefined
+    const delayed =
+      given === undefined && blocked.isGated ? blocked.afterHeldWrites({ space, keys: undefined }, again) : undefined
     if (delayed !== undefined) return delayed
     if (given === undefined && space.blocked !== undefined) await space.blocked.last
     for (;;) {

@@ -202,9 +202,9 @@ export class OwnerCalls {
 
   // A decision could wait for the disk, and then delete what a later request has stored.
   async #delMany(request: ReceivedRequest, copied: Copied | undefined): Promise<string> {
-    const gated = this.#context.spaces.blocked.gate?.write(this.#targetOf(request), () =>
-      this.#delMany(request, copied)
-    )
+    const { blocked } = this.#context.spaces
+    const again = (): Promise<string> => this.#delMany(request, copied)
+    const gated = blocked.isGated ? blocked.beforeWrite(this.#targetOf(request), again) : undefined
     if (gated !== undefined) return gated
     const before = this.#context.snapshot(this.#delMany)
     try {

@@ -155,7 +155,9 @@ export class RemoteConditional implements ConditionalWrites {
       const { sum, value, expiresAtMs } = incremented(key, entry, increment)
       return { result: sum, writeTo: (batch) => batch.put(space.id, key, value, expiresAtMs) }
     }
-    return this.#context.spaces.blocked.holdCall({ space, keys: [key] }, () => this.#decide(space, [place], add, sync))
+    return this.#context.spaces.blocked.runSlicedCall({ space, keys: [key] }, () =>
+      this.#decide(space, [place], add, sync)
+    )
   }
 
   expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
@@ -186,7 +188,7 @@ export class RemoteConditional implements ConditionalWrites {
    */
   decide<Result>(space: KnownSpace, keys: readonly SpaceKey[], decide: Decide<Result>, sync: boolean): Promise<Result> {
     const target = { space, keys: keys.map(({ key }) => key), isOpen: true } as const
-    return this.#context.spaces.blocked.holdCall(target, () => this.#decide(space, keys, decide, sync))
+    return this.#context.spaces.blocked.runSlicedCall(target, () => this.#decide(space, keys, decide, sync))
   }
 
   #decide<Result>(

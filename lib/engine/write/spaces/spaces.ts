@@ -376,7 +376,7 @@ export class Spaces {
 
   /** `write` that returns when the batch has its durability, or throws. */
   writeSync(each: Parameters<Spaces['write']>[0], sync: boolean): void {
-    this.blocked.gate?.force()
+    this.blocked.force()
     const unstored: KnownSpace[] = []
     try {
       this.#context.writer.batchSync((batch) => {
@@ -431,7 +431,7 @@ export class Spaces {
 
   /** Precedes a call that cannot wait, and depends on which spaces the earlier writes have created. */
   settle(): void {
-    this.blocked.gate?.force()
+    this.blocked.force()
     this.#context.writer.drainDeferred()
   }
 
@@ -516,13 +516,12 @@ export function checkNotDropped(space: KnownSpace): void {
   )
 }
 
-/** Whether a read has to ask `BlockedWrites.delayRead`. */
-export const mayBeDelayed = ({ blocked, owner }: KnownSpace): boolean =>
-  blocked !== undefined || owner.blocked.gate !== undefined
+/** Whether a read has to ask `BlockedWrites.beforeRead`. */
+export const mayBeDelayed = ({ blocked, owner }: KnownSpace): boolean => blocked !== undefined || owner.blocked.isGated
 
 /** Whether a write needs nothing of `Spaces.write`. */
 export const isPlain = ({ state, derived, blocked, owner }: KnownSpace): boolean =>
-  state === 'stored' && derived === undefined && blocked === undefined && owner.blocked.gate === undefined
+  state === 'stored' && derived === undefined && blocked === undefined && !owner.blocked.isGated
 
 function exists({ state }: KnownSpace): boolean {
   return state === 'stored' || state === 'begun'

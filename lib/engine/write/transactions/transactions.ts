@@ -104,7 +104,7 @@ export class Transactions {
 
   /** The commit is an own write of the watched attempts whose functions have begun this transaction. */
   #noteNested(attempt: TransactionAttempt): void {
-    this.#context.spaces.blocked.gate?.note((own) => {
+    this.#context.spaces.blocked.noteLater()?.((own) => {
       for (const space of attempt.spaces) {
         const pending = attempt.pendingOf(space)
         own.addTexts(space, pending.keys())
@@ -172,8 +172,8 @@ export class Transactions {
     // The function never runs within the call of `transaction`.
     await undefined
     const { writer, spaces, now, entriesMax, turn } = this.#context
-    if (spaces.blocked.gate !== undefined) await spaces.blocked.gate.read(undefined, () => Promise.resolve())
-    if (spaces.blocked.held !== undefined) await spaces.blocked.held
+    if (spaces.blocked.isGated) await spaces.blocked.afterHeldWrites(undefined, () => Promise.resolve())
+    if (spaces.blocked.slicedWork !== undefined) await spaces.blocked.slicedWork
     for (let waiting = writer.drain(); waiting !== undefined; waiting = writer.drain()) {
       await waiting
       // The snapshot of an attached thread leaves out the writes that were made meanwhile.

@@ -11,7 +11,7 @@
 // 4. A hold is limited in time.
 //
 // An AsyncLocalStorage tells own writes from others. It slows down all promises of the process, so it is enabled only
-// during a watched attempt. Likewise `BlockedWrites.gate` is set only while the gate is in use.
+// during a watched attempt. Likewise BlockedWrites has the gate only while it is in use.
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import type { Cancel } from '../../../base/clock.ts'
@@ -70,7 +70,7 @@ const meetsRunning = ({ met }: Waiting): boolean => met.some(isRunning)
 
 /** BlockedWrites, as far as this file uses it. */
 interface Host {
-  gate: WriteGate | undefined
+  useGate(gate: WriteGate | undefined): void
   readonly isPassing: boolean
 }
 
@@ -113,7 +113,7 @@ export class WriteGate {
     const cancelTimer = timers.after(options.msMax, end, true)
     const hold: Hold = { ...options, end, ended, hasEnded: false, wasForced: false, own: undefined }
     this.#holds.add(hold)
-    this.#blocked.gate = this
+    this.#blocked.useGate(this)
     void ended.then(() => this.#submitInSlices())
     // The calls that have arrived meanwhile were not compared with these reads.
     await this.read(undefined, () => Promise.resolve())
@@ -125,7 +125,7 @@ export class WriteGate {
     const own = new WrittenKeys()
     if (hold !== undefined) Object.assign(hold, { own, wasForced: false })
     this.#watched.add(own)
-    this.#blocked.gate = this
+    this.#blocked.useGate(this)
     try {
       return await this.#ancestors.run([...this.#runningAncestors(), own], attempt, own)
     } finally {
@@ -301,6 +301,6 @@ export class WriteGate {
   }
 
   #leaveIfUnused(): void {
-    if (this.#holds.size + this.#watched.size === 0 && !this.#hasWaiting) this.#blocked.gate = undefined
+    if (this.#holds.size + this.#watched.size === 0 && !this.#hasWaiting) this.#blocked.useGate(undefined)
   }
 }
