@@ -195,7 +195,7 @@ export class Components {
 
   #startBackgroundWork(): void {
     if (this.#isMember) void this.log.prepare().catch(() => undefined)
-    if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
+    if (this.#isMember || this.tree.pressure() !== 'none' || hasQuickCompactions(this)) this.scheduler.wake()
     else this.scheduler.wakeSoon()
     this.idleMaintenance.wake()
     this.shortRun.begin()

@@ -99,7 +99,7 @@ export class Scheduler {
   readonly optional: OptionalMerges
   readonly #workload: Workload
   readonly #pacing: Pacing
-  readonly #gate: WriterGate
+  readonly #stalled: StalledWriters
   readonly #wakeSignal = new WakeSignal()
   readonly #pauses = new RetryPauses()
   readonly #firstWake = new Alarm(() => this.wake())
@@ -153,7 +153,7 @@ export class Scheduler {
       isFlushAwaited: () => this.#flushWaiters.length > 0 || this.#isDiskTight,
       diskReads: () => native.engineStats(engine).wouldBlock
     })
-    this.#gate = new WriterGate(context.tree)
+    this.#stalled = new StalledWriters(context.tree)
     this.#flusher = new Flusher(context, this.#pacing)
     this.#compactions = new CompactionRunner(context, this.#pacing)
   }
@@ -196,7 +196,7 @@ export class Scheduler {
 
   /** Starts the flush and the compaction that are due. */
   wake(): void {
-    if (this.#context.tree.pressure() < 2) this.#context.health.endFailingWork()
+    if (this.#context.tree.pressure() !== 'stall') this.#context.health.endFailingWork()
     this.#context.health.reportChange()
     if (this.#closing || this.#gaveUp || this.#failure !== undefined) return
     if (this.#flushing === undefined && this.#context.tree.frozen.length > 0) {
@@ -204,7 +204,7 @@ export class Scheduler {
       this.#flushing = afterwards(startTask(this.#retrying('flush', () => this.#flusher.run())), () => {
         this.#flushing = undefined
         this.#flushWaiters = []
-        this.#gate.update()
+        this.#stalled.update()
         this.wake()
       })
     }
@@ -215,7 +215,7 @@ export class Scheduler {
   /** There have been hardly any writes for a while. */
   noteQuiet(): void {
     // Writers that have to wait are quiet too.
-    if (this.#context.tree.pressure() > 0) return
+    if (this.#context.tree.pressure() !== 'none') return
     const hadSteadyWrites = this.#workload.hasSteadyWrites
     this.#workload.noteQuiet()
     if (hadSteadyWrites) this.wake()
@@ -242,7 +242,7 @@ export class Scheduler {
     this.#wasOptionalLast = step.isOptional
     this.#compacting = afterwards(startTask(this.#retrying('compaction', () => startTask(this.#take(step)))), () => {
       this.#compacting = this.#step = undefined
-      this.#gate.update()
+      this.#stalled.update()
       this.wake()
     })
   }
@@ -353,12 +353,12 @@ export class Scheduler {
     const picked = this.#pick({ spaceBytes: Number.POSITIVE_INFINITY })
     if (picked === undefined) return
     this.#isShort = true
-    if (tree.pressure() === 0) return
+    if (tree.pressure() === 'none') return
     const bytes = Math.ceil(Math.min(neededBytesOf(picked), Math.max(health.mergePartBytes, health.spaceBytes + 1)))
     if (health.takeFromCopies(bytes - health.spaceBytes)) return
     const error = new VarveError('VARVE_DISK_FULL', `a compaction that is due needs ${bytes} bytes`)
     health.noteFullDisk(error, bytes)
-    this.#gate.release()
+    this.#stalled.release()
   }
 
   /** The free space was measured. */
@@ -426,7 +426,7 @@ export class Scheduler {
 
   /** Resolves when writers may continue. */
   backpressureEnd(): Promise<void> {
-    return this.#pauses.awaited(this.#gate.pass())
+    return this.#pauses.awaited(this.#stalled.pass())
   }
 
   /**
@@ -600,7 +600,7 @@ export class Scheduler {
       await running
     } finally {
       this.#paused--
-      this.#gate.update()
+      this.#stalled.update()
       this.wake()
     }
   }
@@ -639,7 +639,7 @@ export class Scheduler {
   #releaseWaiting(what: string, error: Error, tries: number): void {
     if (isShortage(error) || tries >= refusingTries) {
       if (!isFull(error)) this.#context.health.noteFailingWork(error)
-      this.#gate.release()
+      this.#stalled.release()
     }
     if (what === 'flush' && tries >= (isShortage(error) ? 2 : toldTries))
       for (const reject of this.#flushWaiters.splice(0)) reject(error)
@@ -672,21 +672,21 @@ export class Scheduler {
     this.#ending = true
     if (this.#step !== undefined && 'merge' in this.#step && this.#step.merge.isForReads === true) this.#cancelStep()
     this.#wakeSignal.wake()
-    this.#gate.disable()
+    this.#stalled.disable()
   }
 
   /** Cancels the running compaction, and starts no other. Flushes continue. */
   endCompactions(): void {
     this.#mayCompact = false
     this.#wakeSignal.wake()
-    this.#gate.disable()
+    this.#stalled.disable()
     this.#compactions.close()
     this.optional.close()
   }
 
   /** Stops delaying writers, because nothing more will be written. */
   stopDelayingWriters(): void {
-    this.#gate.disable()
+    this.#stalled.disable()
   }
 
   /** Whether failed work was abandoned because the database is closing. */
@@ -735,7 +735,7 @@ class RetryPauses {
 }
 
 /** Lets writers wait while flushes and compactions do not keep up. */
-class WriterGate {
+class StalledWriters {
   readonly #tree: LsmTree
   #waiting: (() => void)[] = []
   #isDisabled = false
@@ -746,13 +746,13 @@ class WriterGate {
 
   /** Resolves when writers may continue. */
   pass(): Promise<void> {
-    if (this.#isDisabled || this.#tree.pressure() < 2) return Promise.resolve()
+    if (this.#isDisabled || this.#tree.pressure() !== 'stall') return Promise.resolve()
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
   /** Lets the waiting writers continue if the pressure is low enough. */
   update(): void {
-    if (this.#isDisabled || this.#tree.pressure() < 2) this.release()
+    if (this.#isDisabled || this.#tree.pressure() !== 'stall') this.release()
   }
 
   /** Lets the waiting writers continue, whatever the pressure. Later writers may have to wait again. */

@@ -125,7 +125,7 @@ export class Health {
     if (this.#poison !== undefined) return 'poisoned'
     if (this.refusal !== undefined) return 'stopped'
     const { tree, isOverBudget } = this.#context
-    return tree.pressure() > 0 || isOverBudget() ? 'slowed' : 'ok'
+    return tree.pressure() !== 'none' || isOverBudget() ? 'slowed' : 'ok'
   }
 
   /** The error for puts while they are refused. */
@@ -374,7 +374,7 @@ export class Health {
 
   /** A flush or compaction will not succeed soon. Writes are refused if they would have to wait for it. */
   noteFailingWork(failure: Error): void {
-    if (this.writeRefusal !== undefined || this.#context.tree.pressure() < 2) return
+    if (this.writeRefusal !== undefined || this.#context.tree.pressure() !== 'stall') return
     const until = isOutOfDescriptors(failure) ? 'the process has free file descriptors' : 'the disk works again'
     const text = `Writes are refused until ${until}: ${failure.message}.`
     const error = new VarveError('VARVE_IO_ERROR', text, { cause: failure.cause })

@@ -326,11 +326,11 @@ export class LsmTree {
     return this.backlog - (this.backlog === this.#garbageBacklog ? limits.level0Trigger : this.level0Trigger)
   }
 
-  /** The backpressure on writers: 0 none, 1 slow them down, 2 let them wait. */
-  pressure(): 0 | 1 | 2 {
+  /** The backpressure on writers. A slowdown limits their rate, and a stall lets them wait for a flush or a compaction. */
+  pressure(): 'none' | 'slowdown' | 'stall' {
     const level0 = this.backlog
-    if (this.#frozen.length >= limits.frozenMax || level0 >= limits.level0Stop) return 2
-    return this.#frozen.length >= limits.frozenMax - 1 || level0 >= limits.level0Slow ? 1 : 0
+    if (this.#frozen.length >= limits.frozenMax || level0 >= limits.level0Stop) return 'stall'
+    return this.#frozen.length >= limits.frozenMax - 1 || level0 >= limits.level0Slow ? 'slowdown' : 'none'
   }
 
   close(): void {

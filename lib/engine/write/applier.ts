@@ -142,7 +142,7 @@ export class Applier {
     const { tree, scheduler } = this.#context
     for (;;) {
       this.#checkGoingOn()
-      if (tree.pressure() < 2) return
+      if (tree.pressure() !== 'stall') return
       await scheduler.backpressureEnd()
     }
   }

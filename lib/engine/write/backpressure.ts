@@ -84,7 +84,7 @@ export class Backpressure {
   noteWritten(bytes: number, operations: number): void {
     const { tree, memtableBytes } = this.#context
     this.writtenBytes += bytes
-    if (tree.pressure() !== 1) return
+    if (tree.pressure() !== 'slowdown') return
     const excess = tree.backlog - limits.level0Slow
     const most = Math.min(excess < 0 ? rate.flush : rate.level0, memtableBytes / flushMsMin)
     const bytesPerMs = most * rate.perTable ** Math.max(0, excess)
@@ -120,7 +120,7 @@ export class Backpressure {
     finish(fileGc.collect())
     health.checkNow()
     if (tree.frozen.length >= limits.frozenMax) this.#aheadBytes += aheadBytes
-    else if (this.#isStalled && tree.pressure() < 2) this.#recover()
+    else if (this.#isStalled && tree.pressure() !== 'stall') this.#recover()
   }
 
   /** Throws if a synchronous write has to be refused. REQUIRES: `catchUp` has preceded it. */
@@ -152,7 +152,7 @@ export class Backpressure {
       scheduler.workOffNow(overdueBytes)
       finish(fileGc.collect())
     }
-    if (!this.#isStalled && tree.pressure() === 2) this.#track(this.#stall())
+    if (!this.#isStalled && tree.pressure() === 'stall') this.#track(this.#stall())
     if (eviction !== undefined) this.#passEviction(addedBytes, eviction)
     // The end of a wait alone proves nothing, because it ends after a second in any case.
     else if (!this.#isPassing) this.#passedBytes = 0
@@ -160,7 +160,7 @@ export class Backpressure {
 
   readonly #noteTurn = (): void => {
     this.#awaitsTurn = false
-    if (this.#context.tree.pressure() < 2) this.#aheadBytes = 0
+    if (this.#context.tree.pressure() !== 'stall') this.#aheadBytes = 0
   }
 
   #passEviction(bytes: number, eviction: Promise<void>): void {
@@ -193,9 +193,9 @@ export class Backpressure {
 
   #delay(): Promise<void> | undefined {
     const pressure = this.#context.tree.pressure()
-    if (this.#isStalled && pressure < 2) this.#recover()
-    if (pressure === 0) return undefined
-    const delay = pressure === 2 ? this.#stall() : this.#slow()
+    if (this.#isStalled && pressure !== 'stall') this.#recover()
+    if (pressure === 'none') return undefined
+    const delay = pressure === 'stall' ? this.#stall() : this.#slow()
     if (delay !== undefined) this.#track(delay)
     return delay
   }
@@ -213,7 +213,7 @@ export class Backpressure {
       emit('stall', { reason: 'pressure', frozen: tree.frozen.length, level0: tree.version.levels[0]?.length ?? 0 })
     }
     await scheduler.backpressureEnd()
-    if (this.#isStalled && tree.pressure() < 2) this.#recover()
+    if (this.#isStalled && tree.pressure() !== 'stall') this.#recover()
   }
 
   #recover(): void {

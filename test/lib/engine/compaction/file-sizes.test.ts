@@ -163,7 +163,7 @@ test.each([
     memtableSize: { bytes: 16 * MiB },
     unflushedBytes: () => 0,
     pins: { keptForCopiesBytes: 0 },
-    pressure: () => 0
+    pressure: () => 'none'
   }
   const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
   const listeners = { onMeasured() {}, onStop() {}, emit() {}, compactedBytes: () => 0 }

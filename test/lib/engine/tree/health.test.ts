@@ -12,7 +12,7 @@ async function measured({ busy = [1], free = 250, hasCompacted = false, keptByte
     }
   }
   // The reserve, the next flush and its compaction need 100 bytes each.
-  const sizes = { memtableSize: { bytes: 100 }, unflushedBytes: () => 100, pressure: () => 0 }
+  const sizes = { memtableSize: { bytes: 100 }, unflushedBytes: () => 100, pressure: () => 'none' }
   const tree = { version: { levels: [] }, pins, busy: new Set(busy), aside: new Map(), ...sizes }
   const disk = { renewLock: async () => {}, freeBytes: async () => free + keptBytes - pins.keptForCopiesBytes }
   const listeners = { onMeasured() {}, onStop() {}, emit() {}, collectFiles: async () => {} }
