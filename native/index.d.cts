@@ -127,7 +127,7 @@ declare namespace native {
    */
   function waitForJob(job: number): void
   /**
-   * Makes a flush or compaction read at most so many bytes a millisecond, without compression; 0: full speed. Has no effect on
+   * Makes a flush or compaction read at most this many bytes a millisecond, without compression; 0: full speed. Has no effect on
    * other jobs.
    */
   function throttle(job: number, bytesPerMs: number): void
@@ -273,7 +273,7 @@ declare namespace native {
    * it gives a rougher estimate where the index needs the disk, and loads that part on the lane `read` for the next call.
    */
   function tableOffset(table: Table, key: Uint8Array, waits?: boolean): number
-  /** Lane `read`. Samples so many blocks of these tables, or of all if none is named: see compaction/garbage_sample.h. */
+  /** Lane `read`. Samples this many blocks of these tables, or of all if none is named: see compaction/garbage_sample.h. */
   function sampleGarbage(
     engine: Engine,
     request: GarbageFacts & { readonly tables: readonly number[]; readonly blocks: number }
@@ -287,7 +287,7 @@ declare namespace native {
   function takeReadWork(engine: Engine): ReadWork[]
   /** An engine can have one alarm at a time. It does not keep the process alive. */
   function openReadAlarm(engine: Engine, onRing: () => void): ReadAlarm
-  /** The alarm rings once, after about so much further read work. */
+  /** The alarm rings once, after about this much further read work. */
   function setReadAlarm(alarm: ReadAlarm, bytes: number): void
   /** Lane `read`. The times at which one, two, … eighths of the memtable have expired. */
   function sampleExpiries(engine: Engine, memtable: Memtable): Job<number[]>
@@ -759,7 +759,7 @@ declare namespace native {
   // See native/net/reactor.h. Functions for a connection that is closed or unknown do nothing, and return 0 or ''.
   /**
    * Calls `callback` when takeEvents has events. Keeps the process alive from `listen` until `release`, which closes
-   * all connections. So many I/O threads take the calls of `writeParts` that have at least `partsMin` parts.
+   * all connections. This many I/O threads take the calls of `writeParts` that have at least `partsMin` parts.
    * UNSUPPORTED: the system has no epoll.
    */
   function openReactor(callback: () => void, threads: number, partsMin: number): Reactor

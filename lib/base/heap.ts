@@ -58,7 +58,7 @@ export const fitsHeap = (bytes: number): boolean => bytes <= harmlessBytes || by
 export const fitsHeapAsText = (bytes: number): boolean =>
   bytes <= harmlessBytes || bytes <= (heapBytesMax() - youngBytesMin) / 4
 
-/** Whether work that holds so many bytes has to end. */
+/** Whether work that holds this many bytes has to end. */
 export function fillsHeap(heldBytes: number): boolean {
   if (heldBytes <= harmlessBytes || heldBytes < heapBytesMax() / 8) return false
   const fullBytes = fullShare * heapBytesMax()

@@ -13,7 +13,7 @@ export class KeyList {
   count = 0
   readonly #memory: ArrayBufferLike
 
-  /** It has room for so many keys, with this size together. */
+  /** It has room for this many keys, with this size together. */
   constructor(countMax: number, bytesMax: number) {
     this.offset = keySlabs.take(bytesMax)
     this.words = keySlabs.words

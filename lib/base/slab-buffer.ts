@@ -19,7 +19,7 @@ export class SlabAllocator {
     this.#slabBytes = slabBytes
   }
 
-  /** Returns the position of so many bytes in `memory`. */
+  /** Returns the position of this many bytes in `memory`. */
   take(size: number): number {
     if (size >= this.#left) {
       this.#left = Math.max(size, this.#slabBytes)

@@ -117,7 +117,7 @@ export interface Source {
   boundNear?(space: number, range: Range, rank: number): Uint8Array | undefined
   /** An estimate, which reads nothing. @internal */
   tableShare?(space: number, range: Range): TableShare | undefined
-  /** The position that follows about so many entries of `tableShare`; undefined if it has fewer. @internal */
+  /** The position that follows about this many entries of `tableShare`; undefined if it has fewer. @internal */
   tableBound?(space: number, range: Range, entries: number): Uint8Array | undefined
   /** The keys of a range whose puts are not stored yet, so that a snapshot lacks them. It may throw a CacheMiss. @internal */
   unstoredKeys?(space: number, range: Range): Uint8Array[]

@@ -288,7 +288,7 @@ export class Batch {
     this.#bytes.writeUInt32LE(this.#batchOperations, start + 4)
   }
 
-  /** Makes room for so many further bytes, if possible in the memory of a batch that was written. */
+  /** Makes room for this many further bytes, if possible in the memory of a batch that was written. */
   reserve(bytes: number): void {
     // The room for the padding is always included. Otherwise `finish` might have to copy a long value just to append
     // the padding.

@@ -44,7 +44,7 @@ const writeCost = { keys: 32, bytes: 1_024 } as const
 /** Each index has a space, and may be dropped. So only the spaces that were counted last are kept. */
 const spacesMax = 128
 const readBytes = 64 << 10
-/** `recall` reads up to so many writes from the log. */
+/** `recall` reads up to this many writes from the log. */
 const recentWritesMax = 256
 
 export class KeyCounts implements KeyCounter {

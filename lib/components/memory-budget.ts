@@ -101,7 +101,7 @@ export class SharedBudget implements MemoryBudget {
     }
     for (const { user, bytes } of active.sort((a, b) => b.bytes - a.bytes)) {
       if (activeBytes <= this.memoryBytes * share.memtables) return
-      // With so many frozen memtables its writers wait already.
+      // With this many frozen memtables its writers wait already.
       if (user.tree.frozen.length < limits.frozenMax && user.flushSoon()) activeBytes -= bytes
     }
   }

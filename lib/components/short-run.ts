@@ -36,7 +36,7 @@ const indexShare = 0.8
 const allowance = { perByte: 16, least: 64 << 20, most: 1 << 30 } as const
 /** The most steps of one pass. A step takes a few milliseconds. */
 const passStepsMax = 1_000
-/** Work is overdue if level 0 and the log have the writes of so many earlier runs. One crash does not cause that. */
+/** Work is overdue if level 0 and the log have the writes of this many earlier runs. One crash does not cause that. */
 const overdueRuns = 2
 
 export class ShortRun {

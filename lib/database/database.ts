@@ -201,7 +201,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.components.prepareFormat(format)
   }
 
-  /** Sub-entries without a head stay until the returned function is called. @internal */
+  /** Subkeys without a head stay until the returned function is called. @internal */
   pauseOrphanGc(): () => void {
     return this.components.orphanGc.pause()
   }

@@ -7,7 +7,7 @@ import { Batch } from '../bytes/batch.ts'
 import type { CollectionsContext } from '../collections/calls/context.ts'
 import { finish } from '../collections/calls/running.ts'
 import { LocalStore, sourceOf } from '../collections/calls/store.ts'
-import { isMemberKey } from '../collections/structures/sub-entries.ts'
+import { isMemberKey } from '../collections/structures/subkeys.ts'
 import type { Components } from '../components/components.ts'
 import { Loader } from '../engine/load/loader.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
@@ -39,29 +39,29 @@ class FlushingStore extends LocalStore {
     super.delHead(key)
   }
 
-  override putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
+  override putSubkey(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.#writer.batch.put(systemSpace, key, value, 0, flags)
     if (!isMemberKey(key)) this.#writer.notePage(key, value)
     else if (!this.#writer.readsMembers) return
-    super.putSubEntry(key, value, flags)
+    super.putSubkey(key, value, flags)
   }
 
-  override getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
-    const value = super.getSubEntry(key, wantsValue)
+  override getSubkey(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+    const value = super.getSubkey(key, wantsValue)
     if (wantsValue && value !== undefined && !isMemberKey(key)) this.#writer.notePage(key, value)
     return value
   }
 
-  override delSubEntry(key: Uint8Array): void {
+  override delSubkey(key: Uint8Array): void {
     this.#writer.batch.del(systemSpace, key)
     this.#writer.notePage(key, undefined)
-    super.delSubEntry(key)
+    super.delSubkey(key)
   }
 
-  override deleteSubEntries(range: Range): void {
+  override deleteSubkeys(range: Range): void {
     addWrite(this.#writer.batch, systemSpace, { type: 'deleteRange', space: systemSpace, range })
     this.#writer.deletesRange = true
-    super.deleteSubEntries(range)
+    super.deleteSubkeys(range)
   }
 
   override *flush(): Steps<void> {
@@ -182,7 +182,7 @@ export class ExclusiveWriter {
     this.#lacksLoaded = false
   }
 
-  /** A sub-entry other than a member was read, written or deleted. */
+  /** A subkey other than a member was read, written or deleted. */
   notePage(key: Uint8Array, value: Uint8Array | undefined): void {
     if (this.#loadedBytes <= readableBytesMax) return
     if (value === undefined) this.#usedPages.delete(textOf(key))

@@ -1,6 +1,6 @@
 // Space.load of another space: copies its keys from a snapshot. Values go into an ordinary load. Collections are built
 // under new ids as by the command COPY, so nothing else can write them. Their heads then replace what the keys hold, like
-// puts, and the orphan GC removes the replaced sub-entries.
+// puts, and the orphan GC removes the replaced subkeys.
 
 import { checkSignal } from '../base/abort.ts'
 import { invalid } from '../base/errors.ts'

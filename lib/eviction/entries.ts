@@ -34,7 +34,7 @@ export interface SizedEntry extends Rankable {
   readonly keyStart: number
   readonly keyEnd: number
   readonly bytes: number
-  /** The id of the collection as latin1 text, if the entry is a head with sub-entries. */
+  /** The id of the collection as latin1 text, if the entry is a head with subkeys. */
   readonly collectionId: string | undefined
   /** Whether it is a hash in which fields expire. Only `readPage` sets this. */
   readonly hasTimer?: boolean

@@ -236,9 +236,9 @@ export class Evictor {
     return collection
   }
 
-  notePutSubEntry(collection: SampledCollection, entry: SizedEntry): void {
+  notePutSubkey(collection: SampledCollection, entry: SizedEntry): void {
     this.#record.putBytes += entry.bytes
-    this.sample.putSubEntry(collection, entry)
+    this.sample.putSubkey(collection, entry)
     this.#limitSample()
   }
 

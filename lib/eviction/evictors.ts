@@ -1,9 +1,9 @@
 // Evictors: the evictors of one database. It reads each applied record, and passes the operations to those that they
-// concern. Sub-entries name no space, so a second pass assigns them through the heads in the same record.
+// concern. Subkeys name no space, so a second pass assigns them through the heads in the same record.
 
 import type { Steps } from '../base/source.ts'
 import { idBytes } from '../collections/structures/head.ts'
-import { allOwners, allSubEntries } from '../collections/structures/sub-entries.ts'
+import { allOwners, allSubkeys } from '../collections/structures/subkeys.ts'
 import type { RecordMeter } from '../engine/write/observer.ts'
 import { namePrefix, systemSpace } from '../engine/write/spaces/space-records.ts'
 import { RecordCursor } from './entries.ts'
@@ -36,7 +36,7 @@ export class Evictors implements RecordMeter, Registry {
   readonly #concerned: Evictor[] = []
   /** The heads that the present record has put, by the ids of their collections. */
   readonly #heads = new Map<string, WrittenHead[]>()
-  /** The ids of the collections whose owner the present record has put, until a sub-entry of theirs is seen. */
+  /** The ids of the collections whose owner the present record has put, until a subkey of theirs is seen. */
   readonly #owners = new Set<string>()
 
   constructor(context: EvictionContext) {
@@ -145,7 +145,7 @@ export class Evictors implements RecordMeter, Registry {
     for (const id of this.#owners) if (!this.#heads.has(id)) this.#headless.add(id)
     if (this.#heads.size > 0 && this.#concerned.length > 0) {
       const second = new RecordCursor(payload, sequenceBefore)
-      while (this.#readSubEntries(second)) yield
+      while (this.#readSubkeys(second)) yield
     }
     this.#endRecord(cursor.sequence)
   }
@@ -204,14 +204,14 @@ export class Evictors implements RecordMeter, Registry {
     }
   }
 
-  #readSubEntries(cursor: RecordCursor): boolean {
+  #readSubkeys(cursor: RecordCursor): boolean {
     for (let left = sliceOperations; left > 0; left--) {
       if (!cursor.next()) return false
-      if (cursor.space !== systemSpace || cursor.source[cursor.keyStart] !== allSubEntries.gte[0]) continue
+      if (cursor.space !== systemSpace || cursor.source[cursor.keyStart] !== allSubkeys.gte[0]) continue
       const id = idIn(cursor)
       this.#owners.delete(id)
       cursor.hashKey()
-      for (const head of this.#heads.get(id) ?? []) if (head.sample === head.evictor.sample) noteSubEntry(head, cursor)
+      for (const head of this.#heads.get(id) ?? []) if (head.sample === head.evictor.sample) noteSubkey(head, cursor)
     }
     return true
   }
@@ -227,7 +227,7 @@ export class Evictors implements RecordMeter, Registry {
   }
 
   /**
-   * Queues a scan of the collections whose sub-entries were written before the record with their head. That is so if a
+   * Queues a scan of the collections whose subkeys were written before the record with their head. That is so if a
    * collection was built without a head, or if the record has only its head and its owner.
    */
   #scanArrivals(): void {
@@ -244,13 +244,13 @@ export class Evictors implements RecordMeter, Registry {
 const idIn = ({ source, keyStart, keyEnd }: RecordCursor): string =>
   source.latin1Slice(keyStart + 1, Math.min(keyEnd, keyStart + 1 + idBytes))
 
-function noteSubEntry({ evictor, sample, collection }: WrittenHead, cursor: RecordCursor): void {
+function noteSubkey({ evictor, sample, collection }: WrittenHead, cursor: RecordCursor): void {
   if (cursor.type === 'deleteRange') {
     evictor.scan.noteDeleted(cursor.range)
-    sample.deleteSubEntries(collection, cursor.range)
+    sample.deleteSubkeys(collection, cursor.range)
     return
   }
   evictor.scan.noteWritten(cursor)
-  if (cursor.type === 'put') evictor.notePutSubEntry(collection, cursor)
-  else sample.deleteSubEntry(collection, nameOf(cursor))
+  if (cursor.type === 'put') evictor.notePutSubkey(collection, cursor)
+  else sample.deleteSubkey(collection, nameOf(cursor))
 }

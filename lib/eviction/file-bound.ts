@@ -5,7 +5,7 @@
 import native from '#native'
 import { noBytes } from '../base/empty.ts'
 import { spaceEnd, storedKey } from '../bytes/codec.ts'
-import { allSubEntries } from '../collections/structures/sub-entries.ts'
+import { allSubkeys } from '../collections/structures/subkeys.ts'
 import { rewriteOf } from '../engine/compaction/candidates.ts'
 import { expiredShareOf, listsGarbage } from '../engine/compaction/expiry.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
@@ -157,13 +157,13 @@ export class FileBound implements SpaceLimit {
     return this.#picker.collect(version, busy, garbageMax.idle, spaceBytes)
   }
 
-  /** Estimates the cache's part of the files. All spaces share the range of sub-entries, so its size is capped. */
+  /** Estimates the cache's part of the files. All spaces share the range of subkeys, so its size is capped. */
   #ownBytes({ bytes, spaces, hasCollections }: BoundedData): number {
     const { tree } = this.#context
     const spans = [...spaces].map((id) => storedKey(id, noBytes)).map((start) => ({ start, end: spaceEnd(start) }))
     const keyBytes = bytesInSpans(tree, spans)
     if (!hasCollections) return keyBytes
-    const span = { start: storedKey(systemSpace, allSubEntries.gte), end: storedKey(systemSpace, allSubEntries.lt) }
+    const span = { start: storedKey(systemSpace, allSubkeys.gte), end: storedKey(systemSpace, allSubkeys.lt) }
     const plausible = Math.min(bytes + this.#putBytes, most.files * Math.max(scaleBytesMin, bytes))
     return keyBytes + Math.min(bytesInSpans(tree, [span]), plausible)
   }

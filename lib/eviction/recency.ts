@@ -14,7 +14,7 @@ import type { Rankable } from './entries.ts'
 import type { EvictionClock } from './types.ts'
 
 const tickMsMax = 500
-/** With room for so many keys, the marks have a whole segment. */
+/** With room for this many keys, the marks have a whole segment. */
 const earlyReadsMax = 1_024
 const givenFlag = 1 << 23
 const timeMask = givenFlag - 1

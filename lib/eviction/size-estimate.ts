@@ -6,11 +6,11 @@
 // write finds out what it replaces without reading, errors do not add up, and the sum is exact if no entry is smaller
 // than the threshold.
 //
-// Sub-entries are sampled alike. The head of their collection is kept with them, so that they leave when it does.
+// Subkeys are sampled alike. The head of their collection is kept with them, so that they leave when it does.
 
 import { mixed } from '../base/hash.ts'
 import { bytesOf } from '../base/key-text.ts'
-import { allSubEntriesOf } from '../collections/structures/sub-entries.ts'
+import { allSubkeysOf } from '../collections/structures/subkeys.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { type Rankable, readPage, type SizedEntry, type TextRange } from './entries.ts'
 import type { EvictionContext } from './types.ts'
@@ -32,13 +32,13 @@ export interface SampledKey extends Rankable {
 
 export interface SampledCollection {
   readonly id: string
-  readonly subEntries: Map<string, Pick<SizedEntry, 'hash' | 'bytes'>>
-  /** The estimated size of all its sub-entries. */
+  readonly subkeys: Map<string, Pick<SizedEntry, 'hash' | 'bytes'>>
+  /** The estimated size of all its subkeys. */
   bytes: number
   /** The key that has the collection; undefined once that key was deleted or overwritten. */
   head: SampledKey | undefined
   /**
-   * The sub-entries that the sample has seen. new: only those of the present record or page. queued: not all, until the
+   * The subkeys that the sample has seen. new: only those of the present record or page. queued: not all, until the
    * initial scan has read them. complete: all.
    */
   state: 'new' | 'queued' | 'complete'
@@ -69,9 +69,9 @@ function takeRange(sorted: string[], range: TextRange): string[] {
 export class Sample {
   bytes = 0
   keys = 0
-  /** The number of keys and sub-entries that the sample holds. */
+  /** The number of keys and subkeys that the sample holds. */
   size = 0
-  /** Whether it has ever had a collection. The files keep the sub-entries for longer than the sample does. */
+  /** Whether it has ever had a collection. The files keep the subkeys for longer than the sample does. */
   hasCollections = false
   #threshold: number
   readonly #spaces = new Map<number, Map<string, SampledKey>>()
@@ -90,7 +90,7 @@ export class Sample {
     return this.#threshold
   }
 
-  /** Replaces the entry of a key. Returns its collection, if the entry is a head with sub-entries. */
+  /** Replaces the entry of a key. Returns its collection, if the entry is a head with subkeys. */
   put(entry: SizedEntry): SampledCollection | undefined {
     this.delete(entry)
     const { space, hash, bytes, sequence, keyExpiresAt, expiresAt, collectionId } = entry
@@ -127,26 +127,26 @@ export class Sample {
     }
   }
 
-  putSubEntry(collection: SampledCollection, entry: SizedEntry): void {
+  putSubkey(collection: SampledCollection, entry: SizedEntry): void {
     const { hash, bytes } = entry
     const weight = this.#weightOf(hash, bytes)
     if (collection.head === undefined || (weight === 0 && collection.bytes === 0)) return
     const name = nameOf(entry)
-    this.deleteSubEntry(collection, name)
+    this.deleteSubkey(collection, name)
     if (weight === 0) return
-    collection.subEntries.set(name, { hash, bytes })
+    collection.subkeys.set(name, { hash, bytes })
     this.#addTo(collection, weight, 1)
   }
 
-  deleteSubEntry(collection: SampledCollection, name: string): void {
-    const known = collection.subEntries.get(name)
+  deleteSubkey(collection: SampledCollection, name: string): void {
+    const known = collection.subkeys.get(name)
     if (known === undefined) return
-    collection.subEntries.delete(name)
+    collection.subkeys.delete(name)
     this.#addTo(collection, -this.#weightOf(known.hash, known.bytes), -1)
   }
 
-  deleteSubEntries(collection: SampledCollection, range: TextRange): void {
-    for (const name of collection.subEntries.keys()) if (isIn(range, name)) this.deleteSubEntry(collection, name)
+  deleteSubkeys(collection: SampledCollection, range: TextRange): void {
+    for (const name of collection.subkeys.keys()) if (isIn(range, name)) this.deleteSubkey(collection, name)
   }
 
   complete(collection: SampledCollection): void {
@@ -158,12 +158,12 @@ export class Sample {
   settle(): void {
     if (this.#changed.size === 0) return
     for (const collection of this.#changed) {
-      const { head, state, bytes, subEntries } = collection
+      const { head, state, bytes, subkeys } = collection
       if (state === 'new') collection.state = 'complete'
       if (head !== undefined && (state === 'queued' || this.weightOfKey(head) > 0)) continue
       if (head !== undefined) this.#remove(head)
-      this.#addTo(collection, -bytes, -subEntries.size)
-      subEntries.clear()
+      this.#addTo(collection, -bytes, -subkeys.size)
+      subkeys.clear()
       this.#collections.delete(collection.id)
     }
     this.#changed.clear()
@@ -189,10 +189,10 @@ export class Sample {
       if (key.collection === undefined && this.weightOfKey(key) === 0) this.#remove(key)
     })
     for (const collection of this.#collections.values()) {
-      this.#addTo(collection, -collection.bytes, -collection.subEntries.size)
-      for (const [name, { hash, bytes }] of collection.subEntries) {
+      this.#addTo(collection, -collection.bytes, -collection.subkeys.size)
+      for (const [name, { hash, bytes }] of collection.subkeys) {
         const weight = this.#weightOf(hash, bytes)
-        if (weight === 0) collection.subEntries.delete(name)
+        if (weight === 0) collection.subkeys.delete(name)
         else this.#addTo(collection, weight, 1)
       }
     }
@@ -213,7 +213,7 @@ export class Sample {
     return collection === undefined ? this.#weightOf(hash, bytes) : this.#weightOf(hash, bytes) + collection.bytes
   }
 
-  /** Returns the size of an entry plus the estimate for its sub-entries. The entry need not be in the sample. */
+  /** Returns the size of an entry plus the estimate for its subkeys. The entry need not be in the sample. */
   bytesOf({ bytes, collectionId }: SizedEntry): number {
     return collectionId === undefined ? bytes : bytes + (this.#collections.get(collectionId)?.bytes ?? 0)
   }
@@ -225,7 +225,7 @@ export class Sample {
   }
 
   #collection(id: string): SampledCollection {
-    const known = this.#collections.get(id) ?? { id, subEntries: new Map(), bytes: 0, head: undefined, state: 'new' }
+    const known = this.#collections.get(id) ?? { id, subkeys: new Map(), bytes: 0, head: undefined, state: 'new' }
     this.#collections.set(id, known)
     this.hasCollections = true
     return known
@@ -267,7 +267,7 @@ export class Sample {
 const collectionsAtOnce = 8
 
 /**
- * Adds the stored entries to a sample that has not seen them being written: those of a whole space, or the sub-entries
+ * Adds the stored entries to a sample that has not seen them being written: those of a whole space, or the subkeys
  * of a collection. Writes go on meanwhile. The scan skips the entries of a page that have changed since it was read,
  * because the sample has their newer state.
  */
@@ -339,9 +339,9 @@ export class InitialScan {
   }
 
   async #readCollection(collection: SampledCollection, start: Uint8Array | null): Promise<void> {
-    const { gte, lt } = allSubEntriesOf(bytesOf(collection.id))
+    const { gte, lt } = allSubkeysOf(bytesOf(collection.id))
     const { entries, next } = await readPage(this.#context, systemSpace, start ?? gte, lt)
-    for (const entry of this.#unchanged(systemSpace, entries)) this.#sample.putSubEntry(collection, entry)
+    for (const entry of this.#unchanged(systemSpace, entries)) this.#sample.putSubkey(collection, entry)
     if (next !== null && collection.head !== undefined) return void this.#collections.set(collection, next)
     this.#collections.delete(collection)
     this.#collectionsFirst--

@@ -6,7 +6,7 @@ import { CacheMiss } from '../base/source.ts'
 import { timers } from '../base/timers.ts'
 import type { CollectionsContext } from '../collections/calls/context.ts'
 import { LocalStore, sourceOf } from '../collections/calls/store.ts'
-import { deleteSubEntriesAt } from '../collections/structures/any.ts'
+import { deleteSubkeysAt } from '../collections/structures/any.ts'
 import { diskNeeded, type Tier, tiers } from '../engine/read/reader.ts'
 import type { CloseDeadline } from '../engine/tree/close-deadline.ts'
 import type { KeyCheck } from '../engine/write/checks.ts'
@@ -31,7 +31,7 @@ interface Removal {
 }
 
 const closeMsMax = 1_000
-/** The number of victims in one decision, if any has sub-entries. Their deletion takes about a millisecond. */
+/** The number of victims in one decision, if any has subkeys. Their deletion takes about a millisecond. */
 const collectionsAtOnce = 8
 
 const allSettled = (evictors: readonly Evictor[]): Promise<unknown> => Promise.all(evictors.map((one) => one.settled()))
@@ -112,7 +112,7 @@ export class SpaceCaches implements CacheBounds {
 
   async #remove(space: KnownSpace, victims: readonly Victim[]): Promise<number> {
     const { scheduler, decisions, turn, emit } = this.#context
-    const size = victims.some(({ hasSubEntries }) => hasSubEntries) ? collectionsAtOnce : victims.length
+    const size = victims.some(({ hasSubkeys }) => hasSubkeys) ? collectionsAtOnce : victims.length
     const evictor = this.#evictors.get(space)
     const chosenBy = evictor?.maxBytes
     // Victims are spared if the bound changes before their turn.
@@ -142,13 +142,13 @@ export class SpaceCaches implements CacheBounds {
     if (unchanged instanceof CacheMiss) return unchanged
     if (unchanged.length === 0) return undefined
     if (space.derived !== undefined) this.#evictors.get(space)?.noteRemoval(unchanged)
-    const heads = unchanged.filter(({ hasSubEntries }) => hasSubEntries)
-    const subEntries = heads.length === 0 ? undefined : this.#withoutSubEntries(space, heads, tier)
-    if (subEntries instanceof CacheMiss) return subEntries
+    const heads = unchanged.filter(({ hasSubkeys }) => hasSubkeys)
+    const subkeys = heads.length === 0 ? undefined : this.#withoutSubkeys(space, heads, tier)
+    if (subkeys instanceof CacheMiss) return subkeys
     const written = spaces.write((batch, into) => {
       into(space)
       for (const { key } of unchanged) batch.del(space.id, key)
-      for (const write of subEntries?.writes ?? []) addWrite(batch, write.space, write)
+      for (const write of subkeys?.writes ?? []) addWrite(batch, write.space, write)
     }, false)
     return { keys: unchanged.length, applied: Promise.race([written, writer.drain()]) }
   }
@@ -169,13 +169,13 @@ export class SpaceCaches implements CacheBounds {
     return new CacheMiss(() => Promise.all(missed.map((check) => checker.fetch(check))).then(noop))
   }
 
-  #withoutSubEntries(space: KnownSpace, heads: readonly Victim[], tier: Tier): Workspace | CacheMiss {
+  #withoutSubkeys(space: KnownSpace, heads: readonly Victim[], tier: Tier): Workspace | CacheMiss {
     const workspace = new Workspace(
       sourceOf(this.#context, undefined, tier === tiers.mayBlock ? 'blocking' : undefined)
     )
     const store = new LocalStore(this.#context, space, workspace)
     try {
-      for (const { key } of heads) deleteSubEntriesAt(store, key)
+      for (const { key } of heads) deleteSubkeysAt(store, key)
       return workspace
     } catch (error) {
       if (error instanceof CacheMiss) return error

@@ -35,10 +35,10 @@ export interface Victim {
   readonly key: Buffer
   /** The sequence of the chosen entry. If the key has another one, it was written since, and has to stay. */
   readonly sequence: number
-  /** The estimated bytes that its removal frees, with its sub-entries and index entries. */
+  /** The estimated bytes that its removal frees, with its subkeys and index entries. */
   readonly bytes: number
-  /** Whether the entry has sub-entries, as a large collection, a paged string and a hash with a timer do. */
-  readonly hasSubEntries: boolean
+  /** Whether the entry has subkeys, as a large collection, a paged string and a hash with a timer do. */
+  readonly hasSubkeys: boolean
   /** The `keyHash` of the key. This field and the next two are for `Evictor.unchangedTest`. */
   readonly hash: number
   readonly pageNumber: number
@@ -57,7 +57,7 @@ export interface EvictorOptions extends EvictionBound {
   /** The names of the spaces that share the bound; '' is the default space. They need not exist yet. */
   readonly spaces: readonly string[]
   /**
-   * Deletes the victims whose keys still have their sequences, with their sub-entries. Resolves to their number once
+   * Deletes the victims whose keys still have their sequences, with their subkeys. Resolves to their number once
    * the deletes are applied. It must not wait for `whenCaughtUp`. The host reports a failure, and the evictor pauses.
    */
   remove(victims: readonly Victim[]): Promise<number>
@@ -68,7 +68,7 @@ export interface EvictorOptions extends EvictionBound {
   readonly delaysPuts?: boolean
   /** Whether the reads of the library count as uses. The host reports all others to `Evictor.usage`. */
   readonly seesReads?: boolean
-  /** The evictor takes memory for at least so many keys. With fewer than the default, idle times are less exact. */
+  /** The evictor takes memory for at least this many keys. With fewer than the default, idle times are less exact. */
   readonly keysMin?: number
   readonly clock?: EvictionClock
   /** Returns a number from 0 to below 1. */

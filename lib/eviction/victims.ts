@@ -77,9 +77,9 @@ export class Hand {
       const space = spaces.get(entry.space)
       if (space === undefined || (sparesRead && usage.markOf(entry.hash) !== mark)) continue
       const bytes = sample.bytesOf(entry) * this.#freedPerByte
-      const hasSubEntries = entry.collectionId !== undefined || entry.hasTimer === true
+      const hasSubkeys = entry.collectionId !== undefined || entry.hasTimer === true
       const { sequence, hash, expiresAt } = entry
-      victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubEntries, hash, pageNumber, expiresAt })
+      victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubkeys, hash, pageNumber, expiresAt })
       this.#probesLeftBytes -= bytes
       this.#excess.leftBytes -= bytes
       left -= bytes

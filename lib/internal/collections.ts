@@ -25,7 +25,7 @@ export {
   collectionOf,
   copyPagedTo,
   copyTo,
-  deleteSubEntriesAt,
+  deleteSubkeysAt,
   putMoved,
   saveOver
 } from '../collections/structures/any.ts'
@@ -93,7 +93,7 @@ export {
   type OrphanStep,
   type OrphanStore,
   orphanGcStep,
-  type SubEntryStore
+  type SubkeyStore
 } from '../collections/structures/orphans.ts'
 export { type Sampled, sample } from '../collections/structures/random.ts'
 export { ScoreArray } from '../collections/structures/score-array.ts'
@@ -174,20 +174,20 @@ export { addElement, addToGroup, bytesOfElement, faultAfter } from '../collectio
 export { addAndTrim, excessOf, removeExcess, type Trim, trimStepOf } from '../collections/structures/streams/trim.ts'
 export {
   allOwners,
-  allSubEntries,
-  allSubEntriesOf,
+  allSubkeys,
+  allSubkeysOf,
   allTimers,
-  deleteAllSubEntries,
-  fewSubEntriesMax,
-  idOfSubEntry,
+  deleteAllSubkeys,
+  fewSubkeysMax,
+  idOfSubkey,
   isOwnerKey,
-  isSubEntryKey,
+  isSubkey,
   isTimerKey,
   type Owner,
   ownerKey,
   ownerOf,
   ownerValue
-} from '../collections/structures/sub-entries.ts'
+} from '../collections/structures/subkeys.ts'
 export {
   type OpenBatch,
   type SpaceNumbers,

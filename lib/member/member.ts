@@ -298,7 +298,7 @@ export class Member {
     return Math.max(this.allocatedLogBytes, (freeBytes - this.#components.tree.unflushedBytes() - growthBytes) / 2)
   }
 
-  /** A record exceeds `recordBytesMax` by so many bytes. Copies give way if it fits without the tables that they keep. */
+  /** A record exceeds `recordBytesMax` by this many bytes. Copies give way if it fits without the tables that they keep. */
   makeRoomForRecord(excessBytes: number): void {
     const { tree, health } = this.#components
     if (tree.pins.keptForCopiesBytes >= 2 * excessBytes) health.takeFromCopies(2 * excessBytes)

@@ -13,7 +13,7 @@ namespace {
 
 // Smaller buffers are copied, which is cheaper than a finalizer.
 constexpr size_t kHandOverBytesMin = 64 << 10;
-// So many bytes are loaded from memory while their Buffer is allocated.
+// This many bytes are loaded from memory while their Buffer is allocated.
 constexpr size_t kLoadedBytesMax = 1024;
 
 }  // namespace

@@ -88,7 +88,7 @@ class Lookups {
   size_t routes_swept_at_ = 16;
   std::vector<Route> scheduled_, checked_;  // for the next EndTurn and the next Check
   napi_ref end_turn_ = nullptr, check_ = nullptr;
-  // After polls in vain, so many chances to poll are left out.
+  // After polls in vain, this many chances to poll are left out.
   uint32_t poll_penalty_ = 0, polls_skipped_ = 0;
 };
 

@@ -13,10 +13,10 @@ namespace varve::net {
 namespace {
 
 constexpr size_t kQueuedBytesMax = size_t{4} << 20;
-// A thread takes so many connections at a time, and one is woken for as many.
+// A thread takes this many connections at a time, and one is woken for as many.
 constexpr size_t kTakenMax = 16;
 // The next requests come a round trip after the replies. So one thread looks for them at these
-// intervals, until it has found none so many times in a row.
+// intervals, until it has found none this many times in a row.
 constexpr long kLookNanos = 200'000;
 constexpr int kEmptyLooksMax = 3;
 

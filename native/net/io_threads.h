@@ -26,7 +26,7 @@ class IoThreads {
     std::function<void(uint32_t connection)> on_full;  // the kernel has refused bytes
     std::function<bool()> read_ahead;                  // returns whether it has read anything
   };
-  // So many bytes were queued for the connection.
+  // This many bytes were queued for the connection.
   struct Work {
     Connection* connection;
     size_t bytes;
@@ -39,7 +39,7 @@ class IoThreads {
   IoThreads(const IoThreads&) = delete;
   IoThreads& operator=(const IoThreads&) = delete;
 
-  // False: the threads are too far behind to take so many further bytes.
+  // False: the threads are too far behind to take this many further bytes.
   bool HasRoomFor(size_t bytes) const;
   // The connections must outlive this object.
   void Send(const std::vector<Work>& work);

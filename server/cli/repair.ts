@@ -2,7 +2,7 @@
 
 import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
-import { isSubEntryKey } from '../../lib/internal/collections.ts'
+import { isSubkey } from '../../lib/internal/collections.ts'
 import { copying, type JsonFlag } from '../tooling/local/copying.ts'
 import { keyFor } from '../tooling/local/storage-key.ts'
 import {
@@ -71,7 +71,7 @@ function lineOf(collection: RepairedCollection): string {
   return `${action.padEnd(9)}${collectionText(collection)}: ${outcome}`
 }
 
-const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isSubEntryKey(bound.key)
+const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isSubkey(bound.key)
 
 function lossText(lost: Lost): string {
   if (lost.kind === 'writes') {

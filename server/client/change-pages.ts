@@ -56,10 +56,10 @@ export class ChangePages {
         // A server of version 0.2.0 refuses the syntax. It is asked again with the sequence.
         knowsTokens = !(knowsTokens && lacksOption(error.reply, error.message))
         if (!knowsTokens) continue
-        const isPassing = error.code === 'UNREACHABLE' || isTransient(error)
+        const isRetryable = error.code === 'UNREACHABLE' || isTransient(error)
         // Another member may have a longer history, or a later version of varve.
-        const asksOthers = !isPassing && error.reply !== undefined && ++refusals < targets.length
-        if (!(isPassing || asksOthers) || environment.monotonicMs() >= endMs) throw error
+        const asksOthers = !isRetryable && error.reply !== undefined && ++refusals < targets.length
+        if (!(isRetryable || asksOthers) || environment.monotonicMs() >= endMs) throw error
         this.#pool.tryNextMember()
       }
     }

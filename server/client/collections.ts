@@ -35,7 +35,7 @@ type Send = (
 ) => Promise<ReplyValue>
 
 const pageElements = 256
-/** So many elements are decoded in about a millisecond. */
+/** This many elements are decoded in about a millisecond. */
 const sliceElements = 2_000
 
 /** @internal */

@@ -54,7 +54,7 @@ export interface ClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEn
    */
   readonly connectTimeoutMs?: number
   /**
-   * Closes a connection with unanswered requests if the server sends nothing for so many milliseconds. The upload of a
+   * Closes a connection with unanswered requests if the server sends nothing for this many milliseconds. The upload of a
    * long value does not count as silence while it makes progress. Default: 30 000.
    */
   readonly silenceMs?: number

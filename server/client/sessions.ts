@@ -79,9 +79,9 @@ export class Sessions {
     const call = new Call(encodeRequest(['VARVE.SESSION', 'OPEN']), true)
     const end = (id: ReplyValue, error?: ClientError): void => {
       this.#isOpening = false
-      const isPassing = error !== undefined && (error.reply === undefined || isTransient(error))
+      const isRetryable = error !== undefined && (error.reply === undefined || isTransient(error))
       if (Buffer.isBuffer(id)) this.#current = new ClientSession(id.toString('latin1'))
-      else if (!isPassing) this.#refused = { by: connection, untilMs: monotonicMs() + askAgainMs }
+      else if (!isRetryable) this.#refused = { by: connection, untilMs: monotonicMs() + askAgainMs }
       onOpened(error !== undefined && isTransient(error) ? error : undefined)
     }
     call.promise.then(end, (error: ClientError) => end(null, error))

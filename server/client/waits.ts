@@ -12,7 +12,7 @@ import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
 
-/** The request for a wait of so many milliseconds, at least 1. Its reply is nil when the time is over. */
+/** The request for a wait of this many milliseconds, at least 1. Its reply is nil when the time is over. */
 export type WaitingArguments = (ms: number) => readonly RequestArgument[]
 
 export interface WaitOptions extends CallOptions {

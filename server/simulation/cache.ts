@@ -20,7 +20,7 @@ interface Written {
 /** Longer than any simulation, so only an eviction removes a key. */
 const ttlSeconds = '1000000'
 const partBytes = 1_000
-/** A list of this length has sub-entries. */
+/** A list of this length has subkeys. */
 const listParts = 12
 
 export class Cache implements Workload {

@@ -181,7 +181,7 @@ export class Collections implements Workload {
     if (draw < 88) return random.oneOf(kind.others(draws) as [RequestWords, ...RequestWords[]])
     if (draw < 94) return kind.readAll(key)
     this.#bulky.delete(key)
-    // DELRANGE leaves the sub-entries to the orphan GC.
+    // DELRANGE leaves the subkeys to the orphan GC.
     return random.oneOf<RequestWords>([
       ['DEL', key],
       this.#context.isSharded ? ['DEL', key] : ['DELRANGE', key, `${key}~`],

@@ -126,7 +126,7 @@ const fullReportMs = 60_000
  * further ones without a reply.
  */
 const connectionsBeyondMax = 100
-/** The time limits of so many connections are checked in about a millisecond. */
+/** The time limits of this many connections are checked in about a millisecond. */
 const connectionsPerTurn = 250
 
 export class Server {

@@ -54,7 +54,7 @@ export function perform(db, prefix, operation, options) {
   if (kind === 'rank') return board.addMany(scored(operation), options)
   if (kind === 'cut') return board.deleteRange({ score: { gte: score, lt: score + 40 }, ...options })
   if (kind === 'forget') return tasks.deleteMany(names, options)
-  // It leaves the sub-entries to the orphan GC.
+  // It leaves the subkeys to the orphan GC.
   if (kind === 'drop') return db.del(`${prefix}taken`, options)
   return db.transaction(async (transaction) => {
     const within = handlesOf(transaction, prefix)

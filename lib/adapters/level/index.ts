@@ -66,7 +66,7 @@ const manifest = {
 
 /** The number of keys that `clear` with a snapshot removes in one batch. */
 const clearedKeysMax = 1000
-/** `getMany` and `hasMany` of varve read so many keys at the state of the call. */
+/** `getMany` and `hasMany` of varve read this many keys at the state of the call. */
 const oneStepKeysMax = 1000
 
 /**

@@ -1,5 +1,5 @@
 // Removes the expired fields of hashes. Each hash in which fields expire has a *timer* in the system space
-// (structures/sub-entries.ts), so the hashes that are due are one range of keys. A database (local-passes.ts) or its
+// (structures/subkeys.ts), so the hashes that are due are one range of keys. A database (local-passes.ts) or its
 // server runs the steps as decisions.
 import { isCorruption } from '../../base/errors.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
@@ -8,7 +8,7 @@ import type { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { endsWithFields, trailerOf } from '../structures/field-expiry/trailer.ts'
 import { StoredHash } from '../structures/hash.ts'
 import { sizeOf } from '../structures/head.ts'
-import { allTimers, ownerOf, timeOfTimer, timerKey } from '../structures/sub-entries.ts'
+import { allTimers, ownerOf, timeOfTimer, timerKey } from '../structures/subkeys.ts'
 import { RemovalStore } from './removal-store.ts'
 
 export interface RemovalHost {
@@ -87,7 +87,7 @@ function serveTimer(host: RemovalHost, store: RemovalStore, timer: Buffer, value
         host.onRemoved?.(space, key, sizeOf(head.value), true)
     }
   }
-  store.delSubEntry(timer)
+  store.delSubkey(timer)
   return false
 }
 

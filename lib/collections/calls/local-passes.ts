@@ -1,4 +1,4 @@
-// The background passes of a stand-alone database: one deletes the sub-entries of collections whose head is gone
+// The background passes of a stand-alone database: one deletes the subkeys of collections whose head is gone
 // (structures/orphans.ts), and one removes expired fields (field-removal.ts). Each step is a decision.
 
 import { noop } from '../../base/empty.ts'
@@ -11,7 +11,7 @@ import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
 import type { PaceHost } from '../structures/orphan-pace.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
-import { ownerKey } from '../structures/sub-entries.ts'
+import { ownerKey } from '../structures/subkeys.ts'
 import type { CollectionsContext } from './context.ts'
 import { RemovalPass, type RemovalStep, removalPauseMs, removalStep, removalWorkOf } from './field-removal.ts'
 import { LocalStore, sourceOf } from './store.ts'
@@ -106,7 +106,7 @@ export class LocalOrphanPass {
     return false
   }
 
-  /** Makes steps as long as they find orphans. It begins at an arbitrary owner, so many short runs visit all. */
+  /** Makes steps as long as they find orphans. It begins at an arbitrary owner, this many short runs visit all. */
   async runWhileFruitful(stepsMax: number): Promise<void> {
     const hash = mixed(this.#context.now().sequence)
     let from: Uint8Array | undefined = ownerKey(Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8))

@@ -14,7 +14,7 @@ import { shownKey } from '../../bytes/explained.ts'
 import type { Answers, CollectionRequest, Elements, Item } from '../api/backend.ts'
 import type { Row } from '../api/streams/requests.ts'
 import { combine, inOrder, type Operand, type SetOperation } from '../structures/algebra.ts'
-import { classes, deleteSubEntriesAt, type PlainCollection } from '../structures/any.ts'
+import { classes, deleteSubkeysAt, type PlainCollection } from '../structures/any.ts'
 import { StoredHash } from '../structures/hash.ts'
 import { typeOf } from '../structures/head.ts'
 import { StoredList } from '../structures/list.ts'
@@ -310,7 +310,7 @@ const operations: Operations = {
   intersection: combined('intersection'),
   difference: combined('difference'),
   clear(store, { keys: [key] }) {
-    if (deleteSubEntriesAt(store, key)) store.delHead(key)
+    if (deleteSubkeysAt(store, key)) store.delHead(key)
     return undefined
   },
   add,

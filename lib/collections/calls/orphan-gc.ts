@@ -82,7 +82,7 @@ export class OrphanGc {
   }
 
   /**
-   * Keeps the sub-entries without a head, because they may belong to a collection that is being built. The returned
+   * Keeps the subkeys without a head, because they may belong to a collection that is being built. The returned
    * function ends the pause, and has to be called once.
    */
   pause(): () => void {

@@ -1,5 +1,5 @@
 // LocalStore: the CollectionStore of one call of the library. Through it the structures read and write heads in the
-// call's space, and sub-entries in the system space. The writes stay in a workspace, which the caller stores. It also
+// call's space, and subkeys in the system space. The writes stay in a workspace, which the caller stores. It also
 // counts the work, so that a long operation knows when to yield.
 
 import type { DataFormat } from '../../base/data-format.ts'

@@ -3,7 +3,7 @@
 // it. `increment`, `touch` and `persist` also read before they write, so they take their place in the same order.
 //
 // The writes are kept in two places until the commit. Heads join the transaction's pending writes, so that its `get`,
-// `put` and `del` see them. Sub-entries stay in a workspace until `close`. Only heads are checked for conflicts, which
+// `put` and `del` see them. Subkeys stay in a workspace until `close`. Only heads are checked for conflicts, which
 // is enough because each change of a collection rewrites its head.
 import { noop } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
@@ -40,7 +40,7 @@ export class TransactionCalls {
   readonly #attempt: TransactionAttempt
   readonly #source: StoredSource
   /**
-   * The written sub-entries, as a stack of workspaces. Each reads through those below it, and only the last changes.
+   * The written subkeys, as a stack of workspaces. Each reads through those below it, and only the last changes.
    */
   readonly #layers: Workspace[]
   /** The open iterations that read the last layer. */
@@ -77,7 +77,7 @@ export class TransactionCalls {
   #run(
     space: KnownSpace,
     keys: readonly Uint8Array[],
-    writesSubEntries: boolean,
+    writesSubkeys: boolean,
     mayRunAtOnce: boolean,
     operation: (store: LocalStore) => unknown
   ): Promise<unknown> {
@@ -91,7 +91,7 @@ export class TransactionCalls {
           this.#attempt.pendingOf(space).setState(text, states.get(text) as KeyState, write)
         return answer
       }
-      return [new LocalStore(this.#context, space, this.#top(writesSubEntries), heads), keep]
+      return [new LocalStore(this.#context, space, this.#top(writesSubkeys), heads), keep]
     }
     if (this.#last === undefined && mayRunAtOnce) {
       const [store, keep] = attempt()
@@ -123,13 +123,13 @@ export class TransactionCalls {
     const freeze = async (): Promise<FrozenWrites> => {
       for (const [text, { write }] of states) if (write !== undefined) pending.set(text, write)
       const readers = this.#readers.add(pending)
-      return { pending, subEntries: this.#top(false), release: () => readers.delete(pending) }
+      return { pending, subkeys: this.#top(false), release: () => readers.delete(pending) }
     }
     return this.#last === undefined ? freeze() : this.#queue(states, freeze)
   }
 
   /**
-   * The attempt calls this at its end. It waits for the queued calls, and adds the sub-entries to the pending writes.
+   * The attempt calls this at its end. It waits for the queued calls, and adds the subkeys to the pending writes.
    */
   async close(): Promise<void> {
     await this.#last

@@ -129,7 +129,7 @@ export class LibraryWaits implements KeyWatcher {
     const numbersOf = (name: string) => {
       const space = name === '' ? spaces.default : spaces.of(name)
       used.set(space.id, space)
-      return { heads: space.id, subEntries: systemSpace }
+      return { heads: space.id, subkeys: systemSpace }
     }
     const used = new Map<number, KnownSpace>()
     const start = workspace.writes.length
@@ -212,7 +212,7 @@ export class LibraryWaits implements KeyWatcher {
       queues: [queue],
       needsKey,
       takes,
-      numbers: { heads: space.id, subEntries: systemSpace },
+      numbers: { heads: space.id, subkeys: systemSpace },
       attempt: (workspace, key, work) => {
         checkNotDropped(space)
         const store = new LocalStore(this.#context, space, workspace)

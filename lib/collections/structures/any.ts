@@ -11,7 +11,7 @@ import { StoredSet } from './set.ts'
 import { StoredSortedSet } from './sorted-set.ts'
 import { announce, type CollectionStore, fetched } from './store.ts'
 import { StoredStream } from './streams/stream.ts'
-import { ownerValue, putOwner } from './sub-entries.ts'
+import { ownerValue, putOwner } from './subkeys.ts'
 
 export const classes = {
   hash: StoredHash,
@@ -39,7 +39,7 @@ export function collectionOf(
 export const wholeCollectionOf = (store: CollectionStore, key: Uint8Array, head: Entry): AnyCollection | undefined =>
   collectionOf(store, key, hasFieldExpiry(head.value) ? { ...head, fieldsAtMs: Number.NEGATIVE_INFINITY } : head)
 
-/** Like `wholeCollectionOf`, but undefined for a head that cannot be read. Its sub-entries are left to the orphan GC. */
+/** Like `wholeCollectionOf`, but undefined for a head that cannot be read. Its subkeys are left to the orphan GC. */
 export function readableCollectionOf(store: CollectionStore, key: Uint8Array, head: Entry): AnyCollection | undefined {
   try {
     return knownTypeOf(head.value) && wholeCollectionOf(store, key, head)
@@ -49,12 +49,12 @@ export function readableCollectionOf(store: CollectionStore, key: Uint8Array, he
   }
 }
 
-/** Deletes the sub-entries at a key, if it has any. Returns whether the key exists. It is one step. */
-export function deleteSubEntriesAt(store: CollectionStore, key: Uint8Array): boolean {
+/** Deletes the subkeys at a key, if it has any. Returns whether the key exists. It is one step. */
+export function deleteSubkeysAt(store: CollectionStore, key: Uint8Array): boolean {
   const entry = store.get(key, false)
   const head = entry?.isTyped === true ? store.get(key, true) : undefined
-  if (head !== undefined && isPaged(head)) new Bitmap(store, key, head).deleteSubEntries()
-  else if (head !== undefined) readableCollectionOf(store, key, head)?.deleteSubEntries()
+  if (head !== undefined && isPaged(head)) new Bitmap(store, key, head).deleteSubkeys()
+  else if (head !== undefined) readableCollectionOf(store, key, head)?.deleteSubkeys()
   return entry !== undefined
 }
 
@@ -64,21 +64,21 @@ export function deleteSubEntriesAt(store: CollectionStore, key: Uint8Array): boo
  */
 export function* saveOver(collection: Collection<unknown>): Steps<boolean> {
   const { store, key } = collection
-  const existed = yield* fetched(store, () => deleteSubEntriesAt(store, key))
+  const existed = yield* fetched(store, () => deleteSubkeysAt(store, key))
   yield* collection.saveInSlices()
   if (existed && !collection.exists) store.delHead(key)
   return existed
 }
 
 /**
- * Stores a head under another key, also of another space. The caller deletes the old key, and the sub-entries of the
+ * Stores a head under another key, also of another space. The caller deletes the old key, and the subkeys of the
  * new one.
  */
 export function putMoved(store: CollectionStore, key: Uint8Array, { value, expiresAt }: Entry): void {
   const id = idOf(value)
   if (id !== undefined) putOwner(store, id, key, 0)
   const timer = trailerOf({ value, isTyped: true })?.timer
-  if (timer !== undefined) store.putSubEntry(timer, ownerValue(store.spaceName, key), 0)
+  if (timer !== undefined) store.putSubkey(timer, ownerValue(store.spaceName, key), 0)
   store.putHead(key, value, expiresAt, putFlags.typed)
 }
 
@@ -105,7 +105,7 @@ export function* unsavedCopyOf(
 /** `copyTo` for a paged string. */
 export function* copyPagedTo(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<boolean> {
   const target = yield* copyOf(source, store, key)
-  const isReplacing = yield* fetched(store, () => deleteSubEntriesAt(store, key))
+  const isReplacing = yield* fetched(store, () => deleteSubkeysAt(store, key))
   yield* target.save()
   return isReplacing
 }

@@ -95,7 +95,7 @@ const leafBytesMax = 1024
 const longLeafMax = { size: 20, bytes: 2048 } as const
 const innerBytesMax = { ordered: 1024, unordered: 512 } as const
 const inlineBytesMax = 256
-/** So many bytes of a long item stay in an ordered tree. */
+/** This many bytes of a long item stay in an ordered tree. */
 const prefixBytes = 72
 /** A read ends with the item that reaches this size. */
 const readBytesMax = 256 * 2 ** 10

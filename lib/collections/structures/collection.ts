@@ -33,9 +33,9 @@ import { Members } from './members.ts'
 import { allocatePage, viewOf } from './memory.ts'
 import { type Pages, pageKey } from './pages.ts'
 import { announce, type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
-import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner, subEntryKinds } from './sub-entries.ts'
+import { deleteAllSubkeys, fewSubkeysMax, ownerKey, putOwner, subkeyKinds } from './subkeys.ts'
 
-/** A build stores its sub-entries after this many elements or bytes. */
+/** A build stores its subkeys after this many elements or bytes. */
 export const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
 const pagesPerStep = 256
 const elementsPerRead = 256
@@ -211,7 +211,7 @@ export abstract class Collection<Element> {
     const { store, key, id, exists } = this
     this.pages?.write(this.flags)
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
-    if (!exists && id !== undefined && this.#hasOwner) store.delSubEntry(ownerKey(id))
+    if (!exists && id !== undefined && this.#hasOwner) store.delSubkey(ownerKey(id))
     if (exists) this.putHead(this.head())
     else if (this.isStored) store.delHead(key)
     this.isStored = exists
@@ -239,29 +239,29 @@ export abstract class Collection<Element> {
   protected *clear(): Steps<void> {
     // Postponed changes would otherwise be written after the deletes.
     this.save()
-    yield* fetched(this.store, () => this.deleteSubEntries())
+    yield* fetched(this.store, () => this.deleteSubkeys())
     this.#hasOwner = false
     this.#isCleared = this.isChanged = true
   }
 
   /** For a caller that overwrites or deletes the head itself. REQUIRES: no change before or afterwards. */
-  deleteSubEntries(): void {
+  deleteSubkeys(): void {
     const { store, id } = this
     if (id === undefined) return
     const size = this.size
     const nextPage = this.pages?.next ?? 0
-    const isSmall = nextPage <= fewSubEntriesMax && (!this.hasMembers || size <= fewSubEntriesMax)
-    const keys = !isSmall ? undefined : this.hasMembers ? this.members.fewKeys(fewSubEntriesMax) : []
+    const isSmall = nextPage <= fewSubkeysMax && (!this.hasMembers || size <= fewSubkeysMax)
+    const keys = !isSmall ? undefined : this.hasMembers ? this.members.fewKeys(fewSubkeysMax) : []
     if (keys === undefined) {
-      deleteAllSubEntries(store, id)
+      deleteAllSubkeys(store, id)
       return
     }
     for (let number = 0; number < nextPage; number++) keys.push(pageKey(id, number))
-    for (const key of [...keys, ownerKey(id)]) store.delSubEntry(key)
+    for (const key of [...keys, ownerKey(id)]) store.delSubkey(key)
   }
 
   /**
-   * Adds all that a reader has, and stores the sub-entries in several batches. They are invisible until `save` writes
+   * Adds all that a reader has, and stores the subkeys in several batches. They are invisible until `save` writes
    * the head. `add` returns the number of bytes that it has added. REQUIRES: the collection was opened without an entry.
    */
   *build<Given>(reader: Reader<Given>, add: (given: Given) => number): Steps<void> {
@@ -328,13 +328,13 @@ export abstract class Collection<Element> {
   /** Counts what a build has added, and stores a batch when it is full. */
   protected *built(elements: number, bytes: number): Steps<void> {
     this.#unstored ??= { elements: 0, bytes: 0 }
-    // Many elements of a list or stream share one sub-entry, so its batches may be longer once it has proved large.
+    // Many elements of a list or stream share one subkey, so its batches may be longer once it has proved large.
     this.#unstored.elements += this.hasMembers || this.size < 4 * batchMax.elements ? elements : elements / 16
     this.#unstored.bytes += bytes
     if (isBatch(this.#unstored.elements, this.#unstored.bytes)) yield* this.storeBatch()
   }
 
-  /** Stores the sub-entries that a build has written so far. */
+  /** Stores the subkeys that a build has written so far. */
   protected *storeBatch(): Steps<void> {
     if (this.id === undefined) return
     this.#unstored = undefined
@@ -345,7 +345,7 @@ export abstract class Collection<Element> {
 
   /** The size of the elements in bytes, estimated from the first of them. */
   *estimateBytes(): Steps<number> {
-    const { elements } = yield* fetched(this.store, () => this.scan(0, fewSubEntriesMax))
+    const { elements } = yield* fetched(this.store, () => this.scan(0, fewSubkeysMax))
     const bytes = elements.reduce((sum, element) => sum + this.bytesOf(element), 0)
     return Math.round((bytes * this.size) / Math.max(1, elements.length))
   }
@@ -381,7 +381,7 @@ export abstract class Collection<Element> {
   }
 
   protected get memberKind(): number {
-    return subEntryKinds.member
+    return subkeyKinds.member
   }
 
   protected putHead(head: Buffer): void {

@@ -10,7 +10,7 @@ import { entryExpiryOf, joinHead, splitHead, type Trailer } from './field-expiry
 import { damaged, hasFieldExpiry } from './head.ts'
 import type { Pages } from './pages.ts'
 import { type CollectionStore, fetched, type Scanned } from './store.ts'
-import { deleteAllSubEntries, ownerValue, timerKey, tokenBytes, tokenOf } from './sub-entries.ts'
+import { deleteAllSubkeys, ownerValue, timerKey, tokenBytes, tokenOf } from './subkeys.ts'
 import { Table } from './table.ts'
 
 /** A field and its value. @see StoredHash.withExpiries */
@@ -206,9 +206,9 @@ export class StoredHash extends Table<HashField> {
     return this.#expiring === undefined ? super.saveInSlices() : this.#saveExpiring(this.#expiring)
   }
 
-  override deleteSubEntries(): void {
-    if (this.id !== undefined && this.times?.id !== undefined) deleteAllSubEntries(this.store, this.id)
-    else super.deleteSubEntries()
+  override deleteSubkeys(): void {
+    if (this.id !== undefined && this.times?.id !== undefined) deleteAllSubkeys(this.store, this.id)
+    else super.deleteSubkeys()
     this.#deleteTimer()
   }
 
@@ -306,7 +306,7 @@ export class StoredHash extends Table<HashField> {
     else if (this.exists) expiring.bounds ??= [times.timeAt(0), times.timeAt(times.size - 1)]
     else {
       // Only hidden fields are left.
-      this.deleteSubEntries()
+      this.deleteSubkeys()
       this.#expiring = expiringOf(new FieldTimes(this), expiring.nowMs)
       this.#expiring.removed = expiring.removed + expiring.hidden
     }
@@ -320,14 +320,14 @@ export class StoredHash extends Table<HashField> {
     const token = trailer === undefined ? store.randomBytes(tokenBytes) : tokenOf(trailer.timer)
     const timer = timerKey(Math.max(firstMs, nowMs) + (store.leadMs ?? 0), token)
     this.#deleteTimer()
-    store.putSubEntry(timer, ownerValue(store.spaceName, this.key), this.flags)
+    store.putSubkey(timer, ownerValue(store.spaceName, this.key), this.flags)
     expiring.isTimerSpent = false
     return timer
   }
 
   #deleteTimer(): void {
     if (this.#expiring?.trailer === undefined) return
-    this.store.delSubEntry(this.#expiring.trailer.timer)
+    this.store.delSubkey(this.#expiring.trailer.timer)
     this.#expiring.trailer = undefined
   }
 }

@@ -3,7 +3,7 @@
 //   packed   type u8 · flags u8 · size u32 · content
 //   large    type u8 · flags u8 · size u32 · id (12 bytes) · next number of a page u48 · content
 //
-// A packed collection has all its members in the content. A large one keeps them in sub-entries (sub-entries.ts).
+// A packed collection has all its members in the content. A large one keeps them in subkeys (subkeys.ts).
 import { VarveError } from '../../base/errors.ts'
 import type { Entry } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'

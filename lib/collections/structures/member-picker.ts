@@ -11,7 +11,7 @@ import { damaged } from './head.ts'
 import { hashCount, type Members, pairOf } from './members.ts'
 import { pickCost } from './random.ts'
 import { type CollectionStore, fetched, repeat } from './store.ts'
-import { hashIn } from './sub-entries.ts'
+import { hashIn } from './subkeys.ts'
 
 /** The members of a window: on average, the number of places, and the most that chance explains. */
 const perWindow = { average: 8, places: 16, max: 20 } as const
@@ -62,7 +62,7 @@ export class MemberPicker {
       if (key === undefined) this.#wasted++
     }
     const chosen = key ?? (yield* this.#keyAt(Math.floor(store.random() * this.#size)))
-    const stored = yield* fetched(store, () => store.getSubEntry(chosen, true))
+    const stored = yield* fetched(store, () => store.getSubkey(chosen, true))
     if (stored === undefined) throw damaged(this.#key, 'a lookup misses one of its members')
     return pairOf(chosen, stored)
   }
@@ -160,7 +160,7 @@ export class MemberPicker {
     if (this.#store.isSliceOver) yield
     yield* repeat(this.#store, () => {
       const limits = { entriesMax: Math.min(left, pageMax.entries), bytesMax: pageMax.bytes }
-      const page = this.#store.pageSubEntries(rest as PageRange, limits)
+      const page = this.#store.pageSubkeys(rest as PageRange, limits)
       if (page.entries.length > 0) visit(page.entries)
       left -= page.entries.length
       rest = page.rest

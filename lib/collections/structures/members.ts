@@ -13,17 +13,10 @@ import { int32At, uint32At, writeUint32 } from './items.ts'
 import { bucketWidth, cursorAt, hashAt } from './member-cursors.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
-import {
-  hashIn,
-  subEntriesOfKind,
-  subEntryKey,
-  subEntryKinds,
-  subEntryPrefix,
-  subEntryPrefixBytes
-} from './sub-entries.ts'
+import { hashIn, subkeyKinds, subkeyOf, subkeyPrefix, subkeyPrefixBytes, subkeysOfKind } from './subkeys.ts'
 
 const inKeyBytesMax = 200
-const memberAt = subEntryPrefixBytes + 4
+const memberAt = subkeyPrefixBytes + 4
 export const hashCount: number = 2 ** 32
 const filterBytesMax = 2 ** 20
 const pageBytesMax = 256 * 2 ** 10
@@ -60,11 +53,11 @@ export class MemberKeys {
   readonly #third: number = 0
   readonly #last: number = 0
 
-  /** `kind`: one of `subEntryKinds`. */
-  constructor(id: Uint8Array, kind: number = subEntryKinds.member) {
+  /** `kind`: one of `subkeyKinds`. */
+  constructor(id: Uint8Array, kind: number = subkeyKinds.member) {
     this.id = id
     this.seed = int32At(id, 0)
-    this.#first = (subEntryPrefix << 24) | (this.seed >>> 8)
+    this.#first = (subkeyPrefix << 24) | (this.seed >>> 8)
     this.#second = int32At(id, 3)
     this.#third = int32At(id, 7)
     this.#last = ((id[11] as number) << 8) | kind
@@ -94,7 +87,7 @@ export class MemberKeys {
       target.setUint8(start + i, byte)
       hash = withByte(hash, byte)
     }
-    target.setInt32(at + subEntryPrefixBytes, (finished(hash) & ~1) | (isDigest ? 1 : 0))
+    target.setInt32(at + subkeyPrefixBytes, (finished(hash) & ~1) | (isDigest ? 1 : 0))
     return memberAt + length
   }
 }
@@ -117,7 +110,7 @@ export class Members {
   /** A Bloom filter of all members, with one bit for each. It spares the lookups while a new collection is filled. */
   readonly #filter: Uint8Array | undefined
 
-  /** `kind`: one of `subEntryKinds`. `expected`: there is no member yet, and about so many will be put. */
+  /** `kind`: one of `subkeyKinds`. `expected`: there is no member yet, and about this many will be put. */
   constructor(store: CollectionStore, id: Uint8Array, kind: number, expected = 0) {
     this.#filter = expected === 0 ? undefined : new Uint8Array(Math.min(4 * expected, filterBytesMax))
     this.#store = store
@@ -127,7 +120,7 @@ export class Members {
 
   keyOf(member: Uint8Array): Buffer {
     if (this.isAhead(member)) return this.#ahead?.keys[this.#ahead.next] as Buffer
-    const fetched = this.#kind === subEntryKinds.member ? this.#store.fetchedKeyOf?.(this.#id, member) : undefined
+    const fetched = this.#kind === subkeyKinds.member ? this.#store.fetchedKeyOf?.(this.#id, member) : undefined
     if (fetched !== undefined) return fetched
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
@@ -150,7 +143,7 @@ export class Members {
     this.#ahead = undefined
     if (this.#filter !== undefined) return
     const keys = members.map((member) => this.keyOf(member))
-    this.#ahead = { members, keys, hashes: keys.map(hashIn), stored: this.#store.getSubEntries?.(keys), next: 0 }
+    this.#ahead = { members, keys, hashes: keys.map(hashIn), stored: this.#store.getSubkeys?.(keys), next: 0 }
   }
 
   isAhead(member: Uint8Array): boolean {
@@ -158,7 +151,7 @@ export class Members {
   }
 
   find(member: Uint8Array): Buffer | undefined {
-    const fetched = this.#kind === subEntryKinds.member ? this.#store.fetchedValueOf?.(this.#id, member) : null
+    const fetched = this.#kind === subkeyKinds.member ? this.#store.fetchedValueOf?.(this.#id, member) : null
     if (fetched !== null && this.#store.fetchedValueOf !== undefined) return fetched
     const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
     if (isFiltered && !this.#mayHave(hashOf(uint32At(this.#id, 0), member))) return undefined
@@ -167,12 +160,12 @@ export class Members {
 
   delete(key: Buffer): void {
     this.#outdate(key)
-    this.#store.delSubEntry(key)
+    this.#store.delSubkey(key)
   }
 
   deleteAll(): void {
     this.#ahead = undefined
-    this.#store.deleteSubEntries(subEntriesOfKind(this.#id, this.#kind))
+    this.#store.deleteSubkeys(subkeysOfKind(this.#id, this.#kind))
   }
 
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
@@ -183,19 +176,19 @@ export class Members {
       filter[bit >>> 3] = (filter[bit >>> 3] as number) | (1 << (bit & 7))
     }
     if (!isDigest(key)) {
-      this.#store.putSubEntry(key, value, flags)
+      this.#store.putSubkey(key, value, flags)
       return
     }
     const stored = Buffer.concat([Buffer.alloc(4), member, value])
     writeUint32(stored, 0, member.length)
-    this.#store.putSubEntry(key, stored, flags)
+    this.#store.putSubkey(key, stored, flags)
   }
 
   /** The keys of all members; undefined if there are more than `countMax`, or if they cannot be read at once. */
   fewKeys(countMax: number): Buffer[] | undefined {
     const range = { ...this.range(0, hashCount), values: false }
     try {
-      const { entries, rest } = this.#store.pageSubEntries(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
+      const { entries, rest } = this.#store.pageSubkeys(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
       return rest === undefined ? entries.map(([key]) => key) : undefined
     } catch (error) {
       // A collection in a damaged table can still be deleted.
@@ -209,11 +202,11 @@ export class Members {
     const from = hashAt(cursor)
     if (from >= hashCount) return { elements: [], cursor: 0 }
     const limits = { entriesMax: count + 1, bytesMax: pageBytesMax }
-    const { entries, rest } = this.#store.pageSubEntries(this.range(from, hashCount), limits)
+    const { entries, rest } = this.#store.pageSubkeys(this.range(from, hashCount), limits)
     if (rest === undefined) return { elements: pairsOf(entries), cursor: 0 }
-    const last = uint32At(rest.gte as Uint8Array, subEntryPrefixBytes)
+    const last = uint32At(rest.gte as Uint8Array, subkeyPrefixBytes)
     const start = last - (last % bucketWidth)
-    const before = entries.slice(0, entries.findLastIndex(([key]) => uint32At(key, subEntryPrefixBytes) < start) + 1)
+    const before = entries.slice(0, entries.findLastIndex(([key]) => uint32At(key, subkeyPrefixBytes) < start) + 1)
     if (before.length > 0) return { elements: pairsOf(before), cursor: cursorAt(start) }
     const end = start + bucketWidth
     return { elements: pairsOf(this.#all(this.range(Math.max(from, start), end))), cursor: cursorAt(end % hashCount) }
@@ -226,7 +219,7 @@ export class Members {
       const stored = ahead.stored === undefined ? null : ahead.stored[index]
       if (stored !== null) return stored?.value
     }
-    return this.#mayHave(hashIn(key)) ? this.#store.getSubEntry(key, wantsValue) : undefined
+    return this.#mayHave(hashIn(key)) ? this.#store.getSubkey(key, wantsValue) : undefined
   }
 
   /** Forgets what was read ahead if a member that changes may be among those that follow. */
@@ -245,7 +238,7 @@ export class Members {
   #all(range: PageRange): Pair[] {
     const found: Pair[] = []
     for (let rest: PageRange | undefined = range; rest !== undefined; ) {
-      const page = this.#store.pageSubEntries(rest, { entriesMax: 16, bytesMax: pageBytesMax })
+      const page = this.#store.pageSubkeys(rest, { entriesMax: 16, bytesMax: pageBytesMax })
       found.push(...page.entries)
       rest = page.rest
     }
@@ -255,9 +248,9 @@ export class Members {
   /** The keys with the hashes from `from` to below `to`. */
   range(from: number, to: number): PageRange {
     const bound = (hash: number): Uint8Array => {
-      if (hash >= hashCount) return subEntriesOfKind(this.#id, this.#kind).lt
-      const key = subEntryKey(this.#id, this.#kind, 4)
-      writeUint32(key, subEntryPrefixBytes, hash)
+      if (hash >= hashCount) return subkeysOfKind(this.#id, this.#kind).lt
+      const key = subkeyOf(this.#id, this.#kind, 4)
+      writeUint32(key, subkeyPrefixBytes, hash)
       return key
     }
     return { gte: bound(from), lt: bound(to) }

@@ -9,7 +9,7 @@
 // first. Many short processes then remove as much as one long process does.
 
 import { type Cancel, sleep, WakeSignal } from '../../base/clock.ts'
-import { isOwnerKey, ownerKey } from './sub-entries.ts'
+import { isOwnerKey, ownerKey } from './subkeys.ts'
 
 export interface DatabaseSize {
   /** The size of the tables before compression, with the memtables. */
@@ -35,7 +35,7 @@ interface Visit {
 
 /** The bytes that may be written during a pass, as a share of the data. */
 const passShares = { withCache: 1 / 8, other: 1 / 4 } as const
-/** So much may be written during any pass. The first step follows this many bytes, and has to make up for them. */
+/** This much may be written during any pass. The first step follows this many bytes, and has to make up for them. */
 const passBytesMin = 2 ** 20
 /** The most that a short pass allows if orphans are rare. Even a pass without owners has to skip the deleted ones. */
 const quietPassBytesMax = 16 * 2 ** 20

@@ -1,4 +1,4 @@
-// Finds and deletes orphans: sub-entries whose head was overwritten, was deleted without being read, has expired or was
+// Finds and deletes orphans: subkeys whose head was overwritten, was deleted without being read, has expired or was
 // never written. An orphan stays one, because an id is never used again. The same goes for the timers of hashes.
 import { isCorruption } from '../../base/errors.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
@@ -8,19 +8,19 @@ import { OrphanPace, type PaceHost } from './orphan-pace.ts'
 import type { CollectionStore } from './store.ts'
 import {
   allOwners,
-  allSubEntriesOf,
+  allSubkeysOf,
   allTimers,
-  deleteAllSubEntries,
-  fewSubEntriesMax,
+  deleteAllSubkeys,
+  fewSubkeysMax,
   isTimerKey,
   ownerKey,
   ownerOf,
   timeOfTimer
-} from './sub-entries.ts'
+} from './subkeys.ts'
 
-export type SubEntryStore = Pick<CollectionStore, 'pageSubEntries' | 'deleteSubEntries' | 'delSubEntry'>
+export type SubkeyStore = Pick<CollectionStore, 'pageSubkeys' | 'deleteSubkeys' | 'delSubkey'>
 
-export interface OrphanStore extends SubEntryStore {
+export interface OrphanStore extends SubkeyStore {
   /** The timers that are due at this time are left to the removal of fields, which reports the end of their hashes. */
   readonly timersDueMs?: number
   /** The entry of a key in the named space; 'unknown' if the caller cannot read that space. */
@@ -42,7 +42,7 @@ export interface OrphanStep {
  */
 export function orphanGcStep(store: OrphanStore, from: Uint8Array | undefined, ownersMax: number): OrphanStep {
   const range = { gte: from ?? allOwners.gte, lt: allTimers.lt }
-  const { entries, rest } = store.pageSubEntries(range, { entriesMax: ownersMax, bytesMax: 256 * 2 ** 10 })
+  const { entries, rest } = store.pageSubkeys(range, { entriesMax: ownersMax, bytesMax: 256 * 2 ** 10 })
   const orphans: Buffer[] = []
   const timers: Buffer[] = []
   let expiresAt = Number.POSITIVE_INFINITY
@@ -60,25 +60,25 @@ export function orphanGcStep(store: OrphanStore, from: Uint8Array | undefined, o
     else orphans.push(owner.id)
   }
   deleteOrphans(store, orphans)
-  for (const timer of timers) store.delSubEntry(timer)
+  for (const timer of timers) store.delSubkey(timer)
   return { next: rest?.gte, owners: entries.length, orphans: orphans.length + timers.length, expiresAt }
 }
 
-export function deleteOrphans(store: SubEntryStore, orphans: readonly Buffer[]): void {
-  const listed = orphans.map((id) => fewSubEntries(store, id))
+export function deleteOrphans(store: SubkeyStore, orphans: readonly Buffer[]): void {
+  const listed = orphans.map((id) => fewSubkeys(store, id))
   for (const [i, id] of orphans.entries()) {
     const keys = listed[i]
-    if (keys === undefined) deleteAllSubEntries(store, id)
-    else for (const key of [...keys, ownerKey(id)]) store.delSubEntry(key)
+    if (keys === undefined) deleteAllSubkeys(store, id)
+    else for (const key of [...keys, ownerKey(id)]) store.delSubkey(key)
   }
 }
 
-/** The keys of all sub-entries; undefined if there are many, or if they are not in memory or damaged. */
-function fewSubEntries(store: SubEntryStore, id: Buffer): Buffer[] | undefined {
+/** The keys of all subkeys; undefined if there are many, or if they are not in memory or damaged. */
+function fewSubkeys(store: SubkeyStore, id: Buffer): Buffer[] | undefined {
   try {
-    const { entries, rest } = store.pageSubEntries(
-      { ...allSubEntriesOf(id), values: false },
-      { entriesMax: fewSubEntriesMax + 1, bytesMax: 2 ** 16 }
+    const { entries, rest } = store.pageSubkeys(
+      { ...allSubkeysOf(id), values: false },
+      { entriesMax: fewSubkeysMax + 1, bytesMax: 2 ** 16 }
     )
     return rest === undefined ? entries.map(([key]) => key) : undefined
   } catch (error) {

@@ -1,9 +1,9 @@
-// Pages: the numbered sub-entries of one opened collection. Changes stay here until `write`, so a page that many
+// Pages: the numbered subkeys of one opened collection. Changes stay here until `write`, so a page that many
 // steps change is written once. Leaves are never changed in place, so views of their items stay valid.
 import { damaged } from './head.ts'
 import { copyOf, numberBytes, uint32At, writeUint32, writeUint48 } from './items.ts'
 import type { CollectionStore } from './store.ts'
-import { subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
+import { subkeyKinds, subkeyOf, subkeyPrefixBytes } from './subkeys.ts'
 
 export interface PageOwner {
   readonly store: CollectionStore
@@ -34,7 +34,7 @@ interface Recount {
 /** Powers of two. */
 const keptBuckets = { few: 32, many: 256 } as const
 const fewSearchesMax = 16
-/** `set` looks among so many changes of the step for an earlier one of its page. */
+/** `set` looks among this many changes of the step for an earlier one of its page. */
 const recentMax = 16
 /** Further changed pages are copied, because each could keep a whole slab in memory (memory.ts). */
 const inSlabsMax = 256
@@ -42,8 +42,8 @@ const inSlabsMax = 256
 const shortBytesMax = 4096
 
 export function pageKey(id: Uint8Array, number: number): Buffer {
-  const key = subEntryKey(id, subEntryKinds.page, numberBytes)
-  writeUint48(key, subEntryPrefixBytes, number)
+  const key = subkeyOf(id, subkeyKinds.page, numberBytes)
+  writeUint48(key, subkeyPrefixBytes, number)
   return key
 }
 
@@ -163,7 +163,7 @@ export class Pages {
     if (page === undefined) {
       const { store, id } = this.#owner
       const key = id && pageKey(id, number)
-      page = { number, bytes: key && store.getSubEntry(key, true), key, isOwn: false }
+      page = { number, bytes: key && store.getSubkey(key, true), key, isOwn: false }
     }
     return isKept ? this.#keep(page) : page
   }
@@ -172,8 +172,8 @@ export class Pages {
     const { store, id } = this.#owner
     page.isOwn = false
     page.key ??= pageKey(id as Uint8Array, page.number)
-    if (page.bytes === undefined) store.delSubEntry(page.key)
-    else store.putSubEntry(page.key, page.bytes, flags)
+    if (page.bytes === undefined) store.delSubkey(page.key)
+    else store.putSubkey(page.key, page.bytes, flags)
   }
 
   #keptOf(number: number): Page | undefined {

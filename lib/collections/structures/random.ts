@@ -25,7 +25,7 @@ export interface Sampled<Element> extends Collection<Element> {
   heldAt(held: ScoreArray, index: number): Element
 }
 
-/** After so many picks in vain, one pass finds an element. It also notices if the head counts elements that are missing. */
+/** After this many picks in vain, one pass finds an element. It also notices if the head counts elements that are missing. */
 const failuresMax = 1_000
 /** To pick an element takes about as long as to read this many in a row. */
 export const pickCost = 32

@@ -10,18 +10,18 @@ import { StoredSortedSet } from './sorted-set.ts'
 import { mapped, visitEach } from './store.ts'
 import { rebuildStream } from './streams/mending.ts'
 import { StoredStream } from './streams/stream.ts'
-import { deleteAllSubEntries } from './sub-entries.ts'
+import { deleteAllSubkeys } from './subkeys.ts'
 import { Walk } from './walk.ts'
 
 /**
  * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. A
- * paged string keeps its length, which is returned, and has zeros in place of lost pages. The old sub-entries stay
- * until the last batch, so an interrupted call can be repeated. `keepsSubEntries`: they belong to another head.
+ * paged string keeps its length, which is returned, and has zeros in place of lost pages. The old subkeys stay
+ * until the last batch, so an interrupted call can be repeated. `keepsSubkeys`: they belong to another head.
  */
-export function* rebuild(source: AnyCollection | Bitmap, keepsSubEntries = false): Steps<number> {
+export function* rebuild(source: AnyCollection | Bitmap, keepsSubkeys = false): Steps<number> {
   if (source instanceof Bitmap) {
     const copy = yield* copyOf(source, source.store, source.key)
-    if (!keepsSubEntries) deleteAllSubEntries(source.store, source.id as Uint8Array)
+    if (!keepsSubkeys) deleteAllSubkeys(source.store, source.id as Uint8Array)
     yield* copy.save()
     return copy.length
   }
@@ -40,7 +40,7 @@ export function* rebuild(source: AnyCollection | Bitmap, keepsSubEntries = false
   if (source instanceof StoredHash) yield* restoreFieldTimes(source, target as StoredHash)
   target.expiresAt = source.expiresAt
   target.isCompact &&= source.isCompact
-  if (id !== undefined && !keepsSubEntries) deleteAllSubEntries(store, id)
+  if (id !== undefined && !keepsSubkeys) deleteAllSubkeys(store, id)
   yield* target.saveInSlices()
   if (!target.exists) store.delHead(key)
   return target.size

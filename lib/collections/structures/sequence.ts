@@ -36,12 +36,12 @@ export function limitedRanks({ start, end }: Ranks, offset: number, limit: numbe
 /** The `keyBytes` of the tree of each type. */
 export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
 
-/** A removal of so many elements may delete their sub-entries as one range. */
+/** A removal of this many elements may delete their subkeys as one range. */
 export const clearedMin = 4_000
 
 const pushedMax = 256
 
-/** A copy stores a batch after at most so many items that it has looked at. */
+/** A copy stores a batch after at most this many items that it has looked at. */
 const copiedItemsMax = 16_000
 /** The size of the pages in the first batch of a copy. */
 const firstCopiedBytes = 2 ** 14
@@ -169,8 +169,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
       bytes += page.length
     }
     const putPages = (): void => {
-      for (const [number, page] of pages.splice(0))
-        store.putSubEntry(pageKey(id as Uint8Array, number), page, this.flags)
+      for (const [number, page] of pages.splice(0)) store.putSubkey(pageKey(id as Uint8Array, number), page, this.flags)
     }
     const { reader } = new Walk(source, from.state, from.keyBytes, fail, { visitPage, skipsItems: visit === undefined })
     to.adopt(from.state)

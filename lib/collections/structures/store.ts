@@ -35,7 +35,7 @@ export const defaultThresholds: Thresholds = {
 }
 
 /**
- * One key space for the heads, and the system space for the sub-entries. `flags` are `putFlags`. The store counts its
+ * One key space for the heads, and the system space for the subkeys. `flags` are `putFlags`. The store counts its
  * own reads and writes, so `spend` is for other work.
  */
 export interface CollectionStore extends WorkCounter {
@@ -64,13 +64,13 @@ export interface CollectionStore extends WorkCounter {
   fetchedValueOf?(id: Uint8Array, member: Uint8Array): Buffer | undefined | null
   /** The key of a member's entry, if the host has made it in order to fetch that entry. */
   fetchedKeyOf?(id: Uint8Array, member: Uint8Array): Buffer | undefined
-  getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined
+  getSubkey(key: Uint8Array, wantsValue: boolean): Buffer | undefined
   /** @see Source.getMany */
-  getSubEntries?(keys: readonly Uint8Array[]): Entries | undefined
-  pageSubEntries(range: PageRange, limits: PageLimits): Page
-  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void
-  delSubEntry(key: Uint8Array): void
-  deleteSubEntries(range: Range): void
+  getSubkeys?(keys: readonly Uint8Array[]): Entries | undefined
+  pageSubkeys(range: PageRange, limits: PageLimits): Page
+  putSubkey(key: Uint8Array, value: Uint8Array, flags: number): void
+  delSubkey(key: Uint8Array): void
+  deleteSubkeys(range: Range): void
   /** Frees what fetches have kept for the reads that have succeeded since. */
   forget(): void
   /** May store the writes so far. No other write comes between them and the following ones. */

@@ -1,4 +1,4 @@
-// Reads all sub-entries of a collection, and compares them with the head and each other.
+// Reads all subkeys of a collection, and compares them with the head and each other.
 import type { Entry, PageRange, Steps } from '../../base/source.ts'
 import type { AnyCollection } from './any.ts'
 import type { BTreeState } from './b-tree.ts'
@@ -15,7 +15,7 @@ import { entryOfItem } from './streams/entries.ts'
 import { compareIds, lowestId } from './streams/ids.ts'
 import { recordCheckOf } from './streams/mending.ts'
 import { StoredStream, treesOf } from './streams/stream.ts'
-import { ownerValue, ownsSubEntries, subEntriesOfKind, subEntryKinds } from './sub-entries.ts'
+import { ownerValue, ownsSubkeys, subkeyKinds, subkeysOfKind } from './subkeys.ts'
 import { Walk } from './walk.ts'
 
 /** @throws VarveError: VARVE_CORRUPTION */
@@ -42,7 +42,7 @@ function* verifyFieldTimes(hash: StoredHash): Steps<void> {
     const lastMs = times.size === hash.size ? times.timeAt(times.size - 1) : Number.POSITIVE_INFINITY
     if (trailer.firstMs !== times.timeAt(0) || trailer.lastMs !== lastMs)
       throw damaged(key, 'its head does not match the expiry times of its fields')
-    if (store.getSubEntry(trailer.timer, true)?.equals(ownerValue(store.spaceName, key)) !== true)
+    if (store.getSubkey(trailer.timer, true)?.equals(ownerValue(store.spaceName, key)) !== true)
       throw damaged(key, 'the timer of its expiring fields is missing or names another key')
   })
 }
@@ -53,8 +53,8 @@ export function* verifyBitmap(store: CollectionStore, key: Uint8Array, { value: 
   const check = new BitmapPageCheck(key, head)
   let rest: PageRange | undefined = allBitmapPagesOf(head)
   yield* repeat(store, () => {
-    const page = store.pageSubEntries(rest as PageRange, { entriesMax: 256, bytesMax: 2 ** 20 })
-    for (const [subKey, bytes] of page.entries) check.add(positionOf(subKey), bytes.length)
+    const page = store.pageSubkeys(rest as PageRange, { entriesMax: 256, bytesMax: 2 ** 20 })
+    for (const [subkey, bytes] of page.entries) check.add(positionOf(subkey), bytes.length)
     rest = page.rest
     return rest !== undefined
   })
@@ -62,7 +62,7 @@ export function* verifyBitmap(store: CollectionStore, key: Uint8Array, { value: 
 }
 
 function* verifyOwner(store: CollectionStore, key: Uint8Array, id: Uint8Array): Steps<void> {
-  if (!(yield* fetched(store, () => ownsSubEntries(store, key, id))))
+  if (!(yield* fetched(store, () => ownsSubkeys(store, key, id))))
     throw damaged(key, 'the record of its owner is missing or names another key')
 }
 
@@ -112,10 +112,10 @@ function* verifyStream(stream: StoredStream): Steps<number> {
 }
 
 function* verifyPageCount({ store, key, id }: AnyCollection, reached: number): Steps<void> {
-  let rest: PageRange | undefined = id && { ...subEntriesOfKind(id, subEntryKinds.page), values: false }
+  let rest: PageRange | undefined = id && { ...subkeysOfKind(id, subkeyKinds.page), values: false }
   let pages = 0
   yield* repeat(store, () => {
-    const page = rest && store.pageSubEntries(rest, { entriesMax: 256, bytesMax: 2 ** 20 })
+    const page = rest && store.pageSubkeys(rest, { entriesMax: 256, bytesMax: 2 ** 20 })
     pages += page?.entries.length ?? 0
     rest = page?.rest
     return rest !== undefined

@@ -90,7 +90,7 @@ export class Walk {
     const at = Math.floor(number / bitsPerMask)
     const bit = 1 << (number % bitsPerMask)
     const mask = this.#masks.get(at) ?? 0
-    const page = (mask & bit) === 0 ? store.getSubEntry(pageKey(id, number), true) : undefined
+    const page = (mask & bit) === 0 ? store.getSubkey(pageKey(id, number), true) : undefined
     if (page === undefined) this.#onFault(`its page ${number} ${(mask & bit) === 0 ? 'is missing' : 'has two parents'}`)
     else {
       if (number >= this.#nextPage) this.#onFault(`its page ${number} is newer than its head`)

@@ -61,7 +61,7 @@ export interface Wait<Answer> {
  */
 export interface SpaceNumbers {
   readonly heads: number
-  readonly subEntries: number
+  readonly subkeys: number
 }
 
 /** In units of about a microsecond. */
@@ -232,8 +232,7 @@ export class Waiters {
     try {
       const numbers = batch.numbersOf(space)
       if (numbers === undefined) throw otherSpace
-      const inBatch = (number: number): number =>
-        number === wait.numbers.subEntries ? numbers.subEntries : numbers.heads
+      const inBatch = (number: number): number => (number === wait.numbers.subkeys ? numbers.subkeys : numbers.heads)
       // The waiter gets a workspace on top of the batch, so an attempt that fails leaves no writes behind.
       const own = new Workspace(renumbered(workspace, inBatch))
       const answer = wait.attempt(own, key, work)
@@ -247,7 +246,7 @@ export class Waiters {
       )
       // A request such as BLMOVE pushes to another key, which may have waiters of its own.
       for (const write of own.writes)
-        if (write.type === 'put' && write.space !== wait.numbers.subEntries)
+        if (write.type === 'put' && write.space !== wait.numbers.subkeys)
           this.written((name) => name === space, write.key)
     } catch {
       // The waiter needs the disk or more time, or has a real error, which the separate request meets again and

@@ -10,9 +10,9 @@ import type { Compaction, Picker, Room } from './picker.ts'
 const lastLevel = limits.levels - 1
 /** A smaller level 0 is not worth rewriting the level below for reads. */
 const level0BytesMin = 4 << 20
-/** So many of the tables that cost reads most are tried. */
+/** This many of the tables that cost reads most are tried. */
 const readTablesMax = 8
-/** One edit drops at most so many tables, so that it is applied quickly. */
+/** One edit drops at most this many tables, so that it is applied quickly. */
 const droppedMax = 256
 
 export interface PlacedTable {

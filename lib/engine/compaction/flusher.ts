@@ -30,7 +30,7 @@ export interface FlusherContext {
 }
 
 const longEntryBytes = 400
-/** The log keeps more files in a burst only if the disk has so many times the size of the memtables free. */
+/** The log keeps more files in a burst only if the disk has this many times the size of the memtables free. */
 const roomyMemtables = 32
 
 export class Flusher {

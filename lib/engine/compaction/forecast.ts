@@ -18,7 +18,7 @@ export interface ForecastContext {
 const tickMs = 100
 /** A rate is measured for at least this long. */
 const measuredMsMin = 400
-/** A job reports its progress after at most so many entries, so it may be that much further. */
+/** A job reports its progress after at most this many entries, so it may be that much further. */
 const unreportedEntries = 1024
 
 export class Forecast {

@@ -68,7 +68,7 @@ interface Sample {
 
 export const noGarbage: Garbage = { tableBytes: 0, overwrittenBytes: 0, valueBytes: 0, denseEntries: 0 }
 
-/** A sample reads one block for so many bytes of its tables, within these limits. A survey reads the most. */
+/** A sample reads one block for this many bytes of its tables, within these limits. A survey reads the most. */
 const sampled = { bytesPerBlock: 64 << 10, blocksMin: 32, blocksMax: 128 } as const
 /** A survey is due when later writes may have made this share of the files garbage. The levels limit overwrites anyway. */
 const surveyShare = { usual: 1 / 16, busyOverwrites: 1 / 4 } as const

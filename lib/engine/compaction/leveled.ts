@@ -45,7 +45,7 @@ import { pickValueGc } from './value-gc.ts'
 const lastLevel = limits.levels - 1
 /** Tables below this share of `tableBytes` are small. */
 const smallShare = 1 / 128
-/** A merge of level 0 continues to the next level if it would fill its level so many times. */
+/** A merge of level 0 continues to the next level if it would fill its level this many times. */
 const overLimitFactor = 2
 /** The most that this may add from one level, as a multiple of level 0. */
 const furtherFactor = 2

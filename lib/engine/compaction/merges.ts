@@ -65,7 +65,7 @@ export function runsBelow(version: Version, level: number, tables: readonly Tabl
     .filter((run) => run.length > 0)
 }
 
-/** At most so many evenly spaced tables of a level. Its size differs at each pick, so each table gets its turn. */
+/** At most this many evenly spaced tables of a level. Its size differs at each pick, so each table gets its turn. */
 export function sampleOf(tables: readonly TableFile[], countMax: number): readonly TableFile[] {
   if (tables.length <= countMax) return tables
   const stride = Math.ceil(tables.length / countMax)

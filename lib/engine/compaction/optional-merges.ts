@@ -82,7 +82,7 @@ interface Suspect extends PlacedTable {
   readonly surplus: number
 }
 
-/** A dense deleted entry counts as so many freed bytes, because each scan has to pass it. */
+/** A dense deleted entry counts as this many freed bytes, because each scan has to pass it. */
 const denseEntryBytes = 128
 /** The due merge that brings the newer versions down frees overwritten entries anyway, so a rewrite gains less. */
 const overwrittenWeight = 5 / 8
@@ -90,7 +90,7 @@ const overwrittenWeight = 5 / 8
 const muchGarbage = 1 / 8
 /** The room for an output is its estimate times this. */
 const outputMargin = 9 / 8
-/** After so many samples in a row that have refuted their hints, the other hints are dropped. */
+/** After this many samples in a row that have refuted their hints, the other hints are dropped. */
 const refutedMax = 8
 /** Each short run would take the same samples again. */
 const closingRefutedMax = 32

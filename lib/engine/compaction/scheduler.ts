@@ -82,7 +82,7 @@ const followingMax = 3
 const firstWakeMs = 50
 /** A run of a program that has lasted longer is not expected to end soon. */
 export const shortRunMsMax = 60_000
-/** A merge that may be cancelled is divided if it reads more than so many tables of the usual size. */
+/** A merge that may be cancelled is divided if it reads more than this many tables of the usual size. */
 const partTables = 1.5
 
 const reclaiming = new Set<Compaction['reason']>(['kept', 'expired', 'tombstones', 'garbage', 'values'])
@@ -540,7 +540,7 @@ export class Scheduler {
     while ((isQuick() || tree.backlog >= limits.level0Slow) && this.#finishCompaction());
   }
 
-  /** Blocks until at most so many memtables are frozen, unless a flush fails. */
+  /** Blocks until at most this many memtables are frozen, unless a flush fails. */
   finishFlushes(frozenMax: number): void {
     this.wake()
     // The second flush takes all memtables that were frozen during the first.

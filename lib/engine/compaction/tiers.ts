@@ -25,9 +25,9 @@ const spaceShare = 1 / 5
 const freeShareMin = 0.15
 /** Level 0 waits for further tables while it is smaller than this share of the last level. Its merge needs that much free space. */
 const level0Share = 0.09
-/** A merge should read at most so many memtables, or so many tables of the last level, because level 0 waits for it. */
+/** A merge should read at most this many memtables, or this many tables of the last level, because level 0 waits for it. */
 const mergedMax = { memtables: 32, tables: 3 } as const
-/** A run is cut into at most so many tables by one merge, unless they reach their full size. */
+/** A run is cut into at most this many tables by one merge, unless they reach their full size. */
 const cutsMax = 32
 /** A table is cut from this share of `tableBytes` on. */
 const cutShare = 1 / 16

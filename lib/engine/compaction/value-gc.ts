@@ -23,7 +23,7 @@ import type { Compaction } from './picker.ts'
 
 /** A file with this share of garbage is so cheap to collect that the other files do not matter. */
 const cheapShare = 0.8
-/** So many small files in a row are merged. A file is small if that many of it fit into an output. */
+/** This many small files in a row are merged. A file is small if that many of it fit into an output. */
 const smallFiles = 8
 const filesMax = 64
 

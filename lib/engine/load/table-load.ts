@@ -232,7 +232,7 @@ class SortedRuns {
 
   /**
    * Yields all operations in begun batches. Operations on the same key keep their order. If there may be collections,
-   * each run is one batch, because sorting separates a head from its sub-entries, and they have to be stored together.
+   * each run is one batch, because sorting separates a head from its subkeys, and they have to be stored together.
    */
   async *batches(): AsyncGenerator<Batch, void> {
     await this.#sorting

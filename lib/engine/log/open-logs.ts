@@ -6,7 +6,7 @@ export interface ClosableLog {
   closeFiles(): void
 }
 
-/** So many logs may always be open, and this share of all. A log with direct writes has two descriptors. */
+/** This many logs may always be open, and this share of all. A log with direct writes has two descriptors. */
 const open = { least: 16, share: 1 / 3 } as const
 
 export class OpenLogs {

@@ -93,7 +93,7 @@ export class Retention {
     return Math.min(unneeded, this.#lastBeyond(Math.min(this.#historyBytes, roomBytes)))
   }
 
-  /** The last entry that has to go to free so many bytes, as far as the log exceeds `spaceShare`; 0 if there is none. */
+  /** The last entry that has to go to free this many bytes, as far as the log exceeds `spaceShare`; 0 if there is none. */
   lastOfExcess(bytes: number, logBytes: number, freeBytes: number): number {
     return this.#lastBeyond(Math.max(this.sealedBytes - bytes, (freeBytes + logBytes) * spaceShare))
   }

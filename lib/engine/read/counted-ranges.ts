@@ -68,7 +68,7 @@ export interface RangeSection extends CountedRange {
 export interface Recount extends Pick<CountContext, 'space' | 'sequence' | 'nowMs' | 'turn'> {
   /** Throws if the snapshot is closed. */
   engine(): native.Engine
-  /** No further range is read once so many keys were. */
+  /** No further range is read once this many keys were. */
   readonly readMax: number
 }
 

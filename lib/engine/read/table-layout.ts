@@ -16,7 +16,7 @@ interface Span {
   readonly bytes: number
 }
 
-/** Keys that have so many bytes in common are not told apart. */
+/** Keys that have this many bytes in common are not told apart. */
 const positionBytesMax = 1_024
 /** Without an index, offsets are interpolated. The search for a position would then add such bytes to the limit. */
 const endless = '\xff'.repeat(16)
@@ -53,7 +53,7 @@ export class TableLayout {
     return sum
   }
 
-  /** The least key that has about so many entries of the range before it. Undefined if the range has fewer. */
+  /** The least key that has about this many entries of the range before it. Undefined if the range has fewer. */
   boundAfter(entries: number): Uint8Array | undefined {
     const wanted = entries + this.#entriesBefore(this.#spans, this.#start)
     if (wanted > this.#entriesBefore(this.#spans, this.#end)) return undefined

@@ -342,7 +342,7 @@ export class Health {
     if (hasGivenWay || this.keptLog?.giveWay(lacking) === true) this.#releases.noted++
   }
 
-  /** Lets copies give way for work that lacks so many bytes. Returns whether space is being freed. */
+  /** Lets copies give way for work that lacks this many bytes. Returns whether space is being freed. */
   takeFromCopies(bytes: number): boolean {
     const hasGivenWay = this.#context.tree.pins.giveWay(bytes) || this.keptLog?.giveWay(bytes) === true
     if (hasGivenWay) this.noteRelease()

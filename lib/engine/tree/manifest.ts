@@ -167,7 +167,7 @@ export interface ManifestContents {
 /** Decodes a manifest. `path` is named in errors. */
 export const readManifest = (path: string, bytes: Buffer): ManifestContents => atOnce(manifestSteps(path, bytes))
 
-/** So many lines take about a millisecond. */
+/** This many lines take about a millisecond. */
 const linesPerStep = 64
 
 /** `readManifest` in steps. With `earlier`, the contents of its first `length` bytes, it reads only the rest. */

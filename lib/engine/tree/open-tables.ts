@@ -27,7 +27,7 @@ export interface OpenedTables {
   readonly version: Version
 }
 
-/** With at most so many files, all tables are loaded at once. That is quick, and reveals more damage at the open. */
+/** With at most this many files, all tables are loaded at once. That is quick, and reveals more damage at the open. */
 const loadedFilesMax = 64
 /** The event loop spends about a millisecond on a batch. A disk serves the inodes of several batches at a time. */
 const batches = { files: 64, running: 4 } as const

@@ -35,7 +35,7 @@ const rates = { least: 24_000, unsteady: 64_000, synced: 100_000, needed: 200_00
 const perOverdueTable = 1.5
 const overdueMax = 4
 const fullSpeed = 0
-/** An optional merge runs at the least rate after an interval in which so many reads have had to wait for the disk. */
+/** An optional merge runs at the least rate after an interval in which this many reads have had to wait for the disk. */
 const manyDiskReads = { count: 20, intervalMs: 100 } as const
 
 export interface PacingContext {

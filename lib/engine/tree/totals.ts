@@ -77,7 +77,7 @@ export function totalsOf(files: readonly Counted[] = []): Readonly<Totals> {
   return totals
 }
 
-/** So many changed files take about a millisecond. */
+/** This many changed files take about a millisecond. */
 export const filesPerStep = 1024
 
 /** REQUIRES: `after` is `before` without `removed` and with `added`. */

@@ -100,7 +100,7 @@ export class VersionPins {
   }
 
   /**
-   * Lets the oldest copies give way, until so many bytes are released or none is left. Returns whether one did. The caller
+   * Lets the oldest copies give way, until this many bytes are released or none is left. Returns whether one did. The caller
    * has to remove the files.
    */
   giveWay(bytes: number): boolean {

@@ -8,7 +8,7 @@ import { keyLevelsOf } from './version.ts'
 
 /** A database is mostly read if it has more gets and scanned entries than this for each written entry. */
 const readsPerWriteMax = 4
-/** So many flushes in a row begin steady writes, or end them. */
+/** This many flushes in a row begin steady writes, or end them. */
 const flushesMin = 2
 
 export class Workload {

@@ -49,7 +49,7 @@ export class Backpressure {
   writtenBytes = 0
   /** Returns what writers have to wait for, if the removal of dead collections is behind. */
   keepUpWithOrphans: (() => Promise<void> | undefined) | undefined
-  /** If it is not 0, the first writers wait for the flushes that are due, and for compactions of so many bytes. */
+  /** If it is not 0, the first writers wait for the flushes that are due, and for compactions of this many bytes. */
   overdueBytes = 0
   #overdue: Promise<void> | undefined
   readonly #context: BackpressureContext

@@ -43,7 +43,7 @@ const withSource = ({ documents, system, entriesOf }: IndexSource, source: Sourc
   entriesOf
 })
 
-/** Returns the changes of a batch. With `withHashes`, `after` also shows the sub-entries that the batch writes. */
+/** Returns the changes of a batch. With `withHashes`, `after` also shows the subkeys that the batch writes. */
 export function changesOf(before: IndexSource, operations: readonly LoggedOperation[], withHashes: boolean): Changes {
   const workspace = new Workspace(before.source)
   const changes: Changes = { before, after: withSource(before, workspace), keys: [], ranges: [] }

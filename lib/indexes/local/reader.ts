@@ -77,8 +77,8 @@ export class LocalReader implements QueryReader {
   readonly #knownSpace: KnownSpace
   readonly #encodings: Encodings
   readonly #readsHashes: boolean
-  /** A source of sub-entries that also shows those that the transaction has written. */
-  readonly #subEntries: Source | undefined
+  /** A source of subkeys that also shows those that the transaction has written. */
+  readonly #subkeys: Source | undefined
   /** The source of the snapshot. It is created on first use, because values that were read ahead do not need it. */
   #source: IndexSource | undefined
   #hashes: WeakMap<Document, Decoded> | undefined
@@ -127,7 +127,7 @@ export class LocalReader implements QueryReader {
     this.snapshot = given ?? store.context.snapshot(LocalReader.open)
     this.signal = signal
     this.#own = own?.pending
-    this.#subEntries = own?.subEntries
+    this.#subkeys = own?.subkeys
     this.#release = own?.release
     this.#encodings = encodings
     this.#readsHashes = coverHashes(indexes)
@@ -195,7 +195,7 @@ export class LocalReader implements QueryReader {
 
   forget(): void {
     this.#source?.source.forget()
-    this.#subEntries?.forget()
+    this.#subkeys?.forget()
   }
 
   *page(request: PageRequest): Steps<IndexPage> {
@@ -287,7 +287,7 @@ export class LocalReader implements QueryReader {
     this.spend(entry.value.length >>> 7)
     if (entry.isTyped !== true) return new ReadEntry(key, entry.value, this.#encodings)
     if (!this.#readsHashes) return undefined
-    return documentOf({ source: this.#subEntries ?? this.source.source, system: systemSpace }, key, entry)
+    return documentOf({ source: this.#subkeys ?? this.source.source, system: systemSpace }, key, entry)
   }
 
   #entryAt(key: string): Entry | undefined {

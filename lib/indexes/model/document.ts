@@ -205,8 +205,8 @@ const readOnlyStore = ({ source, system }: Pick<IndexSource, 'source' | 'system'
   thresholds: defaultThresholds,
   nowMs: source.nowMs,
   isSliceOver: false,
-  getSubEntry: (key, wantsValue) => source.get(system, key, wantsValue)?.value,
-  pageSubEntries: (range, limits) => source.page(system, range, limits),
+  getSubkey: (key, wantsValue) => source.get(system, key, wantsValue)?.value,
+  pageSubkeys: (range, limits) => source.page(system, range, limits),
   spend: noop,
   forget: noop,
   get: refuse,
@@ -215,8 +215,8 @@ const readOnlyStore = ({ source, system }: Pick<IndexSource, 'source' | 'system'
   requireFormat: refuse,
   putHead: refuse,
   delHead: refuse,
-  putSubEntry: refuse,
-  delSubEntry: refuse,
-  deleteSubEntries: refuse,
+  putSubkey: refuse,
+  delSubkey: refuse,
+  deleteSubkeys: refuse,
   flush: refuse
 })

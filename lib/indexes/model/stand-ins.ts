@@ -28,7 +28,7 @@ type Text = string | Uint8Array
 export const keptLength = 1_024
 /** A shorter term is never shortened, so a lookup of it needs to try only one form. */
 const shortenedBytesMin = 2 ** 15
-/** Only so many characters at each end are hashed, because a long text must not hold the event loop. */
+/** Only this many characters at each end are hashed, because a long text must not hold the event loop. */
 const hashedLength = 2 ** 17
 const shortenedSign = '\ufffd\u{10f7ff}'
 /** As latin1 text, the bytes with which both signs of a stand-in begin. */

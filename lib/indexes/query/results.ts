@@ -10,7 +10,7 @@ import type { Selection } from './selection.ts'
 
 /** The approximate memory of a match, without its rank and its document. */
 const matchBytes = 200
-/** A match keeps its parsed document, which may take so many times the size of its text. */
+/** A match keeps its parsed document, which may take this many times the size of its text. */
 const parsedFactor = 16
 /** The most bytes of documents that a sort keeps if the reader has limits. Beyond that it keeps only the ranks. */
 const sortedDocumentBytesMax = 2 ** 20

@@ -15,7 +15,7 @@ export interface Piece {
  * missing, because a combining mark can turn them into a character of a word.
  */
 const boundary = /(?<!\\)[ -/:;?@[\]^`{-~\t\n、。，]/g
-/** A value counts like so many characters. */
+/** A value counts like this many characters. */
 const valueLength = 16
 
 /** The end of the part of a text that has at least the characters before `at`, and the start of the next part. */

@@ -7,13 +7,7 @@ import { LocalStore, sourceOf } from '../../collections/calls/store.ts'
 import { wholeCollectionOf } from '../../collections/structures/any.ts'
 import { damaged, idBytes, idOf, isPaged, knownTypeOf, sizeAt } from '../../collections/structures/head.ts'
 import { fetched } from '../../collections/structures/store.ts'
-import {
-  allOwners,
-  allSubEntries,
-  allSubEntriesOf,
-  ownerKey,
-  ownerOf
-} from '../../collections/structures/sub-entries.ts'
+import { allOwners, allSubkeys, allSubkeysOf, ownerKey, ownerOf } from '../../collections/structures/subkeys.ts'
 import { verifyBitmap, verifyCollection } from '../../collections/structures/verify.ts'
 import type { Components } from '../../components/components.ts'
 import { Database } from '../../database/database.ts'
@@ -87,13 +81,13 @@ export function isOwned({ spaces }: Components, workspace: Workspace, id: Uint8A
 class CountingStore extends LocalStore {
   onRead: (count: number) => void = () => {}
 
-  override getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+  override getSubkey(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
     this.onRead(1)
-    return super.getSubEntry(key, wantsValue)
+    return super.getSubkey(key, wantsValue)
   }
 
-  override pageSubEntries(...asked: Parameters<LocalStore['pageSubEntries']>): Page {
-    const page = super.pageSubEntries(...asked)
+  override pageSubkeys(...asked: Parameters<LocalStore['pageSubkeys']>): Page {
+    const page = super.pageSubkeys(...asked)
     this.onRead(page.entries.length)
     return page
   }
@@ -104,7 +98,7 @@ class Check {
   readonly #workspace: Workspace
   readonly #options: CheckOptions
   readonly #damaged: DamagedCollection[] = []
-  /** The ids of damaged collections. Their sub-entries are no orphans, whatever their owner records say. */
+  /** The ids of damaged collections. Their subkeys are no orphans, whatever their owner records say. */
   readonly #damagedIds = new Set<string>()
   /** An estimate of the entries to read. */
   readonly #total: number
@@ -128,7 +122,7 @@ class Check {
     await this.#attempt(async () => {
       for (const name of spaces.names()) await this.#attempt(() => this.#checkSpace(spaces.of(name)))
     })
-    // Sub-entries are orphans only if all heads are known.
+    // Subkeys are orphans only if all heads are known.
     if (this.#error === undefined) await this.#attempt(() => this.#countOrphans())
     this.#options.onProgress?.(this.#total, this.#total)
     const result = { count: this.#count, damaged: this.#damaged, orphans: this.#orphans }
@@ -214,17 +208,17 @@ class Check {
       this.#read(store, () => isOwned(this.#components, this.#workspace, id))
     for await (const owners of this.#entries(store, systemSpace, allOwners))
       for (const [key] of owners) if ((await ownership(key.subarray(1))) === false) this.#orphans++
-    for (let range: PageRange | undefined = allSubEntries; range !== undefined; ) {
+    for (let range: PageRange | undefined = allSubkeys; range !== undefined; ) {
       const asked: PageRange = { ...range, values: false }
       const { entries, rest } = await this.#read(store, () =>
-        store.pageSubEntries(asked, { ...pageLimits, entriesMax: 1 })
+        store.pageSubkeys(asked, { ...pageLimits, entriesMax: 1 })
       )
       const key = entries[0]?.[0]
       range = rest
       if (key === undefined || key.length < 1 + idBytes + 1) continue
       const id = Buffer.from(key.subarray(1, 1 + idBytes))
-      const { lt } = allSubEntriesOf(id)
-      if (Buffer.compare(lt, key) > 0) range = { gte: lt, lt: allSubEntries.lt }
+      const { lt } = allSubkeysOf(id)
+      if (Buffer.compare(lt, key) > 0) range = { gte: lt, lt: allSubkeys.lt }
       if ((await ownership(id)) !== undefined) continue
       this.#orphans++
       this.#options.onOwnerless?.(id)

@@ -9,7 +9,7 @@ import { isPaged } from '../../collections/structures/head.ts'
 import { formatOfHead } from '../../collections/structures/head-format.ts'
 import { rebuild } from '../../collections/structures/rebuild.ts'
 import { fetched } from '../../collections/structures/store.ts'
-import { allSubEntriesOf, deleteAllSubEntries, ownsSubEntries } from '../../collections/structures/sub-entries.ts'
+import { allSubkeysOf, deleteAllSubkeys, ownsSubkeys } from '../../collections/structures/subkeys.ts'
 import { Database } from '../../database/database.ts'
 import { writeExclusively } from '../../database/exclusive-writes.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -62,13 +62,13 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
     return [...damaged.map((one) => ({ ...one, action: 'rebuilt' as const })), ...kept]
   return using(open(false), async (database) => {
     const components = Database.componentsOf(database)
-    // It would delete the sub-entries of a head whose owner record names a former key.
+    // It would delete the subkeys of a head whose owner record names a former key.
     components.orphanGc.end()
     database.skipUnbuiltIndexes()
     await database.prepareFormat(missingFormat ?? 1)
     const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)
-    for (const id of ownerless) await mending.deleteSubEntries(id)
+    for (const id of ownerless) await mending.deleteSubkeys(id)
     return [...repaired, ...kept]
   })
 }
@@ -86,7 +86,7 @@ async function using<Result>(
 }
 
 function touches({ first, last }: LostKeys, id: Uint8Array): boolean {
-  const { gte, lt } = allSubEntriesOf(id)
+  const { gte, lt } = allSubkeysOf(id)
   const isBelow = ({ space, key }: KeyBound, bound: Uint8Array): boolean =>
     space === systemSpace && Buffer.compare(key, bound) < 0
   return (first === undefined || isBelow(first, lt)) && (last === undefined || !isBelow(last, gte))
@@ -103,7 +103,7 @@ class Mending {
     this.#checkGoesOn = checkGoesOn
   }
 
-  /** A lost RENAME leaves two heads with the same sub-entries. The one that does not own them gets a copy first. */
+  /** A lost RENAME leaves two heads with the same subkeys. The one that does not own them gets a copy first. */
   async rebuildAll(damaged: readonly DamagedCollection[]): Promise<RepairedCollection[]> {
     const outcomes = new Map<DamagedCollection, Outcome>()
     for (const isSharing of [true, false]) {
@@ -115,8 +115,8 @@ class Mending {
     return damaged.map((one) => ({ ...one, ...(outcomes.get(one) as Outcome) }))
   }
 
-  deleteSubEntries(id: Buffer): Promise<void> {
-    return this.#write('', (store) => fetched(store, () => deleteAllSubEntries(store, id)))
+  deleteSubkeys(id: Buffer): Promise<void> {
+    return this.#write('', (store) => fetched(store, () => deleteAllSubkeys(store, id)))
   }
 
   /** Undefined if `isSharing` does not apply to the collection. */
@@ -128,11 +128,11 @@ class Mending {
       return { action: 'removed', sizeKept: 0 }
     }
     const { id } = collection
-    const sharesSubEntries = (): boolean =>
+    const sharesSubkeys = (): boolean =>
       id !== undefined &&
       isOwned(Database.componentsOf(this.#database), store.workspace, id) === true &&
-      !ownsSubEntries(store, key, id)
-    if (isSharing && !(yield* fetched(store, sharesSubEntries))) return undefined
+      !ownsSubkeys(store, key, id)
+    if (isSharing && !(yield* fetched(store, sharesSubkeys))) return undefined
     const sizeKept = yield* rebuild(collection, isSharing)
     return { action: sizeKept === 0 && type !== 'stream' ? 'removed' : 'rebuilt', sizeKept }
   }

@@ -325,7 +325,7 @@ class RepairRun {
   }
 }
 
-// The sub-entries of collections (collections/structures/sub-entries.ts) are the first keys of the system space, and so
+// The subkeys of collections (collections/structures/subkeys.ts) are the first keys of the system space, and so
 // of a table.
 const showsCollections = (table: TableFile): boolean =>
   hasHeads(table) || (table.keyFirst[0] === 0 && (table.keyFirst[1] === 1 || table.keyFirst[1] === 2))

@@ -33,7 +33,7 @@ export const otherKeysError = (name: string): VarveError =>
   )
 
 /** The cause of these errors lies in another process, so it may pass. */
-const passingCodes: readonly unknown[] = ['VARVE_CLOSED', 'VARVE_OWNER_ONLY', 'VARVE_OWNER_TIMEOUT']
+const transientCodes: readonly unknown[] = ['VARVE_CLOSED', 'VARVE_OWNER_ONLY', 'VARVE_OWNER_TIMEOUT']
 
 interface OwnClaim {
   readonly space: KnownSpace
@@ -202,7 +202,7 @@ export class DeclaredIndexes implements Declarations {
     const build = (): Promise<void> => this.#build(live)
     const mayPass = (error: unknown): boolean =>
       isIoError(error) ||
-      (live.isDeclared && (this.#withOtherKeys.has(live) || passingCodes.includes((error as VarveError).code)))
+      (live.isDeclared && (this.#withOtherKeys.has(live) || transientCodes.includes((error as VarveError).code)))
     live.awaitOwner(Promise.resolve(declared).then(build), { mayPass, again: build })
   }
 

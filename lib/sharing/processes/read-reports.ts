@@ -3,7 +3,7 @@
 import native from '#native'
 import { ReadAlarm, type ReadReport, type ReadWorkContext } from '../../engine/tree/read-work.ts'
 
-/** A report is due after one filter check or scanned entry for so many bytes of a memtable. */
+/** A report is due after one filter check or scanned entry for this many bytes of a memtable. */
 const memtableBytesPerRead = 1024
 
 export class ReadReports {

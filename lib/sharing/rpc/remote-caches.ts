@@ -11,7 +11,7 @@ import type { CacheCall } from './messages.ts'
 
 const reportMs = 100
 const readsPerReport = 1_024
-/** Reads are not reported while so many reports are unanswered. */
+/** Reads are not reported while this many reports are unanswered. */
 const unansweredMax = 16
 
 interface Cache {

@@ -20,7 +20,7 @@ import { never } from '../../engine/write/expiry.ts'
 import { encodeApart } from '../../engine/write/spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { TransactionAttempt } from '../../engine/write/transactions/attempt.ts'
-import { turnMs, type WithCommitLease } from '../../engine/write/transactions/contest.ts'
+import { priorityMs, type WithCommitLease } from '../../engine/write/transactions/contest.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
 import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
@@ -48,7 +48,7 @@ export async function untilCommitted<Result>(
 ): Promise<Result> {
   for (let conflicts = 0; ; conflicts++) {
     // A conflict during a lease comes from a plain write.
-    const ms = conflicts > conflictsMax ? turnMs : undefined
+    const ms = conflicts > conflictsMax ? priorityMs : undefined
     const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once, ms))
     if (outcome !== undefined) return outcome.result
   }

@@ -95,7 +95,7 @@ class BlockHeap {
   Chunk* TakeFitting(size_t size);
   Chunk* TakeRegion(size_t size, std::unique_lock<std::mutex>* lock);
   Chunk* JoinNeighbours(Chunk* chunk);
-  // Gives the pages of about so many bytes of free chunks back, if many are unused.
+  // Gives the pages of about this many bytes of free chunks back, if many are unused.
   // REQUIRES: the mutex is not held.
   void DiscardGaps(size_t bytes_max);
 

@@ -6,7 +6,7 @@
 namespace varve {
 namespace {
 
-// After so many steps without an eviction, chances are ignored. A whole round of a large cache would
+// After this many steps without an eviction, chances are ignored. A whole round of a large cache would
 // take too long for JavaScript's thread.
 constexpr size_t kPartsSparedMax = 256;
 

@@ -11,7 +11,7 @@ namespace varve {
 struct TableCoverage {
   // No reader can see an entry of the table, or depends on one of its own range tombstones.
   bool is_whole = false;
-  // About so many bytes of its blocks are covered. The entries there may be newer than the tombstones.
+  // About this many bytes of its blocks are covered. The entries there may be newer than the tombstones.
   double bytes = 0;
 };
 

@@ -19,9 +19,9 @@ namespace {
 
 using GarbageByTable = std::map<uint64_t, TableGarbage>;
 
-// So many deleted or expired entries in a row are dense.
+// This many deleted or expired entries in a row are dense.
 constexpr int kDenseEntries = 32;
-// After so many tombstones in a row that hide entries, the rest of the block is taken to do so too.
+// After this many tombstones in a row that hide entries, the rest of the block is taken to do so too.
 constexpr int kNeededTombstonesMax = 8;
 // About what a block stores for an entry besides its key and value.
 constexpr size_t kStoredEntryBytes = 8;

@@ -13,7 +13,7 @@ namespace {
 constexpr Slice kHexDigits = "0123456789abcdef";
 constexpr size_t kLineIdBytes = 8;
 constexpr uint64_t kLineFileBytesMax = uint64_t{1} << 31;
-// The key line and the id of the next line are within so many bytes.
+// The key line and the id of the next line are within this many bytes.
 constexpr uint64_t kLineFileStartBytes = 4096;
 
 void AppendHex(Slice bytes, std::string* to) {

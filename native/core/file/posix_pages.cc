@@ -14,7 +14,7 @@ namespace varve::posix {
 namespace {
 
 constexpr std::chrono::seconds kAllCachedFor{1};
-// The check of a whole file takes as long as one call of Find for each so many bytes.
+// The check of a whole file takes as long as one call of Find for each this many bytes.
 constexpr uint64_t kCheckedBytesPerHit = 128 << 10;
 // The check of a larger file would take several milliseconds.
 constexpr uint64_t kCheckedBytesMax = 256 << 20;

@@ -6,7 +6,7 @@
 namespace varve {
 namespace {
 
-// To read so many unneeded bytes costs less than another request.
+// To read this many unneeded bytes costs less than another request.
 constexpr uint64_t kSkippedBytesMax = 64 << 10;
 
 }  // namespace

@@ -16,9 +16,9 @@ constexpr size_t kWatchesMax = 16;
 constexpr size_t kSpansAndMarksBytesMax = 2 << 20;
 // The memory of a span and of a mark, without their keys.
 constexpr size_t kSpanBytes = 144, kMarkBytes = 112;
-// So many marks are kept in addition to two for each span.
+// This many marks are kept in addition to two for each span.
 constexpr size_t kSpareMarksMax = 2048;
-// Runs that are too short for a mark of their own get one for so many entries together.
+// Runs that are too short for a mark of their own get one for this many entries together.
 constexpr uint64_t kEntriesPerMark = 1024;
 
 }  // namespace

@@ -48,7 +48,7 @@ Status CheckBatches(Slice payload, uint64_t* operations);
 // Whether the payload puts the head of a collection, before its end or its first invalid byte.
 bool HoldsHeads(Slice payload);
 
-// Whether the payload may change spaces or indexes. The sub-entries of collections are in the
+// Whether the payload may change spaces or indexes. The subkeys of collections are in the
 // system space too, but do not count.
 bool WritesSystemSpace(Slice payload);
 

@@ -10,7 +10,7 @@
 namespace varve {
 namespace {
 
-// Ranges that lie within so many bytes are read together.
+// Ranges that lie within this many bytes are read together.
 constexpr uint64_t kJoinedReadBytes = 16 << 10;
 
 Status BadPartChecksum(const char* of) {

@@ -140,7 +140,7 @@ class PartReader {
   Status ReadPlainPart(const IndexPart::Source& source, ReadTier tier,
                        std::unique_ptr<IndexPart>* part) const;
   Status ReadSection(int number, ReadTier tier, AlignedBytes* bytes) const;
-  // kWouldBlock if the tier does not allow to read so many bytes. Called before they are allocated.
+  // kWouldBlock if the tier does not allow to read this many bytes. Called before they are allocated.
   Status Allow(uint64_t bytes, ReadTier tier) const;
   Status Read(FileRange range, ReadTier tier, char* to) const;
 

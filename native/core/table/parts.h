@@ -67,7 +67,7 @@ struct WholeSections {
   Filter filter;
 };
 
-// Whether a part with so many blocks and bytes of keys ends before the next block. `data_bytes`: the
+// Whether a part with this many blocks and bytes of keys ends before the next block. `data_bytes`: the
 // size of its blocks and of that one.
 bool IsPartFull(uint32_t blocks, size_t key_bytes, uint64_t data_bytes);
 

@@ -26,7 +26,7 @@ class MissCount {
  public:
   // Smaller tables are warm soon enough.
   static constexpr uint32_t kBlocksMin = 512;
-  // Reads must have missed one in so many blocks. This bounds the memory that may be loaded in vain.
+  // Reads must have missed one in this many blocks. This bounds the memory that may be loaded in vain.
   static constexpr uint32_t kBlocksPerMiss = 8;
 
   // Counts a miss in a table of `blocks` blocks. Returns true, at most once, when the misses are

@@ -19,7 +19,7 @@ class ReadAlarm {
     const std::lock_guard lock(mutex_);
     ring_ = std::move(ring);
   }
-  // The alarm rings once, after so much further work.
+  // The alarm rings once, after this much further work.
   void Set(uint64_t bytes) { left_.store(static_cast<int64_t>(bytes), std::memory_order_relaxed); }
 
   void Add(int64_t bytes) {

@@ -17,7 +17,7 @@
 
 namespace varve {
 
-// A header or record in this file is so much longer than a plain one.
+// A header or record in this file is this much longer than a plain one.
 inline size_t SealBytesIn(const File& file) { return file.cipher() ? kSealBytes : 0; }
 
 // The offset of the first record.

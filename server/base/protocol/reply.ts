@@ -46,7 +46,7 @@ export type Reply =
   | { readonly kind: 'unanswered' }
   /**
    * `count` replies that are encoded already in the protocol of the connection. A part of a long value has `keptBytes`:
-   * so much of the value is encoded, but stays in memory until the rest is.
+   * this much of the value is encoded, but stays in memory until the rest is.
    */
   | { readonly kind: 'encoded'; readonly bytes: Buffer; readonly count: number; readonly keptBytes?: number }
   /** Several replies to one request (SUBSCRIBE a b), or none. */

@@ -39,9 +39,9 @@ const argumentBytes = 96
 /** The longest name that is kept for error messages; no command has a longer one. */
 const nameBytesMax = 128
 
-/** A copy of a decoder divides a request when its arguments take so much memory. */
+/** A copy of a decoder divides a request when its arguments take this much memory. */
 const partBytes = 2 ** 20
-/** Each part begins with so many words of the request, which identify its command. */
+/** Each part begins with this many words of the request, which identify its command. */
 const partHeadWords = 16
 const lineBreak = Buffer.from('\r\n')
 
@@ -529,7 +529,7 @@ const malformed = -2
 const wholeArgumentsMax = 1_000
 /** The first buffer of a long argument. It holds what is decoded before a connection may have to wait for memory. */
 const firstBytesMax = 16 * 2 ** 10
-/** New pages take no memory before they are written, but so much of a buffer is assumed to lie in reused pages. */
+/** New pages take no memory before they are written, but this much of a buffer is assumed to lie in reused pages. */
 const reusedBytesMax = 2 ** 20
 const sharedArgumentsMax = 64
 

@@ -6,7 +6,7 @@ import { malformed } from './fault.ts'
 
 /** Three bytes stand for at most 264. */
 const expansionMax = 88
-/** Bytes are copied eight at a time, so up to so many more than needed. */
+/** Bytes are copied eight at a time, so up to this many more than needed. */
 const surplusBytes = 8
 const damaged = 'a compressed string is damaged'
 

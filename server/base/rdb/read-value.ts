@@ -256,7 +256,7 @@ const numberOf = (text: string): number =>
 export const repeatedMember = 'a member occurs twice'
 
 /**
- * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its sub-entries
+ * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its subkeys
  * after an error. A hash stays empty if all its fields have expired.
  * @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
  */

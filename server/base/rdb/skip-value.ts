@@ -16,7 +16,7 @@ const all =
     for (const part of parts) part(input)
   }
 
-/** A count, and so many times the parts. */
+/** A count, and this many times the parts. */
 function each(...parts: Skip[]): Skip {
   const one = all(...parts)
   return (input) => {

@@ -18,7 +18,7 @@ function limitIn(args: Arguments, word: string, max: number): number {
 
 const countIn = (args: Arguments): number => limitIn(args, 'COUNT', 1_000)
 
-/** The request for each of so many shards. */
+/** The request for each of this many shards. */
 export function shareOf(args: Arguments, shardCount: number): Arguments {
   const share = (all: number, min: number): number => Math.max(Math.ceil(all / shardCount), Math.min(all, min))
   const bytes = share(limitIn(args, 'BYTES', 2 ** 20), 2 ** 14)

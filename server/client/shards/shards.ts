@@ -135,7 +135,7 @@ export class Shards {
           return await waits.run(argumentsFor, isRead, { ...options, waitMs: endMs - monotonicMs() })
       } catch (error) {
         refusal = error as ClientError
-        if (!this.#isPassing(refusal)) throw error
+        if (!this.#isTransient(refusal)) throw error
       }
       if (monotonicMs() >= endMs) return null
       await this.directory.changed(tries, refusal)
@@ -202,7 +202,7 @@ export class Shards {
           if (group !== undefined) return await group.send(request, limits.left)
         } catch (caught) {
           const error = caught as ClientError
-          if (!this.#isPassing(error) && error.code !== 'NO_LEADER') throw error
+          if (!this.#isTransient(error) && error.code !== 'NO_LEADER') throw error
           limits.obstacle = error
         }
         await this.#pause(limits, tries)
@@ -328,13 +328,13 @@ export class Shards {
     } catch (caught) {
       const cause = caught as ClientError
       limits.obstacle = cause
-      if (this.#isPassing(cause)) return undefined
+      if (this.#isTransient(cause)) return undefined
       throw this.directory.explained(id, cause)
     }
   }
 
   /** The directory closes the connections of a removed shard. */
-  #isPassing(error: ClientError): boolean {
+  #isTransient(error: ClientError): boolean {
     return isRedirect(error) || (error.code === 'CLOSED' && !this.#queues.isClosing)
   }
 

@@ -53,7 +53,7 @@ interface SlotQueue {
   isPaused: boolean
 }
 
-/** A closing client waits for a slot only through so many pauses. */
+/** A closing client waits for a slot only through this many pauses. */
 const closingTriesMax = 8
 
 export class SlotQueues {

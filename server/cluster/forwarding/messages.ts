@@ -197,7 +197,7 @@ function isWatched(value: unknown): boolean {
 
 type Piece = CommandRequest | Buffer[]
 
-/** A chunk ends after about so many arguments. The name of a command counts as one. */
+/** A chunk ends after about this many arguments. The name of a command counts as one. */
 const chunkArguments = 8_192
 
 export const hasManyArguments = (requests: readonly CommandRequest[]): boolean =>

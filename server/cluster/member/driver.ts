@@ -60,7 +60,7 @@ const spacingTicksMin = 2
  * loss. The margin is for routes of unequal length, and for the first tick, which may come at once.
  */
 const spacingOf = (roundTripTicks: number): number => Math.max(spacingTicksMin, Math.floor(1.5 * roundTripTicks) + 1)
-/** A voter that has granted a pre-vote delays its own campaign by so many spacings, so that the candidate can win. */
+/** A voter that has granted a pre-vote delays its own campaign by this many spacings, so that the candidate can win. */
 const grantedSpacings = 3
 
 export class Driver {

@@ -16,7 +16,7 @@ export const spoolName = 'log'
 /** Each write is synced. A larger one would delay the syncs of the log on the same disk. */
 const writeBytesMax = 2 << 20
 
-/** So many tables suffice to find the member that has most of them. */
+/** This many tables suffice to find the member that has most of them. */
 const holdingsMax = 1_024
 
 export const stagedFileName = ({ id }: TableFile): string => `${Buffer.from(id).toString('hex')}.sst`

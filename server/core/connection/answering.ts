@@ -37,7 +37,7 @@ import type { WriteOrder } from './write-order.ts'
 const longReadsMax = 4
 /** The largest factor by which a group may have more reads than the one before it. */
 const growthMax = 8
-/** So many GETs leave a burst together. */
+/** This many GETs leave a burst together. */
 const singlesMax = 32
 
 const writesAfterCommit = ({ kind, command }: AdmittedRequest): boolean => kind === 'serve' && command.isWrite

@@ -53,7 +53,7 @@ type Wait = Promise<undefined> | 'replies'
 
 /** With more undecoded input than this, other connections are served between two chunks. */
 const turnBytesMax = 128 * 2 ** 10
-/** So much input is read while a request waits, because a close is noticed only behind the input. */
+/** This much input is read while a request waits, because a close is noticed only behind the input. */
 const aheadBytesMax = 64 * 2 ** 10
 const copiedBytesMax = 16 * 2 ** 10
 

@@ -97,7 +97,7 @@ export const defaultLimits: Limits = {
   pushedBytesMax: 32 * 2 ** 20
 }
 
-/** If writes wait for a sync or a commit, so much input of a connection can share one wait. */
+/** If writes wait for a sync or a commit, this much input of a connection can share one wait. */
 export const joinedBytesMax: number = 256 * 2 ** 10
 
 /**

@@ -76,7 +76,7 @@ const delayTicksMax = 60
 
 const isStuck = (holder: Holder | undefined): boolean => holder === undefined || holder.quietTicks >= stuckTicks
 
-/** Adds a connection that needs so many bytes to those that may exceed this limit moderately. Returns false if it does not fit. */
+/** Adds a connection that needs this many bytes to those that may exceed this limit moderately. Returns false if it does not fit. */
 function admitModerate(admitted: Set<Holder>, holder: Holder, bytes: number, limit: number): boolean {
   if (bytes > moderateBytesMax) return false
   if (hasModerateRoom(admitted, limit)) admitted.add(holder)
@@ -441,7 +441,7 @@ export class Memory {
     }
   }
 
-  /** Whether the replies, without so many bytes, exceed a multiple of their limit. */
+  /** Whether the replies, without this many bytes, exceed a multiple of their limit. */
   #exceeds(times: number, withoutBytes = 0): boolean {
     return this.outputBytes + this.#reservedBytes.reads - withoutBytes > times * this.#limits.outputBytesTotalMax
   }

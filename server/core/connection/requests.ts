@@ -217,7 +217,7 @@ export class Requests {
     return isRead && !ahead.slice(0, count).some(({ kind }) => kind === 'write') ? 0 : count
   }
 
-  /** The request that follows so many accepted ones. It is accepted if necessary, and a MULTI together with its transaction. */
+  /** The request that follows this many accepted ones. It is accepted if necessary, and a MULTI together with its transaction. */
   #acceptedAt(index: number, observers: ActiveObservers): AdmittedRequest {
     if (index === this.#ahead.length) this.#accept(observers)
     if (isMulti(this.#ahead[index] as AdmittedRequest)) this.#acceptTransaction()
@@ -285,7 +285,7 @@ export class Requests {
     }
   }
 
-  /** Accepts up to so many requests that have the same command as the one that was just accepted. Returns their number. */
+  /** Accepts up to this many requests that have the same command as the one that was just accepted. Returns their number. */
   #acceptRun(first: AdmittedRequest, countMax: number): number {
     const decoded = this.#decoded
     const ahead = this.#ahead

@@ -25,18 +25,18 @@ export interface Ordered {
   readonly running: readonly Unanswered[]
   /** The requests of the running or open transaction. */
   readonly queued: readonly AdmittedRequest[] | undefined
-  /** The requests behind the running ones, with those in about so many bytes of undecoded input. */
+  /** The requests behind the running ones, with those in about this many bytes of undecoded input. */
   following(bytesMax: number): Remaining['chunks'][]
   close(): void
 }
 
-/** A request of a closed connection may keep writes waiting for so many ticks. It then runs only if it has begun to write. */
+/** A request of a closed connection may keep writes waiting for this many ticks. It then runs only if it has begun to write. */
 const delayTicksMax = 5
 /** The same for all its requests together, and with their syncs. */
 const totalTicksMax = 30
-/** A closed connection may keep reads waiting for so many ticks, depending on whether both name the same key. */
+/** A closed connection may keep reads waiting for this many ticks, depending on whether both name the same key. */
 const readTicksMax = { unnamed: 5, named: 30 } as const
-/** So much input is examined if no request depends on the result. */
+/** This much input is examined if no request depends on the result. */
 const examinedBytesMax = 2 ** 20
 
 /** Reads have to work while CLIENT PAUSE holds the writes. READONLY accepts stale data, and has to work without a leader. */
@@ -87,7 +87,7 @@ export class WriteOrder {
     return this.#all.isEmpty ? undefined : this.#waitFor(group)
   }
 
-  /** So many of the running requests have reached the phase. */
+  /** This many of the running requests have reached the phase. */
   placed(count: number, phase: Phase): void {
     this.#placed = this.#answered + count
     this.#phase = phase

@@ -245,7 +245,7 @@ class Attempt {
     this.#saves.push({ savepoint: workspace.savepoint(), at: this.#at, count, hits, misses })
   }
 
-  /** Drops the savepoints behind so many requests of the running job, and returns the last one. */
+  /** Drops the savepoints behind this many requests of the running job, and returns the last one. */
   #savedBefore(count: number): Saved {
     const saves = this.#saves
     saves.length = 1 + saves.findLastIndex((saved) => saved.at < this.#at || saved.count <= count)

@@ -1,5 +1,5 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
-// concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
+// concern only heads. Subkeys can be reached only through a head, and each change of them writes it.
 import {
   allowedFormat,
   CacheMiss,
@@ -21,7 +21,7 @@ import type { Execution } from './execution.ts'
 interface View extends Omit<Keyspace, 'collections'> {
   readonly execution: Pick<
     Execution,
-    'workspace' | 'mode' | 'isRehearsal' | 'units' | 'fetched' | 'random' | 'randomBytes'
+    'workspace' | 'mode' | 'isDryRun' | 'units' | 'fetched' | 'random' | 'randomBytes'
   >
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delSilently(key: Key): void
@@ -106,7 +106,7 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
   }
 
   expectRemoval(units: number): void {
-    if (!this.#execution.isRehearsal) this.#db.caller.server.activity.fieldExpiry.expect(units)
+    if (!this.#execution.isDryRun) this.#db.caller.server.activity.fieldExpiry.expect(units)
   }
 
   expectWrites(): void {
@@ -143,9 +143,9 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
     return true
   }
 
-  override getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+  override getSubkey(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
     const { fetched, workspace } = this.#execution
-    if (fetched.memberKey !== key || fetched.memberEntry === null) return super.getSubEntry(key, wantsValue)
+    if (fetched.memberKey !== key || fetched.memberEntry === null) return super.getSubkey(key, wantsValue)
     const value = workspace.getOver(systemDatabase, key, fetched.memberEntry)?.value
     this.countRead(value?.length ?? 0)
     return value

@@ -215,7 +215,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   noteUse(key: Key): void {
-    if (!this.execution.isRehearsal) this.caller.server.activity.usage.noteRead(key, this)
+    if (!this.execution.isDryRun) this.caller.server.activity.usage.noteRead(key, this)
   }
 
   noteEdited(key: Buffer, value: Buffer): void {

@@ -34,9 +34,9 @@ import { letsScriptGoOn, removesOrMoves, reserveFlagsOf } from './reserve.ts'
  * - `snapshot`: it only reads, from a snapshot.
  * - `streaming`: like `snapshot`, and it sends its reply in chunks while it runs.
  * - `locked`: it holds the write lock, and may write.
- * - `rehearsing`: like `locked`, but without the lock, and its writes are discarded (rehearsal.ts).
+ * - `dry-run`: like `locked`, but without the lock, and its writes are discarded (dry-run.ts).
  */
-export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked' | 'rehearsing'
+export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked' | 'dry-run'
 
 export const shortUnitsMax: number = 4 * sliceUnits
 /** A query runs many functions, so its slices take long until V8 has optimized them. */
@@ -122,8 +122,8 @@ export class Execution {
   flush: (() => Promise<void>) | undefined
   /** The parts of the reply that are not sent yet. Only the mode `streaming` has it. */
   readonly chunks: HeldItems | undefined
-  /** Its results are discarded (rehearsal.ts). */
-  declare isRehearsal?: true
+  /** Its results are discarded (dry-run.ts). */
+  declare isDryRun?: true
   /** Whether the writes may have to be indexed. */
   hasIndexes: boolean
   /** Whether the save of a collection may be postponed. Undefined until it is needed. */

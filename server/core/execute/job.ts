@@ -13,8 +13,8 @@
 //   writing     the store refuses the write                      queued, as a read
 //   snapshot    `needsLock`; a request of a client session       locked
 //   snapshot    `needsStreaming`                                 streaming
-//   locked      `needsDisk`, up to twice                         rehearsing
-//   rehearsing  the request has run, and its result is dropped   locked
+//   locked      `needsDisk`, up to twice                         dry-run
+//   dry-run     the request has run, and its result is dropped   locked
 //   locked      a Conflict with a program that shares the data   snapshot, up to five times
 //   any         `fenced`                                         fenced
 //   fenced      the move of the slot has gone on                 preparing
@@ -24,7 +24,7 @@
 //
 // `queued` means in the store's queue (store/queue.ts) or in a read batch (read-batch.ts). In all other states the jobs of
 // other clients overtake it. Those of its own client cannot, because a client has one job at a time. The states
-// `snapshot`, `streaming`, `locked` and `rehearsing` are the modes of a sliced execution (sliced-execution.ts).
+// `snapshot`, `streaming`, `locked` and `dry-run` are the modes of a sliced execution (sliced-execution.ts).
 
 import { setImmediate } from 'node:timers/promises'
 import { assert, CacheMiss, DiskMiss, type Source } from '../../../lib/internal/base.ts'
@@ -50,11 +50,11 @@ import {
 } from '../store/store.ts'
 import { AtomicSections } from './atomic-sections.ts'
 import { attempt, type Outcome, oneSlice, sharingJobs } from './attempt.ts'
+import { loadAhead, loadDeclared } from './dry-run.ts'
 import { errorReplyTo, refusalOfSection } from './errors.ts'
 import { isShortMiss, type Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
-import { loadAhead, loadDeclared } from './rehearsal.ts'
 import { runScript } from './scripts.ts'
 import {
   checkConnected,
@@ -73,7 +73,7 @@ type State =
   | 'snapshot'
   | 'streaming'
   | 'locked'
-  | 'rehearsing'
+  | 'dry-run'
   | 'fenced'
   | 'reserving'
   | 'answered'
@@ -82,11 +82,11 @@ type Replies = Reply[] | Promise<Reply[]>
 /** The work that a job may waste on attempts that need the disk. Each adds `loadUnits`, so there are a few hundred at most. */
 const wastedUnitsMax = 100_000
 const loadUnits = 200
-/** A read-only script gets so many further attempts, because only one script at a time has a sliced execution. */
+/** A read-only script gets this many further attempts, because only one script at a time has a sliced execution. */
 const scriptLoadsMax = 8
 const conflictsMax = 5
 /** After these, other writes have changed what it needs or the cache is too small for it, and it reads under the lock. */
-const rehearsalsMax = 2
+const dryRunsMax = 2
 /** A script has not found what it needs in the first pages of its collections. */
 const missesBeforeDeclared = 4
 const noKeys: readonly Key[] = []
@@ -138,7 +138,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #sections: AtomicSections | undefined
   #loads: Loads | undefined
   #conflicts = 0
-  #rehearsals = 0
+  #dryRuns = 0
   #diskMisses = 0
   #fenceWait: FenceWait | undefined
 
@@ -411,7 +411,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (isJoined(this.first)) return 'answered'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
     if (state === 'snapshot' && obstacle === needsStreaming) return 'streaming'
-    if (state === 'locked' && obstacle === needsDisk) return 'rehearsing'
+    if (state === 'locked' && obstacle === needsDisk) return 'dry-run'
     if (obstacle instanceof Conflict)
       return obstacle.isClean && ++this.#conflicts < conflictsMax ? 'snapshot' : 'answered'
     if (state !== 'queued' || this.#begun === 0) return 'answered'
@@ -427,7 +427,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (this.#state === 'writing') return this.#readAsWrite()
     if (this.#state === 'fenced') return this.#afterFence()
     if (this.#state === 'reserving') return this.#afterReserving()
-    if (this.#state === 'rehearsing') return this.#rehearse()
+    if (this.#state === 'dry-run') return this.#dryRun()
     // A sliced execution runs only the first request.
     this.#sections = AtomicSections.none
     const { output, first } = this
@@ -453,16 +453,16 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     return this.#state === 'locked' ? execution.write(this.#yieldsLock) : execution.stream()
   }
 
-  /** A command without keys, such as the declaration of an index, is not rehearsed. */
+  /** A command without keys, such as the declaration of an index, gets no dry run. */
   get #yieldsLock(): boolean {
     const { keys, keysIn } = this.first.command
-    return (keys ?? keysIn) !== undefined && this.#rehearsals < rehearsalsMax
+    return (keys ?? keysIn) !== undefined && this.#dryRuns < dryRunsMax
   }
 
-  async #rehearse(): Promise<Reply[]> {
-    this.#rehearsals++
+  async #dryRun(): Promise<Reply[]> {
+    this.#dryRuns++
     await this.loadAhead()
-    await inSlices(this, (execution) => execution.rehearse())
+    await inSlices(this, (execution) => execution.dryRun())
     this.#state = 'locked'
     return inSlices(this, (execution) => execution.write(this.#yieldsLock))
   }

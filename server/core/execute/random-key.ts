@@ -13,7 +13,7 @@ const countedMax = { entries: 500_000, bytes: 128 * 2 ** 20 } as const
 /** The entries of tables, the places, and the most keys that are read. */
 const perWindow = { entries: 256, places: 512, keysMax: 4_096 } as const
 const attemptsMax = 24
-/** After attempts in vain, one of so many consecutive keys is drawn. */
+/** After attempts in vain, one of this many consecutive keys is drawn. */
 const lastKeysMax = 16_384
 
 export function* drawKey(db: Keyspace): Steps<Buffer | undefined> {
@@ -41,7 +41,7 @@ export function* drawKey(db: Keyspace): Steps<Buffer | undefined> {
   return yield* keyAround(db, start ?? new Uint8Array(0))
 }
 
-/** The window that ends after so many entries of the range. */
+/** The window that ends after this many entries of the range. */
 function* windowBefore(db: Keyspace, range: Range, end: number): Steps<Range> {
   const { workspace, database } = db
   const locate = (): Range => {

@@ -29,7 +29,7 @@ const shortBytesMax = 2 ** 20
 /** The work of one call besides that of its command. */
 const callUnits = { short: 1, long: 5 }
 /**
- * A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker.
+ * A script of a long transaction begins again after each read from disk. After this many attempts it moves to the worker.
  */
 const shortAttemptsMax = 8
 /** Makes `retrying` undo an attempt, and lets the event loop serve other clients. */
@@ -53,13 +53,13 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
     outer.execution.usedSlots?.note('noCluster', invocation.keys)
   }
   const { mode } = outer.execution
-  if (mode !== 'locked' && mode !== 'rehearsing' && outer.within === undefined && !isReadOnly) {
+  if (mode !== 'locked' && mode !== 'dry-run' && outer.within === undefined && !isReadOnly) {
     if ((longStreaks.get(invocation.script) ?? 0) >= longStreakMin) throw mode === 'short' ? tooLong : needsLock
   }
   if (mode === 'short') {
     if (bytes > shortBytesMax) throw tooLong
     // To compile a script adds it to the cache, where the requests before it must not find it.
-    if (outer.execution.isRehearsal && (invocation.script.library ?? invocation.script).bytecode === undefined)
+    if (outer.execution.isDryRun && (invocation.script.library ?? invocation.script).bytecode === undefined)
       throw tooLong
     return runShort(new Calls(outer, invocation, isReadOnly), invocation)
   }

@@ -9,7 +9,7 @@
 // After a change of the leader the request fails. If a program that shares the database has changed what the request
 // has read (store/isolation.ts), the request starts again.
 //
-// Other clients must not wait for the disk. So a request that needs it under the lock gives the lock up, and is rehearsed.
+// Other clients must not wait for the disk. So a request that needs it under the lock gives the lock up, and gets a dry run.
 
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, DiskMiss, noop, type Source, withResolvers } from '../../../lib/internal/base.ts'
@@ -27,10 +27,10 @@ import { checkCommitSize } from '../store/sliced-commit.ts'
 import { type Snapshot, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { streamedBytesMin } from './database-view.ts'
+import { dryRun, dryRunOn, standInFor } from './dry-run.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, type Runner, retrying } from './execution.ts'
 import { JobRun } from './job-run.ts'
-import { rehearsalOn, rehearse, standInFor } from './rehearsal.ts'
 
 /** The side of a connection that takes replies, and bounds their memory. */
 export interface Output {
@@ -110,8 +110,8 @@ const barrierOfWrite = ({ server: { store, activity } }: Runner['caller']): Prom
     ? store.reads.barrier()
     : store.decide({ keys: [], decide: noop })
 
-/** A rehearsal cannot store a part of its writes, so it ends when they have this size. */
-const rehearsedBytesMax = 16 * 2 ** 20
+/** A dry run cannot store a part of its writes, so it ends when they have this size. */
+const dryRunBytesMax = 16 * 2 ** 20
 
 const nothingWritten = 'Nothing was written;'
 
@@ -175,15 +175,15 @@ export class SlicedExecution {
     return replies
   }
 
-  /** The mode `rehearsing`. It has no replies. */
-  async rehearse(): Promise<Reply[]> {
+  /** The mode `dry-run`. It has no replies. */
+  async dryRun(): Promise<Reply[]> {
     const run = (source: Source): Promise<Reply[]> => {
-      const execution = rehearsalOn(source, standInFor(this.#job), 'rehearsing')
+      const execution = dryRunOn(source, standInFor(this.#job), 'dry-run')
       execution.flush = async () => {
-        if (execution.workspace.bytes > rehearsedBytesMax) throw needsDisk
+        if (execution.workspace.bytes > dryRunBytesMax) throw needsDisk
       }
       return this.#drive(execution, function* () {
-        yield* rehearse(execution)
+        yield* dryRun(execution)
         yield* execution.endCommand() ?? []
         return []
       }).finally(() => execution.workspace.failed(needsDisk))
@@ -226,7 +226,7 @@ export class SlicedExecution {
       workspace.keepValues()
       this.#yieldsLock = false
       await commit(workspace)
-      // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the background.
+      // Subkeys do not count: without a head they are invisible, and the orphan GC deletes them in the background.
       this.#isPartlyStored ||= workspace.writes.some(({ space }) => space < systemDatabase)
       flushed?.close()
       flushed = isolation === undefined ? await store.reads.pin() : store.reads.snapshot()
@@ -238,7 +238,7 @@ export class SlicedExecution {
     try {
       const replies = await this.#drive(execution).catch((error: unknown) => {
         execution.workspace.failed(error)
-        // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries in
+        // The error may only be the symptom of a conflict: if the program has changed a collection, its subkeys in
         // the new snapshot do not match the head that was read from the old one.
         throw flushed !== undefined && isolation?.hasConflict === true ? new Conflict(!this.#isPartlyStored) : error
       })
@@ -319,7 +319,7 @@ export class SlicedExecution {
       }
       await setImmediate()
     }
-    if (!execution.isRehearsal) execution.observers = caller.server.observers.activeFor(caller)
+    if (!execution.isDryRun) execution.observers = caller.server.observers.activeFor(caller)
     this.#supervision?.signal.throwIfAborted()
     if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
     if (execution.mode !== 'snapshot' || !isQuery(first) || !caller.link.isDraining) return

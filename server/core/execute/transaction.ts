@@ -38,7 +38,7 @@ import { earlyRefusal } from './slots.ts'
 
 /** The approximate size of a request without its arguments. */
 const requestBytes = 200
-/** A transaction may have so many arguments, whatever memory other connections use. */
+/** A transaction may have this many arguments, whatever memory other connections use. */
 const argumentsMin = 2 ** 20
 
 export const aborted = errorReply('Transaction discarded because of previous errors.', 'EXECABORT')

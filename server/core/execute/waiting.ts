@@ -35,7 +35,7 @@ export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBL
 /** Ends the wait of a read that has found a long reply, for which there is no memory. It is never sent. */
 const lacksRoom: Reply = { kind: 'many', replies: [] }
 
-/** A command may wait for so many keys, whatever memory other connections use. */
+/** A command may wait for this many keys, whatever memory other connections use. */
 const keysMin = 10_000
 /** The approximate memory of a key's wait queue. */
 const queueBytes = 600
@@ -84,7 +84,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     this.queues = wait.queues
     this.needsKey = wait.needsKey === true
     this.takes = request.kind === 'write'
-    this.numbers = { heads: caller.database, subEntries: systemDatabase }
+    this.numbers = { heads: caller.database, subkeys: systemDatabase }
     this.hasTimeout = Number.isFinite(timeoutMs)
     this.#waiter = waits.waiters.add(this, isInOrder)
     this.#unregister = waits.add(caller, this, timeoutMs, queueBytes * wait.keys.length)

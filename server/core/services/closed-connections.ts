@@ -43,7 +43,7 @@ export interface Needs {
  */
 export type Scan = Generator<number, ReadonlyMap<Claimed, number>>
 
-/** What one scan may claim: so many single keys, and filters for the others. */
+/** What one scan may claim: this many single keys, and filters for the others. */
 export interface Room {
   readonly keyCount: number
   readonly filters: FilterBuilder
@@ -57,9 +57,9 @@ export type ClosedEvent =
 export const claimsMax = { each: 4_000, total: 100_000 } as const
 /** A shorter backlog always keeps its order. */
 const backlogMin = 16
-/** The order is given up after so many ticks in which the backlog moved, but no more connections left it than remain. */
+/** The order is given up after this many ticks in which the backlog moved, but no more connections left it than remain. */
 const slowTicksMax = 2
-/** The input of so many connections may be kept to count its dropped writes. */
+/** The input of this many connections may be kept to count its dropped writes. */
 const countingsMax = 32
 
 interface OwnClaim extends Claim {

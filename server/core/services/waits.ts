@@ -234,7 +234,7 @@ export class Waits implements WriteObserver {
   #batchOf(workspace: Workspace): OpenBatch {
     const numbersOf = (space: string) => {
       const heads = this.#isSpace.findIndex((isSpace) => isSpace(space))
-      return heads < 0 ? undefined : { heads, subEntries: systemDatabase }
+      return heads < 0 ? undefined : { heads, subkeys: systemDatabase }
     }
     return { workspace, numbersOf }
   }

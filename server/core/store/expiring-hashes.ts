@@ -1,4 +1,4 @@
-// Counts the hashes in which fields expire, by their timers (lib/collections/structures/sub-entries.ts).
+// Counts the hashes in which fields expire, by their timers (lib/collections/structures/subkeys.ts).
 import { setImmediate } from 'node:timers/promises'
 import type { PageRange, Source } from '../../../lib/internal/base.ts'
 import { allTimers, ownerOf, trailerOf } from '../../../lib/internal/collections.ts'

@@ -5,7 +5,7 @@
 // writes. If the two do not overlap at the commit, the request has the same result as if it had run at that moment.
 // Otherwise the commit throws a Conflict.
 //
-// Reads of the system database need no record, because a change of sub-entries also writes their head.
+// Reads of the system database need no record, because a change of subkeys also writes their head.
 //
 // To bound its memory it may report a false conflict, but it never misses a real one.
 

@@ -12,7 +12,7 @@ import {
   type Source,
   sliceUnits
 } from '../../../lib/internal/base.ts'
-import { allSubEntriesOf, fewSubEntriesMax, idOf, sizeOf } from '../../../lib/internal/collections.ts'
+import { allSubkeysOf, fewSubkeysMax, idOf, sizeOf } from '../../../lib/internal/collections.ts'
 import { type Key, type Reads, systemDatabase } from './store.ts'
 
 /** It adds its work to `counter`. */
@@ -25,7 +25,7 @@ const probesAtOnce = 256
 const pageMax: PageLimits = { entriesMax: 64, bytesMax: 32 * 2 ** 10 }
 const roundsMax = 16
 const probeUnits = 5
-/** The first sub-entries of a larger collection are unlikely to be the needed ones. */
+/** The first subkeys of a larger collection are unlikely to be the needed ones. */
 const elementsMax = 1_024
 
 /** The number of keys that a loop over keys loads when it needs the disk. */
@@ -39,7 +39,7 @@ export const loadEntries = (source: Source, database: number, keys: readonly Key
 export const withLoad = (miss: CacheMiss, load: () => Promise<unknown>): CacheMiss =>
   miss instanceof DiskMiss ? new DiskMiss(() => Promise.all([miss.fetch(), load()]), miss.isLong) : miss
 
-/** Loads entries, their values, and the first sub-entries of collections. Never rejects. */
+/** Loads entries, their values, and the first subkeys of collections. Never rejects. */
 export async function loadKeys(reads: Reads, database: number, keys: readonly Key[]): Promise<void> {
   await loadEntriesIn(reads, database, keys)
   await probeAll(
@@ -57,7 +57,7 @@ export async function loadEntriesIn(reads: Reads, database: number, keys: readon
   }
 }
 
-/** The head of a collection that has sub-entries. */
+/** The head of a collection that has subkeys. */
 export function largeHeadOf(source: Source, database: number, key: Key): Buffer | undefined {
   const head = source.get(database, key, false)?.isTyped && source.get(database, key, true)?.value
   return head && idOf(head) && head
@@ -68,18 +68,18 @@ export const firstPageOf =
   (source) => {
     const head = largeHeadOf(source, database, key)
     if (head === undefined || sizeOf(head) > elementsMax) return
-    const range = { ...allSubEntriesOf(idOf(head) as Buffer), values: false }
-    source.page(systemDatabase, range, { ...pageMax, entriesMax: fewSubEntriesMax })
+    const range = { ...allSubkeysOf(idOf(head) as Buffer), values: false }
+    source.page(systemDatabase, range, { ...pageMax, entriesMax: fewSubkeysMax })
   }
 
-/** Goes through the keys of a collection's sub-entries, which loads their blocks, but no large values. */
+/** Goes through the keys of a collection's subkeys, which loads their blocks, but no large values. */
 export function pagesOf(database: number, key: Key): Probe {
   let rest: Range | undefined
   let bytesLeft = pageMax.bytesMax
   return (source, counter) => {
     const head = largeHeadOf(source, database, key)
     if (head === undefined || sizeOf(head) > elementsMax) return
-    for (rest ??= allSubEntriesOf(idOf(head) as Buffer); rest !== undefined && bytesLeft > 0; ) {
+    for (rest ??= allSubkeysOf(idOf(head) as Buffer); rest !== undefined && bytesLeft > 0; ) {
       const page = source.page(systemDatabase, { ...rest, values: false }, pageMax)
       for (const [key] of page.entries) bytesLeft -= key.length
       counter.units += probeUnits + page.entries.length

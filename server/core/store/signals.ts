@@ -6,7 +6,7 @@
 export const tooLong = new Error('The request needs a sliced execution.')
 /** Thrown at the first write on a snapshot. */
 export const needsLock = new Error('The request needs the write lock.')
-/** Thrown under the write lock at a read that needs the disk, and when a rehearsal has written too much. */
+/** Thrown under the write lock at a read that needs the disk, and when a dry run has written too much. */
 export const needsDisk = new Error('The request has to read from the disk without the write lock.')
 /** Thrown on a snapshot when the reply grows too long to be held in memory. */
 export const needsStreaming = new Error('The reply has to be sent in chunks.')

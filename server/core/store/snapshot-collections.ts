@@ -33,8 +33,8 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
       return entry && wantsValue ? strings.of(source, key, entry) : entry
     },
     getAny: (key) => source.get(database, key, true),
-    getSubEntry: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
-    pageSubEntries: (range, limits) => source.page(systemDatabase, range, limits),
+    getSubkey: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
+    pageSubkeys: (range, limits) => source.page(systemDatabase, range, limits),
     forget: () => {
       source.forget()
       strings.forget()
@@ -44,9 +44,9 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
     requireFormat: refuse,
     putHead: refuse,
     delHead: refuse,
-    putSubEntry: refuse,
-    delSubEntry: refuse,
-    deleteSubEntries: refuse,
+    putSubkey: refuse,
+    delSubkey: refuse,
+    deleteSubkeys: refuse,
     flush: refuse
   }
 }

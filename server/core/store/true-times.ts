@@ -13,7 +13,7 @@ import {
 import { type Expiring, importRecordKey, isHeld, releasedTime } from './import-record.ts'
 
 /** The record has to come from the same snapshot as the times, because the import may have ended since. */
-const hasImport = (store: CollectionStore): boolean => store.getSubEntry(importRecordKey, false) !== undefined
+const hasImport = (store: CollectionStore): boolean => store.getSubkey(importRecordKey, false) !== undefined
 
 /** It reads the store only for a time in the range of held ones. @throws CacheMiss */
 export function trueTime<Time extends number | undefined>(

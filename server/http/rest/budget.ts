@@ -17,7 +17,7 @@ const tickMs = 1_000
 /** A client is slow if it takes this many ticks for `progressPart` of its bytes. */
 const slowTicks = 3
 const progressPart = 1 / 10
-/** For so many ticks, a repeatable share lets younger ones go first. */
+/** For this many ticks, a repeatable share lets younger ones go first. */
 const yieldingTicks = 3
 
 export interface BudgetOptions {
@@ -74,7 +74,7 @@ export class Budget {
     return (share && this.#grants.get(share)) ?? 0
   }
 
-  /** Whether shares wait, or so many growing ones would probably fill half of the limit. */
+  /** Whether shares wait, or this many growing ones would probably fill half of the limit. */
   isTight(growingCount: number): boolean {
     return this.#waiting.length > 0 || growingCount * guessedBytesMin >= this.options.bytesMax() / 2
   }
@@ -184,13 +184,13 @@ export class Share {
     return this.isRepeatable && this.#waitedTicks < yieldingTicks
   }
 
-  /** Announces the final size. Throws if one request may not have so many bytes. */
+  /** Announces the final size. Throws if one request may not have this many bytes. */
   expect(dataBytes: number): void {
     this.#check(dataBytes, dataBytes)
     this.#expectedBytes = dataBytes
   }
 
-  /** Throws if one request may not hold so much. Ask for `room` before taking more. */
+  /** Throws if one request may not hold this much. Ask for `room` before taking more. */
   take(dataBytes: number, items = 0): void {
     this.#dataBytes += dataBytes
     this.#heldBytes += dataBytes + items * itemBytes

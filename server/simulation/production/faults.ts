@@ -293,10 +293,10 @@ class Builds {
 function orphansIn(database: Database<Buffer, Buffer>): number {
   const source = database.source({ idOf: (id) => id, mode: 'blocking' })
   const store: Parameters<typeof orphanGcStep>[0] = {
-    pageSubEntries: (range, limits) => source.page(systemSpace, range, limits),
+    pageSubkeys: (range, limits) => source.page(systemSpace, range, limits),
     entryIn: (_, key, wantsValue) => source.get(defaultSpace, key, wantsValue),
-    deleteSubEntries: () => {},
-    delSubEntry: () => {}
+    deleteSubkeys: () => {},
+    delSubkey: () => {}
   }
   return orphanGcStep(store, allOwners.gte, 1_000).orphans
 }

@@ -1,6 +1,6 @@
 // Random operations on bitmaps against buffers, on a store whose reads often need the disk and whose pages end early.
 import { expect, test } from 'vitest'
-import { copyPagedTo, deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
+import { copyPagedTo, deleteSubkeysAt } from '../../../lib/collections/structures/any.ts'
 import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
 import {
   countOnes,
@@ -121,7 +121,7 @@ class Model {
   }
 
   delete(name: string): void {
-    retried(() => deleteSubEntriesAt(this.store, Buffer.from(name)))
+    retried(() => deleteSubkeysAt(this.store, Buffer.from(name)))
     this.store.delHead(Buffer.from(name))
     this.#values.delete(name)
   }
@@ -154,5 +154,5 @@ test.each([4_200, 200_000])(`bitmaps of up to %i bytes equal their model (seed $
     model.check(name)
   }
   for (const name of names) model.delete(name)
-  expect(model.store.subEntries.size).toBe(0)
+  expect(model.store.subkeys.size).toBe(0)
 })

@@ -70,7 +70,7 @@ it.each(seeds)('adds and removes members of a sorted set, seed %i', (seed) => {
   ).toBe(members.join())
   counted(set.removeMany(members.length, (i) => members[i] as Buffer))
   finish(set.saveInSlices())
-  expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
+  expect([store.heads.size, store.subkeys.size]).toEqual([0, 0])
 })
 
 it.each(seeds)('pushes values to both ends of a list, seed %i', (seed) => {

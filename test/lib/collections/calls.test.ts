@@ -12,7 +12,7 @@ useMachineTime()
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `member ${i}`)
 const pass = (ms: number): Promise<void> => new Promise((resolve) => timers.after(ms, resolve))
-const subEntriesIn = (db: Database): Promise<number> => db.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(3) })
+const subkeysIn = (db: Database): Promise<number> => db.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(3) })
 
 async function using(work: (db: Database, machine: Machine) => Promise<void>, options: OpenOptions = {}) {
   const machine = new Machine(1)
@@ -27,7 +27,7 @@ test('many members are added and deleted by one call, also in a transaction', ()
     expect(await set.addMany([...members, ...members.slice(900)])).toBe(1_500)
     expect(await set.deleteMany([...members.slice(1_000), 'missing'])).toBe(500)
     expect(await db.transaction((tx) => tx.set('s').deleteMany(members.slice(500)))).toBe(500)
-    expect([await set.has('member 499'), await subEntriesIn(db)]).toEqual([true, 501])
+    expect([await set.has('member 499'), await subkeysIn(db)]).toEqual([true, 501])
   }))
 
 test('types follow from the encodings, and explicit types need encodings that fit', () =>
@@ -208,24 +208,24 @@ test('a full disk refuses additions, and accepts the removals of the same batch'
     { memtableBytes: 256 << 10, limits: { diskReserveBytes: 1 << 20 } }
   ))
 
-test('the sub-entries of collections without a head are deleted, unless a server may be building one', async () => {
+test('the subkeys of collections without a head are deleted, unless a server may be building one', async () => {
   let nowMs = 1_700_000_000_000
   await using(
     async (db) => {
       const fill = (key: string, space: Pick<Database, 'list'> = db) => space.list(key).pushMany(names(300))
       await fill('kept', db.space('kept'))
-      const kept = await subEntriesIn(db)
+      const kept = await subkeysIn(db)
       await Promise.all([fill('put'), fill('del'), fill('expires'), fill('k', db.space('dropped'))])
       await Promise.all([db.put('put', ''), db.del('del'), db.touch('expires', { ttl: 1 }), db.dropSpace('dropped')])
       const resume = db.pauseOrphanGc()
       await pass(25_000)
-      expect(await subEntriesIn(db)).toBe(5 * kept)
+      expect(await subkeysIn(db)).toBe(5 * kept)
       resume()
       await pass(25_000)
-      expect(await subEntriesIn(db)).toBe(2 * kept)
+      expect(await subkeysIn(db)).toBe(2 * kept)
       nowMs += 2
       await pass(15_000)
-      expect([await subEntriesIn(db), await db.space('kept').list('kept').toArray()]).toEqual([kept, names(300)])
+      expect([await subkeysIn(db), await db.space('kept').list('kept').toArray()]).toEqual([kept, names(300)])
     },
     { clock: () => nowMs }
   )

@@ -5,15 +5,15 @@ import { type AnyCollection, collectionOf, copyTo } from '../../../lib/collectio
 import { StoredList } from '../../../lib/collections/structures/list.ts'
 import { itemOf } from '../../../lib/collections/structures/scores.ts'
 import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { isMemberKey } from '../../../lib/collections/structures/sub-entries.ts'
+import { isMemberKey } from '../../../lib/collections/structures/subkeys.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { isRefused, key } from './support/damage.ts'
 import { all, finish, MemoryStore } from './support/store.ts'
 
 const memberOf = (i: number): Buffer => Buffer.from(`m${1_000 + i}`.padEnd(i % 100 === 99 ? 300 : 0))
 const opened = (store: MemoryStore) => collectionOf(store, key, store.get(key) as Entry) as AnyCollection
-const pagesOf = ({ subEntries }: MemoryStore): [string, Buffer][] =>
-  [...subEntries].filter(([name]) => name[0] === '\x01' && !isMemberKey(Buffer.from(name, 'latin1')))
+const pagesOf = ({ subkeys }: MemoryStore): [string, Buffer][] =>
+  [...subkeys].filter(([name]) => name[0] === '\x01' && !isMemberKey(Buffer.from(name, 'latin1')))
 
 function storeOf(type: 'list' | 'sortedSet'): MemoryStore {
   const store = new MemoryStore()
@@ -33,12 +33,12 @@ it.each(['list', 'sortedSet'] as const)('copies each page of a %s once, and noti
   expect(JSON.stringify(all<unknown>(opened(target).reader()))).toBe(
     JSON.stringify(all<unknown>(opened(store).reader()))
   )
-  expect(target.counts.writes).toBe(store.subEntries.size + 1)
+  expect(target.counts.writes).toBe(store.subkeys.size + 1)
   for (const [name, page] of pagesOf(store)) {
-    store.subEntries.delete(name)
+    store.subkeys.delete(name)
     const other = new MemoryStore(3)
     expect([isRefused(() => finish(copyTo(opened(store), other, key))), other.heads.size]).toEqual([true, 0])
-    store.subEntries.set(name, page)
+    store.subkeys.set(name, page)
   }
 })
 

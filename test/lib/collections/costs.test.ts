@@ -53,14 +53,14 @@ describe('costs', () => {
   it('keeps a queue as small and cheap as it was, however many items have passed', () => {
     const store = new MemoryStore()
     filled(store, 'l', 'list', 5_000)
-    const before = store.subEntries.size
+    const before = store.subkeys.size
     let [reads, writes] = [0, 0]
     for (let i = 0; i < 20_000; i++) {
       const cost = costOf(store, 'l', (list) => list.push(list.pop(false) as Buffer, true))
       reads += cost.reads
       writes += cost.writes
     }
-    expect(store.subEntries.size).toBeLessThanOrEqual(before + 3)
+    expect(store.subkeys.size).toBeLessThanOrEqual(before + 3)
     expect(reads / 20_000).toBeLessThan(2.1)
     expect(writes / 20_000).toBeLessThan(3.1)
   })
@@ -68,11 +68,11 @@ describe('costs', () => {
   it('merges the pages of a list that is thinned out', () => {
     const store = new MemoryStore()
     filled(store, 'l', 'list', 20_000)
-    const before = store.subEntries.size
+    const before = store.subkeys.size
     costOf(store, 'l', (list) => {
       for (let start = 0; start < 1_000; start++) finish(list.removeRanks({ start, end: start + 19 }))
     })
-    expect(store.subEntries.size).toBeLessThan(before / 5)
+    expect(store.subkeys.size).toBeLessThan(before / 5)
   })
 })
 
@@ -94,28 +94,28 @@ describe.each(collectionTypes)('a %s', (type) => {
     )
     expect(contents[1]?.join()).toBe(contents[0]?.join())
     for (const name of ['a', 'c']) {
-      expect(costOf(store, name, (collection) => collection.deleteSubEntries()).reads).toBeLessThan(2)
+      expect(costOf(store, name, (collection) => collection.deleteSubkeys()).reads).toBeLessThan(2)
       store.delHead(bytes(name))
     }
-    expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
+    expect([store.heads.size, store.subkeys.size]).toEqual([0, 0])
   })
 
-  it('is reported as damaged if any sub-entry is lost', () => {
+  it('is reported as damaged if any subkey is lost', () => {
     const store = new MemoryStore()
     filled(store, 'a', type, 600)
-    for (const [key, value] of [...store.subEntries].filter((_, i, { length }) => i % 100 === 0 || i === length - 1)) {
-      store.delSubEntry(Buffer.from(key, 'latin1'))
+    for (const [key, value] of [...store.subkeys].filter((_, i, { length }) => i % 100 === 0 || i === length - 1)) {
+      store.delSubkey(Buffer.from(key, 'latin1'))
       expect(() => finish(verifyCollection(open(store, 'a')))).toThrow(/The collection at the key 'a' is damaged/)
-      store.putSubEntry(Buffer.from(key, 'latin1'), value, 0)
+      store.putSubkey(Buffer.from(key, 'latin1'), value, 0)
     }
   })
 })
 
-it('deletes the sub-entries whose head is gone or has another id, and no others', () => {
+it('deletes the subkeys whose head is gone or has another id, and no others', () => {
   const store = new MemoryStore()
   filled(store, 'kept', 'sortedSet', 300)
   filled(store, 'replaced', 'list', 300)
-  const needed = store.subEntries.size
+  const needed = store.subkeys.size
   filled(store, 'replaced', 'list', 300)
   filled(store, 'gone', 'hash', 600)
   store.delHead(bytes('gone'))
@@ -126,7 +126,7 @@ it('deletes the sub-entries whose head is gone or has another id, and no others'
     orphans += step.orphans
     from = step.next
   } while (from !== undefined)
-  expect([orphans, store.subEntries.size, store.counts.ranges]).toEqual([2, needed, 1])
+  expect([orphans, store.subkeys.size, store.counts.ranges]).toEqual([2, needed, 1])
   for (const name of ['kept', 'replaced']) finish(verifyCollection(open(store, name)))
 })
 

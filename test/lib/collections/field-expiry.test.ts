@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../lib/base/source.ts'
 import { timers } from '../../../lib/base/timers.ts'
-import { copyTo, deleteSubEntriesAt, wholeCollectionOf } from '../../../lib/collections/structures/any.ts'
+import { copyTo, deleteSubkeysAt, wholeCollectionOf } from '../../../lib/collections/structures/any.ts'
 import { shiftedHead } from '../../../lib/collections/structures/field-expiry/trailer.ts'
 import { StoredHash } from '../../../lib/collections/structures/hash.ts'
 import { rebuild } from '../../../lib/collections/structures/rebuild.ts'
@@ -57,7 +57,7 @@ test.each([
     finish(hash.saveInSlices())
     store.coldShare = 0
     const lastMs = Math.max(...[...model.values()].map(([, atMs = never]) => atMs))
-    if (model.size === 0) expect(store.heads.size + store.subEntries.size).toBe(0)
+    if (model.size === 0) expect(store.heads.size + store.subkeys.size).toBe(0)
     else {
       expect(store.get(key)?.expiresAt ?? never).toBe(lastMs)
       finish(verifyCollection(whole(store)))
@@ -70,8 +70,8 @@ test.each([
     if (model.size === 0 || store.random() < 0.4) later.removeExpired(Math.ceil(store.random() * count))
     later.save()
   }
-  deleteSubEntriesAt(store, key)
-  expect(store.subEntries.size).toBe(0)
+  deleteSubkeysAt(store, key)
+  expect(store.subkeys.size).toBe(0)
 })
 
 /** Field `i` expires at 2000 + i. */
@@ -89,7 +89,7 @@ test('a hash has its former bytes when no field expires', () => {
     hash.set(bytes('f0'), bytes('v'))
     hash.save()
   }
-  expect([store.get(key), store.subEntries.size]).toEqual([plain.get(key), 0])
+  expect([store.get(key), store.subkeys.size]).toEqual([plain.get(key), 0])
 })
 
 test('one field among many expired ones is counted by few reads, is found at random, and causes no write', () => {
@@ -120,7 +120,7 @@ test.each([
   ['time', (name: string) => name[0] === '\x01' && name[13] === '\x02', 300]
 ])('a lost %s is found and repaired', (_, isLost, size) => {
   const store = filled(300)
-  store.delSubEntry(Buffer.from([...store.subEntries.keys()].find(isLost) as string, 'latin1'))
+  store.delSubkey(Buffer.from([...store.subkeys.keys()].find(isLost) as string, 'latin1'))
   expect(() => finish(verifyCollection(whole(store)))).toThrow('is damaged')
   finish(rebuild(whole(store)))
   finish(verifyCollection(whole(store)))
@@ -131,7 +131,7 @@ test.each([
 
 const pairs = (count: number) => Array.from({ length: count }, (_, i) => [`f${i}`, 'v'] as const)
 const pass = (ms: number): Promise<void> => new Promise((resolve) => timers.after(ms, resolve))
-const subEntriesIn = (db: Database): Promise<number> => db.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(4) })
+const subkeysIn = (db: Database): Promise<number> => db.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(4) })
 
 /** Opens the same database for each part. Its date moves only by `clock.ms`. */
 async function using(...parts: ((db: Database, clock: { ms: number }) => Promise<void>)[]): Promise<void> {
@@ -177,13 +177,13 @@ test('expired fields give their space back without a read, also after a restart'
     async (db, clock) => {
       await pass(15_000)
       // Two hashes have an owner and one field each.
-      expect(await subEntriesIn(db)).toBe(4)
+      expect(await subkeysIn(db)).toBe(4)
       await db.hash('h').set('later', '1', { ttl: 100 })
       await pass(300)
-      expect(await subEntriesIn(db)).toBe(6)
+      expect(await subkeysIn(db)).toBe(6)
       clock.ms += 100
       await pass(300)
-      expect([await subEntriesIn(db), await db.hash('h').toArray()]).toEqual([4, [['f7', 'v']]])
+      expect([await subkeysIn(db), await db.hash('h').toArray()]).toEqual([4, [['f7', 'v']]])
     }
   ))
 
@@ -200,5 +200,5 @@ test('a slow transaction commits although fields of its hash keep expiring', () 
     )
     clock.ms += 60_000
     await pass(300)
-    expect([await subEntriesIn(db), await db.hash('h').toArray()]).toEqual([0, [['count', '1']]])
+    expect([await subkeysIn(db), await db.hash('h').toArray()]).toEqual([0, [['count', '1']]])
   }))

@@ -8,7 +8,7 @@ import { type ChangeFeed, open, VarveError, verify } from '../../../lib/index.ts
 import { scratch } from '../../support/directory.ts'
 import { failureOf, openMemory } from '../support/databases.ts'
 import { read } from '../support/feeds.ts'
-import { putHead, putSubEntry } from '../support/heads.ts'
+import { putHead, putSubkey } from '../support/heads.ts'
 
 const sourceOf = (db: Database) => db.source({ idOf: (id) => id, mode: 'blocking' })
 const entryOf = (db: Database, key: string) => sourceOf(db).get(1, Buffer.from(key), true)
@@ -140,12 +140,12 @@ test('scans that have passed many heads do not hide them from other scans', asyn
   expect(pageOf(db, { collections: true })).toEqual(['k1100*'])
 })
 
-test('an attached thread prepares the database, and writes heads and sub-entries', async () => {
+test('an attached thread prepares the database, and writes heads and subkeys', async () => {
   await using owner = await open(scratch())
   await using db = await open(owner.path, { attach: true })
   expect([owner.dataFormat, db.dataFormat]).toEqual([1, 1])
   await putHead(db, 'h')
-  await putSubEntry(db, 'p')
+  await putSubkey(db, 'p')
   expect([owner.dataFormat, db.dataFormat]).toEqual([3, 3])
   expect([entryOf(owner, 'h')?.isTyped, entryOf(db, 'h')?.isTyped]).toEqual([true, true])
   expect(await owner.systemBytes.has(Buffer.from('\x01p'))).toBe(true)
@@ -266,7 +266,7 @@ describe('change feeds', () => {
     await using owner = await open(scratch(), { valueEncoding: 'json' })
     await owner.put('a', 1)
     await putHead(owner, 'a', { expiresAt: later })
-    await putSubEntry(owner, 'p')
+    await putSubkey(owner, 'p')
     await using other = await open(owner.path, way === 'attach' ? { attach: true } : { readOnly: true })
     const db = way === 'owner' ? owner : other
     const past = { since: 'start', follow: false } as const

@@ -4,7 +4,7 @@ import type { PageRange, Pair } from '../../../lib/base/source.ts'
 import { cursorAt } from '../../../lib/collections/structures/member-cursors.ts'
 import { Members } from '../../../lib/collections/structures/members.ts'
 import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
-import { subEntryKey, subEntryKinds, subEntryPrefixBytes } from '../../../lib/collections/structures/sub-entries.ts'
+import { subkeyKinds, subkeyOf, subkeyPrefixBytes } from '../../../lib/collections/structures/subkeys.ts'
 
 const id = Buffer.alloc(12, 7)
 /** Every even hash at both ends and around the highest bit. */
@@ -14,19 +14,19 @@ const hashes = [0, 2 ** 31 - 600, 2 ** 32 - 1_200].flatMap((first) =>
 
 /** Each member is its hash as text. */
 const entries = hashes.map((hash): Pair => {
-  const key = subEntryKey(id, subEntryKinds.member, 4)
-  key.writeUInt32BE(hash, subEntryPrefixBytes)
+  const key = subkeyOf(id, subkeyKinds.member, 4)
+  key.writeUInt32BE(hash, subkeyPrefixBytes)
   return [Buffer.concat([key, Buffer.from(String(hash))]), Buffer.alloc(0)]
 })
 
-function pageSubEntries({ gte, lt }: PageRange, { entriesMax }: { entriesMax: number }) {
+function pageSubkeys({ gte, lt }: PageRange, { entriesMax }: { entriesMax: number }) {
   const inRange = entries.filter(([key]) => key.compare(gte as Buffer) >= 0 && key.compare(lt as Buffer) < 0)
   const next = inRange[entriesMax]
   return { entries: inRange.slice(0, entriesMax), rest: next && { gte: next[0], lt } }
 }
 
 function scanFrom(first: number, count: number): number[] {
-  const members = new Members({ pageSubEntries } as unknown as CollectionStore, id, subEntryKinds.member)
+  const members = new Members({ pageSubkeys } as unknown as CollectionStore, id, subkeyKinds.member)
   const found: number[] = []
   let cursor = first
   do {

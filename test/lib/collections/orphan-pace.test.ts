@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { OrphanPace } from '../../../lib/collections/structures/orphan-pace.ts'
 import { OrphanPass } from '../../../lib/collections/structures/orphans.ts'
-import { allOwners } from '../../../lib/collections/structures/sub-entries.ts'
+import { allOwners } from '../../../lib/collections/structures/subkeys.ts'
 import type { Space } from '../../../lib/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { keysFrom } from '../support/caches.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { StoredHash } from '../../../lib/collections/structures/hash.ts'
 import { StoredSet } from '../../../lib/collections/structures/set.ts'
-import { isMemberKey } from '../../../lib/collections/structures/sub-entries.ts'
+import { isMemberKey } from '../../../lib/collections/structures/subkeys.ts'
 import { all, MemoryStore } from './support/store.ts'
 
 const key = Buffer.from('k')
@@ -69,7 +69,7 @@ test('the fields that a scan of a hash has left are all drawn, with their values
 
 test('a draw reports damage if a count of the stored members contradicts the head', () => {
   const { store, set } = thinned(() => true, 0, 1_000)
-  const keys = [...store.subEntries.keys()].map((text) => Buffer.from(text, 'latin1')).filter(isMemberKey)
-  for (const lost of keys.slice(3)) store.delSubEntry(lost)
+  const keys = [...store.subkeys.keys()].map((text) => Buffer.from(text, 'latin1')).filter(isMemberKey)
+  for (const lost of keys.slice(3)) store.delSubkey(lost)
   expect(() => all(set.sample(5, true))).toThrow('its head counts 1000 members, but it has 3')
 })

@@ -35,7 +35,7 @@ it.each([0, 40, 400])('keeps a tree with members of up to %i bytes like a sorted
     const walk = new Walk(owner, state, keyBytesOf.item, (fault) => expect.fail(fault))
     const found = all(walk.reader).map((item) => scoreAt(item, 0))
     expect(found.join()).toBe([...model].sort((a, b) => a - b).join())
-    expect([tree.size, walk.pages]).toEqual([model.size, store.subEntries.size])
+    expect([tree.size, walk.pages]).toEqual([model.size, store.subkeys.size])
   }
 })
 
@@ -46,7 +46,7 @@ it('counts in place while the save is postponed, but changes no stored page and 
   const memberOf = (index: number) => Buffer.from(String(index).padStart(100, '0'))
   const scores: number[] = []
   for (let round = 0; round < 6; round++) {
-    const stored = [...store.subEntries.values(), ...[...store.heads.values()].map(({ value }) => value)]
+    const stored = [...store.subkeys.values(), ...[...store.heads.values()].map(({ value }) => value)]
     const before = Buffer.concat(stored)
     const set = open()
     store.coldShare = round === 0 ? 0 : 0.2

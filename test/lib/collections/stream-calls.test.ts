@@ -134,7 +134,7 @@ test('a consumer takes over an entry only when it has been idle, and looks for i
       const [ids] = await Promise.all([fill(db.stream('s'), 1), group.create()])
       await group.consumer('dead').read()
       const startMs = timers.monotonicMs()
-      const taken = group.consumer('heir').follow({ claimIdleMs: 10_000 }).next()
+      const taken = group.consumer('successor').follow({ claimIdleMs: 10_000 }).next()
       await pass(100)
       const { sequence } = db.snapshot()
       await pass(9_000)

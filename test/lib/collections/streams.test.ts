@@ -113,15 +113,15 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
     const copy = Buffer.from('copy')
     finish(copyTo(open(store), store, copy))
     compare(open(store, copy))
-    open(store, copy).deleteSubEntries()
+    open(store, copy).deleteSubkeys()
     store.delHead(copy)
 
     const emptied = open(store)
     finish((retried(() => findGroup(emptied, groupName)) as StoredGroup).delete())
     add(emptied, ++ms, '', { keep: 0, isApproximate: false })
     finish(emptied.saveInSlices())
-    // Only the owner is left of its sub-entries.
-    expect([open(store).exists, msOf(open(store).lastId), store.subEntries.size]).toEqual([true, ms, 1])
+    // Only the owner is left of its subkeys.
+    expect([open(store).exists, msOf(open(store).lastId), store.subkeys.size]).toEqual([true, ms, 1])
   }
 )
 
@@ -188,7 +188,7 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))('changes many ids at onc
   finish((retried(() => findGroup(emptied, groupName)) as StoredGroup).delete())
   finish(emptied.removeAll([...entries].map(idOf)))
   finish(emptied.saveInSlices())
-  expect(store.subEntries.size).toBe(1)
+  expect(store.subkeys.size).toBe(1)
 })
 
 it('parses and prints the bytes of ids like their texts', () => {

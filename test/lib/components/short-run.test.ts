@@ -10,7 +10,7 @@ import { InitialScan } from '../../../lib/eviction/size-estimate.ts'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
 import { StepRunner } from '../../../lib/indexes/local/steps.ts'
 import { scratchInMemory } from '../../support/directory.ts'
-import { keyAt, keysFrom, subEntryBytes } from '../support/caches.ts'
+import { keyAt, keysFrom, subkeyBytes } from '../support/caches.ts'
 import { filesOf, Machine, machineTime, useMachineTime } from '../support/machine.ts'
 
 useMachineTime()
@@ -315,10 +315,10 @@ test('a run removes the elements of replaced collections, and expired fields', a
     await db.hash('expiring').setMany(fields, { ttl: 1000 })
     await db.hash('expiring').set('lasting', '1')
     await db.put('replaced', 'text')
-    expect(await subEntryBytes(db)).toBeGreaterThan(100_000)
+    expect(await subkeyBytes(db)).toBeGreaterThan(100_000)
   })
   await series.run(writeOnce, { laterMs: 5000 })
-  await series.run(async (db) => expect(await subEntryBytes(db)).toBeLessThan(1000), { laterMs: 5000 })
+  await series.run(async (db) => expect(await subkeyBytes(db)).toBeLessThan(1000), { laterMs: 5000 })
 })
 
 test('runs log the expiries that are due', async () => {

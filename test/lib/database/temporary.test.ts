@@ -64,10 +64,10 @@ test('a later open removes that of a killed process, and not that of a running o
 
 test('a sweep leaves a database that another process goes on using after the death of its creator', async () => {
   const root = abandoned(join(parent, 'varve-temporary-taken'))
-  await using heir = await open(join(root, 'data'), { shared: true })
+  await using successor = await open(join(root, 'data'), { shared: true })
   await sweep()
   expect(readdirSync(join(root, 'data'))).toContain('CURRENT')
-  await heir.close()
+  await successor.close()
   await sweep()
   expect(readdirSync(parent)).toEqual([])
 })

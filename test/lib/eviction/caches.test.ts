@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { varveDriver } from '../../../lib/adapters/unstorage.ts'
-import { allTimers } from '../../../lib/collections/structures/sub-entries.ts'
+import { allTimers } from '../../../lib/collections/structures/subkeys.ts'
 import type { Database, Space } from '../../../lib/index.ts'
-import { keyAt, keysFrom, opened, putAll, settledStats, subEntryBytes, valueFor } from '../support/caches.ts'
+import { keyAt, keysFrom, opened, putAll, settledStats, subkeyBytes, valueFor } from '../support/caches.ts'
 
 /** Room for 100 entries of 1 000 bytes. */
 const bound = { maxBytes: 100_500 }
@@ -113,14 +113,14 @@ describe('a space with maxBytes', () => {
     expect(await cache.keys().all()).toEqual(keysFrom(0, 100))
   })
 
-  test('counts the sub-entries of its collections, and evicts them with their key', async () => {
+  test('counts the subkeys of its collections, and evicts them with their key', async () => {
     const db = await opened()
     const cache = db.space('cache', bound)
     const fields = new Map(keysFrom(0, 200).map((field) => [field, valueFor(100)]))
     for (const key of keysFrom(0, 10)) await cache.hash(key).setMany(fields)
     const { liveBytes, evictedKeys } = await settledStats(db)
     expect(evictedKeys).toBe(6)
-    expect(liveBytes / (await subEntryBytes(db))).toBeCloseTo(1, 2)
+    expect(liveBytes / (await subkeyBytes(db))).toBeCloseTo(1, 2)
     await db.hash('outside').setMany(fields)
     expect((await settledStats(db)).liveBytes).toBe(liveBytes)
     await db.close()

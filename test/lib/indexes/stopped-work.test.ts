@@ -3,7 +3,7 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { allTimers } from '../../../lib/collections/structures/sub-entries.ts'
+import { allTimers } from '../../../lib/collections/structures/subkeys.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
 import { noteOrphans } from '../../../lib/indexes/model/records.ts'

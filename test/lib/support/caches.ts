@@ -27,8 +27,8 @@ export async function settledStats(db: Database): Promise<CacheStats> {
   return db.stats().caches?.[0] as CacheStats
 }
 
-/** The size of the sub-entries of all collections. */
-export async function subEntryBytes(db: Database): Promise<number> {
+/** The size of the subkeys of all collections. */
+export async function subkeyBytes(db: Database): Promise<number> {
   const entries = await db.systemBytes.iterator({ prefix: Buffer.of(1) }).all()
   return entries.reduce((sum, [key, value]) => sum + key.length + value.length + 16, 0)
 }

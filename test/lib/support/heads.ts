@@ -1,4 +1,4 @@
-// Heads and sub-entries of collections, written without the algorithms of lib/collections/structures.
+// Heads and subkeys of collections, written without the algorithms of lib/collections/structures.
 import { putFlags } from '../../../lib/base/source.ts'
 import type { Database } from '../../../lib/index.ts'
 
@@ -15,7 +15,7 @@ export async function putHead(db: Database<unknown, unknown>, key: string, optio
 }
 
 /** Writes a part and an owner record. */
-export const putSubEntry = (db: Database<unknown, unknown>, name: string): Promise<void> =>
+export const putSubkey = (db: Database<unknown, unknown>, name: string): Promise<void> =>
   db.writeBatch((batch) => {
     for (const first of [1, 2]) batch.put(0, Buffer.from([first, ...Buffer.from(name)]), Buffer.from([255, 0]))
   }, false)

@@ -267,10 +267,10 @@ async function consumes(db: Host): Promise<void> {
   await Promise.all([again.return(), group.acknowledge(added)])
 
   // The second delivery is that of an entry which this loop has not acknowledged.
-  const heir = group.consumer('heir').follow({ claimIdleMs: 5 })
-  expect(await nextIds(heir, 2)).toEqual([ids[0], ids[0]])
-  await heir.return()
-  expect(await group.pending()).toMatchObject([{ id: ids[0], consumer: 'heir', deliveries: 3 }])
+  const successor = group.consumer('successor').follow({ claimIdleMs: 5 })
+  expect(await nextIds(successor, 2)).toEqual([ids[0], ids[0]])
+  await successor.return()
+  expect(await group.pending()).toMatchObject([{ id: ids[0], consumer: 'successor', deliveries: 3 }])
 }
 
 describe.each(Object.entries(hosts))('%s', (host, use) => {

@@ -20,7 +20,7 @@ import {
   sizeOf,
   verbs
 } from '../../server/core/collections/support/samples.ts'
-import { idsOfHeads, idsOfSubEntries } from '../../server/core/collections/support/world.ts'
+import { idsOfHeads, idsOfSubkeys } from '../../server/core/collections/support/world.ts'
 import { type Call, callOf, outcomeOf } from '../../server/support/decoding-client.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
@@ -65,7 +65,7 @@ test.each([2, 3])(
     // The orphan GC has deleted the bitmap pages of the copy.
     for (const { member } of members.nodes) {
       const { database } = member as NonNullable<typeof member>
-      expect([database.dataFormat, (await idsOfSubEntries(database)).length]).toEqual(version === 3 ? [3, 1] : [1, 0])
+      expect([database.dataFormat, (await idsOfSubkeys(database)).length]).toEqual(version === 3 ? [3, 1] : [1, 0])
     }
   }
 )
@@ -157,7 +157,7 @@ test('a member that was away gets the collections in a snapshot, leads with them
   await cluster.pass(30)
   for (const { store, member } of members.nodes) {
     const ids = await idsOfHeads(store as NonNullable<typeof store>)
-    expect([ids.length, await idsOfSubEntries((member as NonNullable<typeof member>).database)]).toEqual([5, ids])
+    expect([ids.length, await idsOfSubkeys((member as NonNullable<typeof member>).database)]).toEqual([5, ids])
   }
 })
 

@@ -1,4 +1,4 @@
-// What only a real process shows of a passing fault of the disk.
+// What only a real process shows of a transient fault of the disk.
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { scratch } from '../../support/directory.ts'

@@ -23,12 +23,7 @@ import {
   types,
   verbs
 } from '../../server/core/collections/support/samples.ts'
-import {
-  expectNoOrphans,
-  filledWorld,
-  idsOfHeads,
-  idsOfSubEntries
-} from '../../server/core/collections/support/world.ts'
+import { expectNoOrphans, filledWorld, idsOfHeads, idsOfSubkeys } from '../../server/core/collections/support/world.ts'
 import { outcomeOf } from '../../server/support/decoding-client.ts'
 import { bytesOf, requestOf } from '../../server/support/raw-client.ts'
 import { atEnd } from '../../server/support/served.ts'
@@ -129,7 +124,7 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   expect(pieces.bytesMax).toBeLessThan(2 * mebibyte)
 })
 
-test('the orphan GC deletes the sub-entries of replaced, flushed and expired collections, and of no others', async () => {
+test('the orphan GC deletes the subkeys of replaced, flushed and expired collections, and of no others', async () => {
   const pass = stopClock()
   const { after } = timers
   const spy = vi.spyOn(timers, 'after').mockImplementation((ms, ...rest) => after(Math.min(ms, 20), ...rest))
@@ -147,6 +142,6 @@ test('the orphan GC deletes the sub-entries of replaced, flushed and expired col
   pass(1_000)
   const ids = await idsOfHeads(store)
   expect(ids).toHaveLength(types.length)
-  await expect.poll(() => idsOfSubEntries(store.database), { interval: 10 }).toEqual(ids)
+  await expect.poll(() => idsOfSubkeys(store.database), { interval: 10 }).toEqual(ids)
   await expectAll(call)
 })

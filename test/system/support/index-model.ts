@@ -112,7 +112,7 @@ export class IndexModel {
     ])()
   }
 
-  /** With some hundred other fields, the hash has sub-entries. */
+  /** With some hundred other fields, the hash has subkeys. */
   #setColour(key: string, otherFields: number): Promise<unknown> {
     const colour = this.#draws.oneOf(['blue', 'green', 'red'])
     this.#colours.set(key, colour)

@@ -26,7 +26,7 @@ import { unpack } from '../log/unpack.ts'
 import { checkUndated } from './periods.ts'
 import type { Moment, Route } from './spans.ts'
 
-/** The memtable has the size of so many default ones, which follow the memory of the container. */
+/** The memtable has the size of this many default ones, which follow the memory of the container. */
 const memtables = 4
 /** Beyond one such memtable, a table is at most this share of the database, because its merge needs as much free space. */
 const tableShare = 1 / 16

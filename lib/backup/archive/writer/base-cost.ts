@@ -16,7 +16,7 @@ const logObjects = {
   /** An audit holds the listing of the log in memory. */
   forAnyBase: 250_000
 } as const
-/** With so many calls of `flushArchive`, a cheap base keeps the log within one page of their listings. */
+/** With this many calls of `flushArchive`, a cheap base keeps the log within one page of their listings. */
 const flushesMin = 100
 /** Approximate sizes: of a log object without its records, and of an entry in a listing or a catalogue. */
 const headerBytes = 1000
@@ -28,7 +28,7 @@ export class BaseCost {
   #listedBytes = 0
   #estimate: { readonly version: Version; readonly stored: KnownTables | undefined; readonly bytes: number } | undefined
 
-  /** `flushArchive` has listed so many log objects. */
+  /** `flushArchive` has listed this many log objects. */
   noteFlush(objects: number): void {
     this.#flushes++
     this.#listedBytes += Math.max(0, objects - pageObjects) * entryBytes

@@ -6,7 +6,7 @@ import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { timers } from '../../../base/timers.ts'
 
 const backoff: Backoff = { firstMs: 3_600_000, mostMs: 6 * 3_600_000 }
-/** The pause is at least so many times as long as the failed base. */
+/** The pause is at least this many times as long as the failed base. */
 const pausePerAttempt = 4
 /** The rate of writes is measured over this time, which doubles with each failure in a row. */
 const window: Backoff = { firstMs: 300_000, mostMs: 3_600_000 }

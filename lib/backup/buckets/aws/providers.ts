@@ -27,14 +27,14 @@ export type Role = Readonly<Record<string, string | undefined>>
 /** Outside of EC2, the address of the instance metadata often does not answer at all. */
 const metadataTimeoutSeconds = 1
 
-const passingErrors = new WeakSet<object>()
+const transientErrors = new WeakSet<object>()
 
 /** Whether a provider was unreachable or overloaded, so that another attempt may succeed. */
-export const mayPass = (error: unknown): boolean => passingErrors.has(error as object)
+export const isTransientError = (error: unknown): boolean => transientErrors.has(error as object)
 
-export function noCredentials(source: string, reason: string, isPassing = false): Error {
+export function noCredentials(source: string, reason: string, isTransient = false): Error {
   const error = bucketError(`varve got no credentials for S3 from ${source}: ${reason}.`)
-  if (isPassing) passingErrors.add(error)
+  if (isTransient) transientErrors.add(error)
   return error
 }
 
@@ -76,12 +76,12 @@ async function ask(
   const { status } = reply
   const text = bodyText(reply)
   if (status === 200) return text
-  const isPassing =
+  const isTransient =
     status >= 500 || status === 429 || /^(Throttling|IDPCommunication)/.test(fieldOf(text, 'Code') ?? '')
   throw noCredentials(
     source,
     `${origin} answered ${describeError(status, text, secrets)}`,
-    isPassing || corrects?.(reply)
+    isTransient || corrects?.(reply)
   )
 }
 

@@ -14,7 +14,7 @@ import { sizeOf } from '../chunks.ts'
 import { bucketError, type Call } from '../store.ts'
 import { Credentials } from './credentials.ts'
 import { bodyText, type HttpReply, type HttpRequest, reasonOf, send } from './http.ts'
-import { mayPass } from './providers.ts'
+import { isTransientError } from './providers.ts'
 import { ServerTime } from './server-time.ts'
 import {
   type AwsSettings,
@@ -43,17 +43,17 @@ export interface Address extends EndpointVariant {
   readonly forcePathStyle?: boolean | undefined
 }
 
-/** 'corrected': the client has changed what the server objected to. 'passing': the same request may succeed later. */
+/** 'corrected': the client has changed what the server objected to. 'transient': the same request may succeed later. */
 type Outcome<Result> =
   | { readonly kind: 'done'; readonly result: Result }
-  | { readonly kind: 'corrected' | 'passing' | 'lasting'; readonly error: unknown; readonly isFull?: boolean }
+  | { readonly kind: 'corrected' | 'transient' | 'lasting'; readonly error: unknown; readonly isFull?: boolean }
 
 const backoff: Backoff = { firstMs: 200, mostMs: 5_000, jitter: 0.5 }
 /** A request that has been failing for this long meets an outage, even if it has attempts left. */
 const outageMsMin = 10_000
 /** The region, the time and the credentials may all be wrong. */
 const correctionsMax = 3
-const passingCodes = /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/
+const transientCodes = /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/
 const credentialCodes = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/
 
 const encode = (text: string): string =>
@@ -133,7 +133,7 @@ export class S3Client {
       const { outcome, ms } = await this.#attemptWithinLimit(request, call, failures > 0)
       if (outcome.kind === 'done') return outcome.result
       if (outcome.kind === 'corrected' && corrections++ < correctionsMax) continue
-      if (outcome.kind !== 'passing' || signal.aborted) throw outcome.error
+      if (outcome.kind !== 'transient' || signal.aborted) throw outcome.error
       // On a slow line, an attempt may have made progress for minutes.
       failingMs += Math.min(ms, this.#timeoutMs)
       const isLast = ++failures >= attempts
@@ -185,7 +185,7 @@ export class S3Client {
       signal.throwIfAborted()
       credentials = await unlessAborted('The request', signal, this.#credentials.get())
     } catch (error) {
-      return { kind: mayPass(error) ? 'passing' : 'lasting', error }
+      return { kind: isTransientError(error) ? 'transient' : 'lasting', error }
     }
     const url = requestUrl(address, key, query)
     const signedMs = this.#time.nowMs()
@@ -196,7 +196,7 @@ export class S3Client {
     try {
       reply = await send({ method, url, headers, body, timeoutMs, signal })
     } catch (error) {
-      return { kind: 'passing', error: bucketError(`${what} cannot be reached (${reasonOf(error)}).`) }
+      return { kind: 'transient', error: bucketError(`${what} cannot be reached (${reasonOf(error)}).`) }
     }
     const { status } = reply
     const isSkewed = this.#time.learn(reply, signedMs)
@@ -207,7 +207,7 @@ export class S3Client {
     if (result !== undefined) return { kind: 'done', result }
     const said = describeError(status, xml, secretsOf(credentials))
     const error = bucketError(`${what} answered ${said}.${adviceFor(status, code)}`)
-    if (isPassing(status, code)) return { kind: 'passing', error, isFull: status === 507 }
+    if (isTransient(status, code)) return { kind: 'transient', error, isFull: status === 507 }
     const isStale = credentialCodes.test(code ?? '')
     if (isStale) this.#credentials.discard(credentials)
     return { kind: this.#learnRegion(reply, xml, address) || isSkewed || isStale ? 'corrected' : 'lasting', error }
@@ -222,8 +222,8 @@ export class S3Client {
   }
 }
 
-const isPassing = (status: number, code = ''): boolean =>
-  status < 300 || status === 408 || status === 429 || (status >= 500 && status !== 501) || passingCodes.test(code)
+const isTransient = (status: number, code = ''): boolean =>
+  status < 300 || status === 408 || status === 429 || (status >= 500 && status !== 501) || transientCodes.test(code)
 
 function adviceFor(status: number, code: string | undefined): string {
   if (code === 'NoSuchBucket') return ' Create the bucket, or correct its name.'

@@ -19,7 +19,7 @@ import type { GroupInfo, Row, StreamArguments, StreamInfo } from './requests.ts'
 /** Which of the oldest entries are removed. */
 export type StreamTrim = (
   | {
-      /** Keeps so many of the newest entries. */
+      /** Keeps this many of the newest entries. */
       readonly maxSize: number
       readonly minId?: undefined
     }

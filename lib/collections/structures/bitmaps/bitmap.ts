@@ -8,7 +8,7 @@ import { copy } from '../items.ts'
 import { allocatePage, viewOf } from '../memory.ts'
 import { pageKey } from '../pages.ts'
 import { announce, type CollectionStore, fetched, repeat } from '../store.ts'
-import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from '../sub-entries.ts'
+import { deleteAllSubkeys, fewSubkeysMax, ownerKey, putOwner } from '../subkeys.ts'
 import { bitmapPageBytes, bitmapPageCountOf, bitmapPagesBetween, pagedHead, positionOf } from './pages.ts'
 
 /** The bytes that one step works on. */
@@ -97,10 +97,10 @@ export class Bitmap {
     }
     const number = Math.floor(start / bitmapPageBytes)
     if (last <= (number + 1) * bitmapPageBytes) {
-      add(number * bitmapPageBytes, store.getSubEntry(pageKey(id, number), true))
+      add(number * bitmapPageBytes, store.getSubkey(pageKey(id, number), true))
       return { segments, end }
     }
-    const { entries, rest } = store.pageSubEntries(bitmapPagesBetween(id, start, last), {
+    const { entries, rest } = store.pageSubkeys(bitmapPagesBetween(id, start, last), {
       ...scanLimits,
       entriesMax: pagesMax
     })
@@ -233,25 +233,25 @@ export class Bitmap {
   }
 
   /** For a caller that overwrites or deletes the head. Its time does not depend on the length. */
-  deleteSubEntries(): void {
+  deleteSubkeys(): void {
     const { store, id } = this
     if (id === undefined) return
-    if (this.#pages <= fewSubEntriesMax && this.#pages === Math.ceil(this.length / bitmapPageBytes)) {
+    if (this.#pages <= fewSubkeysMax && this.#pages === Math.ceil(this.length / bitmapPageBytes)) {
       // No page is left out, so their keys are known without a read.
-      for (let number = 0; number < this.#pages; number++) store.delSubEntry(pageKey(id, number))
-      store.delSubEntry(ownerKey(id))
+      for (let number = 0; number < this.#pages; number++) store.delSubkey(pageKey(id, number))
+      store.delSubkey(ownerKey(id))
       return
     }
     const range = { ...bitmapPagesBetween(id, 0, this.length), values: false }
-    const few = this.#pages <= fewSubEntriesMax ? store.pageSubEntries(range, scanLimits) : undefined
-    if (few === undefined || few.rest !== undefined) deleteAllSubEntries(store, id)
-    else for (const key of [...few.entries.map(([subKey]) => subKey), ownerKey(id)]) store.delSubEntry(key)
+    const few = this.#pages <= fewSubkeysMax ? store.pageSubkeys(range, scanLimits) : undefined
+    if (few === undefined || few.rest !== undefined) deleteAllSubkeys(store, id)
+    else for (const key of [...few.entries.map(([subkey]) => subkey), ownerKey(id)]) store.delSubkey(key)
   }
 
   #page(number: number): OpenPage {
     let page = this.#open.get(number)
     if (page === undefined) {
-      const bytes = this.store.getSubEntry(pageKey(this.id as Uint8Array, number), true)
+      const bytes = this.store.getSubkey(pageKey(this.id as Uint8Array, number), true)
       page = { bytes: bytes ?? noBytes, isStored: bytes !== undefined, isChanged: false }
       this.#open.set(number, page)
     }
@@ -273,8 +273,8 @@ export class Bitmap {
     let end = bytes.length
     while (end > 0 && bytes[end - 1] === 0) end--
     const key = pageKey(this.id as Uint8Array, number)
-    if (end > 0) this.store.putSubEntry(key, viewOf(bytes, 0, end), putFlags.merged)
-    else if (isStored) this.store.delSubEntry(key)
+    if (end > 0) this.store.putSubkey(key, viewOf(bytes, 0, end), putFlags.merged)
+    else if (isStored) this.store.delSubkey(key)
     this.#pages += Number(end > 0) - Number(isStored)
     this.#unflushed += Number(end > 0)
   }

@@ -3,7 +3,7 @@
 //
 //   6 · 1 · length in bytes u32 · id (12 bytes) · number of pages u48
 //
-// The page n (sub-entries.ts) has the bytes from n KiB on. Zeros at the end of a page are left out, and so is a
+// The page n (subkeys.ts) has the bytes from n KiB on. Zeros at the end of a page are left out, and so is a
 // page of zeros. Only its count in the head tells a lost page from such a one.
 import type { Range } from '../../../base/source.ts'
 import {
@@ -21,7 +21,7 @@ import {
 import { copy, uint48At, writeUint32, writeUint48 } from '../items.ts'
 import { allocateKey } from '../memory.ts'
 import { pageKey } from '../pages.ts'
-import { subEntriesOfKind, subEntryKinds, subEntryPrefixBytes } from '../sub-entries.ts'
+import { subkeyKinds, subkeyPrefixBytes, subkeysOfKind } from '../subkeys.ts'
 
 export const bitmapPageBytes = 1_024
 /** A bit write stores a longer string in pages. */
@@ -40,8 +40,7 @@ export function pagedHead(id: Uint8Array, length: number, pages: number): Buffer
   return head
 }
 
-export const allBitmapPagesOf = (head: Buffer): Required<Range> =>
-  subEntriesOfKind(idOf(head) as Buffer, subEntryKinds.page)
+export const allBitmapPagesOf = (head: Buffer): Required<Range> => subkeysOfKind(idOf(head) as Buffer, subkeyKinds.page)
 
 export const bitmapPagesBetween = (id: Uint8Array, start: number, end: number): Required<Range> => ({
   gte: pageKey(id, Math.floor(start / bitmapPageBytes)),
@@ -50,7 +49,7 @@ export const bitmapPagesBetween = (id: Uint8Array, start: number, end: number): 
 
 /** The position in the string of the page whose key begins at `keyAt`. */
 export const positionOf = (keys: Buffer, keyAt = 0): number =>
-  uint48At(keys, keyAt + subEntryPrefixBytes) * bitmapPageBytes
+  uint48At(keys, keyAt + subkeyPrefixBytes) * bitmapPageBytes
 
 /** Checks all pages of a string against its head. */
 export class BitmapPageCheck {

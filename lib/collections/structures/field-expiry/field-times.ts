@@ -1,11 +1,11 @@
 // FieldTimes: the fields of a hash that expire, as a sorted set by their times. It has no key: its head is a part of the
-// hash's head (trailer.ts), its sub-entries lie under the hash's id, and the hash saves it.
+// hash's head (trailer.ts), its subkeys lie under the hash's id, and the hash saves it.
 import type { Entry } from '../../../base/source.ts'
 import type { Pages } from '../pages.ts'
 import { scoreAt } from '../scores.ts'
 import { StoredSortedSet } from '../sorted-set.ts'
 import type { CollectionStore } from '../store.ts'
-import { subEntryKinds } from '../sub-entries.ts'
+import { subkeyKinds } from '../subkeys.ts'
 
 interface Hash {
   readonly store: CollectionStore
@@ -60,7 +60,7 @@ export class FieldTimes extends StoredSortedSet {
   }
 
   protected override get memberKind(): number {
-    return subEntryKinds.fieldTime
+    return subkeyKinds.fieldTime
   }
 
   protected override newId(): Uint8Array {

@@ -9,7 +9,7 @@ import type { Entry } from '../../../base/source.ts'
 import { damaged, hasFieldExpiry, headFlags, knownTypeOf, sizeAt } from '../head.ts'
 import { concatenated, writeUint32 } from '../items.ts'
 import { allocateKey, viewOf } from '../memory.ts'
-import { isTimerKey, timerKey, timerKeyBytes, tokenOf } from '../sub-entries.ts'
+import { isTimerKey, timerKey, timerKeyBytes, tokenOf } from '../subkeys.ts'
 
 /** Times are milliseconds since 1970, and Infinity for never. */
 export interface Trailer {

@@ -164,7 +164,7 @@ export function* claim(
   })
 }
 
-/** For each entry that it may claim, `claimIdle` looks at so many. */
+/** For each entry that it may claim, `claimIdle` looks at this many. */
 const attemptsPerClaim = 10
 
 /** Claims pending entries from an id on. Returns the id at which to go on; the lowest one at the end. */

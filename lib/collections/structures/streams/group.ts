@@ -34,7 +34,7 @@ import { compareIds, highestId, lowestId, type StreamId } from './ids.ts'
 import type { Records, StoredRecord } from './records.ts'
 import type { StoredStream } from './stream.ts'
 
-/** The deletion of a consumer holds so many of its ids in memory. */
+/** The deletion of a consumer holds this many of its ids in memory. */
 const idsAtOnce = 4_096
 const keptNamesMax = 1_024
 

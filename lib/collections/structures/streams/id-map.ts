@@ -15,7 +15,7 @@ import { KeyPosition } from './records.ts'
 
 /** Up to this number of ids, it is faster to take them one by one. */
 export const fewIdsMax = 4
-/** One step removes at most so many neighbouring items. */
+/** One step removes at most this many neighbouring items. */
 const runMax = 4_096
 
 export interface IdLayout {

@@ -1,10 +1,10 @@
 // Admission: lets a transaction succeed although other transactions keep changing what it reads. After several conflicts
-// it gets a *turn*, during which the commits wait that meet its reads.
+// it gets *priority*, during which the commits wait that meet its reads.
 //
-// 1. Transactions that conflict with each other take their turns in one queue, in the order of their arrival. Those of
+// 1. Transactions that conflict with each other wait for priority in one queue, in the order of their arrival. Those of
 //    different queues run concurrently.
 // 2. A transaction at the front of its queue waits for those that conflict with it and have reached their fronts earlier.
-// 3. A turn is limited in time, because the function of the transaction may wait for a commit that waits for it.
+// 3. Priority is limited in time, because the function of the transaction may wait for a commit that waits for it.
 
 import { withResolvers } from '../../../base/resolvers.ts'
 import { timers } from '../../../base/timers.ts'
@@ -46,8 +46,12 @@ export class Admission {
     return queue?.lastEnded
   }
 
-  /** Runs `work` in a turn, which it may end early. */
-  async inTurn<Result>(front: Contender, msMax: number, work: (end: () => void) => Promise<Result>): Promise<Result> {
+  /** Runs `work` with priority, which it may end early. */
+  async withPriority<Result>(
+    front: Contender,
+    msMax: number,
+    work: (end: () => void) => Promise<Result>
+  ): Promise<Result> {
     const { promise: ended, resolve } = withResolvers()
     const joined = this.#queues.find((one) => conflict(one.front, front)) ?? this.#queues[queuesMax - 1]
     const queue = joined ?? { front, frontEnded: ended, lastEnded: ended }

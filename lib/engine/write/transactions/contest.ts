@@ -1,4 +1,4 @@
-// Contest: the further attempts of a transaction that has had several conflicts. The first has a turn among the
+// Contest: the further attempts of a transaction that has had several conflicts. The first has priority among the
 // transactions (admission.ts). That is usually enough. If not, the conflicts come from plain writes, and the next attempts
 // also hold these (write-gate.ts). They are watched, because the writes may be their own (self-conflict.ts).
 //
@@ -27,7 +27,7 @@ const lastHoldMsMin = 1000
 const failedHoldsMax = 2
 
 /** For how long commits wait for an attempt without a hold. @internal */
-export const turnMs = 1000
+export const priorityMs = 1000
 
 /** The most attempts between two holds. */
 const unheldAttemptsMax = 64
@@ -59,7 +59,7 @@ export interface ContestContext<Outcome> {
   readonly admission: Admission
   readonly withCommitLease: WithCommitLease | undefined
   /** Resolves to undefined after a conflict. */
-  once(hasTurn: boolean, onConflict: (failure: Failure) => Promise<void>): Promise<Outcome | undefined>
+  once(hasPriority: boolean, onConflict: (failure: Failure) => Promise<void>): Promise<Outcome | undefined>
 }
 
 /** @internal */
@@ -93,7 +93,7 @@ export class Contest<Outcome> {
 
   async run(): Promise<Outcome> {
     this.reads.coversSpaces = this.#conflicts === this.#retriesMax
-    let outcome = await this.#inTurn(() => this.#attempt(true))
+    let outcome = await this.#withPriority(() => this.#attempt(true))
     while (outcome === undefined) {
       if (this.#isNearLimit) {
         this.reads.coversSpaces = true
@@ -103,7 +103,7 @@ export class Contest<Outcome> {
       if (this.#unheldAttempts-- > 0 || this.#attemptMs >= holdMs.most) outcome = await this.#watched(undefined)
       else {
         const options = this.#holdOptions()
-        outcome = await this.#inTurn((endTurn) => this.#holding(options, endTurn), options)
+        outcome = await this.#withPriority((endPriority) => this.#holding(options, endPriority), options)
       }
     }
     return outcome
@@ -132,22 +132,22 @@ export class Contest<Outcome> {
     }
   }
 
-  #inTurn(
-    work: (endTurn: () => void) => Promise<Outcome | undefined>,
+  #withPriority(
+    work: (endPriority: () => void) => Promise<Outcome | undefined>,
     hold?: HoldOptions
   ): Promise<Outcome | undefined> {
     const { admission, withCommitLease = (attempts) => attempts() } = this.#context
     // All later calls of another process wait behind its held write, so a lease is brief too.
     const leaseMs = hold && Math.max(holdMs.least, hold.behindMs)
     const reads = (): ListedReads[] => this.reads.list()
-    return admission.inTurn(this, Math.max(turnMs, hold?.msMax ?? 0), (endTurn) =>
-      withCommitLease(() => work(endTurn), leaseMs, reads)
+    return admission.withPriority(this, Math.max(priorityMs, hold?.msMax ?? 0), (endPriority) =>
+      withCommitLease(() => work(endPriority), leaseMs, reads)
     )
   }
 
-  async #holding(options: HoldOptions, endTurn: () => void): Promise<Outcome | undefined> {
+  async #holding(options: HoldOptions, endPriority: () => void): Promise<Outcome | undefined> {
     const hold = await this.#context.gate.hold(options)
-    void hold.ended.then(endTurn)
+    void hold.ended.then(endPriority)
     const isWidest = this.#isNearLimit
     let attempts = 0
     try {
@@ -178,11 +178,11 @@ export class Contest<Outcome> {
   }
 
   /** Rejects if no further attempt may follow a conflict. */
-  async #attempt(hasTurn: boolean, ownWrites?: WrittenKeys): Promise<Outcome | undefined> {
-    const outcome = await this.#context.once(hasTurn, async ({ attempt, ms }) => {
+  async #attempt(hasPriority: boolean, ownWrites?: WrittenKeys): Promise<Outcome | undefined> {
+    const outcome = await this.#context.once(hasPriority, async ({ attempt, ms }) => {
       this.failed = attempt
       this.reads.end(attempt.readSet)
-      if (!hasTurn) this.#attemptMs = ms
+      if (!hasPriority) this.#attemptMs = ms
       this.#longestAttemptMs = Math.max(this.#longestAttemptMs, ms)
       const found = ownWrites && (await findSelfConflict(attempt.readSet, ownWrites, this.#context.checker))
       if (found !== undefined) this.#selfConflicts.push(found)

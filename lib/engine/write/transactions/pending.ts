@@ -46,8 +46,8 @@ type Kept = string | Uint8Array | Pending
 /** The writes of a transaction up to one moment. */
 export interface FrozenWrites {
   readonly pending: PendingWrites
-  /** Has the sub-entries of all collections. */
-  readonly subEntries: Source
+  /** Has the subkeys of all collections. */
+  readonly subkeys: Source
   release(): void
 }
 
@@ -65,7 +65,7 @@ export const rangeOf = (start: Uint8Array | null, end: Uint8Array | null | undef
 export const isIn = (key: string, { start, end }: DeletedRange): boolean =>
   key >= start && (end === undefined || key < end)
 
-/** Once it has been given so much text, it encodes each string that is larger than a Buffer's object, to spare the heap. */
+/** Once it has been given this much text, it encodes each string that is larger than a Buffer's object, to spare the heap. */
 const textLengthMax = 2 ** 23
 const encodedLengthMin = 256
 

@@ -22,7 +22,7 @@ import { WriteGate } from './write-gate.ts'
 /** After this many conflicts a transaction makes other writes wait. @internal */
 export const conflictsMax = 3
 
-/** A commit goes ahead after this many waits, because the turns of several queues may overlap for ever. */
+/** A commit goes ahead after this many waits, because the priorities of several queues may overlap for ever. */
 const commitWaitsMax = 8
 
 /** Options of `transaction`. */
@@ -136,8 +136,8 @@ export class Transactions {
         admission: this.#admission,
         checker: decisions.checker,
         withCommitLease,
-        once: (hasTurn, onConflict) =>
-          this.#once(noting, sync, hasTurn, (failure) => {
+        once: (hasPriority, onConflict) =>
+          this.#once(noting, sync, hasPriority, (failure) => {
             checkView?.()
             return onConflict(failure)
           })
@@ -162,11 +162,11 @@ export class Transactions {
     return typeof space === 'number' && [...this.#contested].some(({ reads }) => reads.hasKey(space, textOf(key)))
   }
 
-  // Returns undefined after a conflict. An attempt that has a turn does not wait for other transactions.
+  // Returns undefined after a conflict. An attempt that has priority does not wait for other transactions.
   async #once<Result>(
     work: (attempt: TransactionAttempt) => Promise<Result>,
     sync: boolean,
-    hasTurn: boolean,
+    hasPriority: boolean,
     onConflict?: (failure: Failure) => unknown
   ): Promise<Committed<Result> | undefined> {
     // The function never runs within the call of `transaction`.
@@ -197,7 +197,7 @@ export class Transactions {
       }
       if (!attempt.isOutdated) {
         const prepared = await attempt.writeMany()
-        if (!hasTurn && this.#contested.size > 0) startMs += await this.#waitToCommit(attempt)
+        if (!hasPriority && this.#contested.size > 0) startMs += await this.#waitToCommit(attempt)
         if (attempt.hasWrites && !(await this.#commit(attempt, sync, prepared)))
           return void (await onConflict?.({ attempt, ms: timers.monotonicMs() - startMs }))
         if (sync && !attempt.hasWrites) await writer.confirm(true)
@@ -208,10 +208,10 @@ export class Transactions {
       if (hasReturned && --this.#committing === 0) this.#afterCommits?.()
       snapshot.close()
     }
-    return this.#once(work, sync, hasTurn, onConflict)
+    return this.#once(work, sync, hasPriority, onConflict)
   }
 
-  /** Waits for the turns that the commit would disturb, and for earlier writes that are held. Resolves to the time. */
+  /** Waits for the transactions with priority that the commit would disturb, and for held writes. Resolves to the time. */
   async #waitToCommit(attempt: TransactionAttempt): Promise<number> {
     if (!attempt.hasWrites || this.#gate?.isOwn === true) return 0
     const startMs = timers.monotonicMs()

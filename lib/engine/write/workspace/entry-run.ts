@@ -103,7 +103,7 @@ export class EntryRun implements EncodedOperations {
     return { space, key, value: partOf(this.#buffer, this.#at, next), expiresAt, next }
   }
 
-  /** Returns a run whose entries expire so much later. REQUIRES: nothing is added to either run afterwards. */
+  /** Returns a run whose entries expire this much later. REQUIRES: nothing is added to either run afterwards. */
   shifted(byMs: number): EntryRun {
     if (!this.#hasExpiry) return this
     const { count, growingPuts, bytes, spaces } = this
@@ -121,7 +121,7 @@ export class EntryRun implements EncodedOperations {
     return run
   }
 
-  /** The slot that has the key, or else the free one for it; -1 if neither is among so many. */
+  /** The slot that has the key, or else the free one for it; -1 if neither is among this many. */
   #slotOf(hash: number, space: number, key: Uint8Array, probes: number): number {
     const slots = this.#slots
     const mask = slots.length - fields

@@ -2,7 +2,7 @@
 // holds them as the operations of a batch (batch.ts). So storing them is one copy, and however many they are, the garbage
 // collector has nothing to move. The key of a member contains a hash, by which an open-addressing table finds its write.
 import { type EncodedOperations, encodeSystemWrite, kindPut, systemWriteBytes } from '../../../bytes/operations.ts'
-import { hashIn, subEntryPrefixBytes } from '../../../collections/structures/sub-entries.ts'
+import { hashIn, subkeyPrefixBytes } from '../../../collections/structures/subkeys.ts'
 import {
   fields,
   firstBytes,
@@ -32,7 +32,7 @@ export class MemberRun implements EncodedOperations {
 
   /** `key` is that of any member of the collection. */
   constructor(key: Uint8Array) {
-    this.#prefix = key.subarray(0, subEntryPrefixBytes)
+    this.#prefix = key.subarray(0, subkeyPrefixBytes)
   }
 
   get encoded(): Buffer {
@@ -74,7 +74,7 @@ export class MemberRun implements EncodedOperations {
     return { key, value: partOf(this.#buffer, this.#startOf(keyEnd), next), next }
   }
 
-  /** The slot that has the key, or else the free one for it; -1 if neither is among so many. */
+  /** The slot that has the key, or else the free one for it; -1 if neither is among this many. */
   #slotOf(hash: number, key: Uint8Array, probes: number): number {
     const slots = this.#slots
     const mask = slots.length - fields
@@ -88,7 +88,7 @@ export class MemberRun implements EncodedOperations {
   #hasPrefix(key: Uint8Array): boolean {
     if (key === this.#lastKey) return true
     const prefix = this.#prefix
-    for (let i = subEntryPrefixBytes - 1; i > 0; i -= 2)
+    for (let i = subkeyPrefixBytes - 1; i > 0; i -= 2)
       if (key[i] !== prefix[i] || key[i - 1] !== prefix[i - 1]) return false
     this.#lastKey = key
     return true
@@ -97,7 +97,7 @@ export class MemberRun implements EncodedOperations {
   #hasKey(at: number, key: Uint8Array): boolean {
     const start = this.#startOf(at + 1) + 1
     if (this.#endOf(at + 1) - start !== key.length) return false
-    for (let i = subEntryPrefixBytes; i < key.length; i++) if (this.#buffer[start + i] !== key[i]) return false
+    for (let i = subkeyPrefixBytes; i < key.length; i++) if (this.#buffer[start + i] !== key[i]) return false
     return true
   }
 

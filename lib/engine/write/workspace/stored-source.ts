@@ -108,7 +108,7 @@ const shortPageEntriesMax = 64
 const boundedBytesMax = 4 << 20
 /** To count these takes about half a millisecond. */
 const edgeKeysMax = 4_096
-/** So many lookups read together, and to submit them takes up to three milliseconds. */
+/** This many lookups read together, and to submit them takes up to three milliseconds. */
 const prefetchKeysMax = 256
 const lastPage: Page = { entries: [], rest: undefined }
 const neighbourScans = new WeakMap<LsmTree, NeighbourScans>()

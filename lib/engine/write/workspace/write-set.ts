@@ -76,27 +76,27 @@ export function writeIn({ space, run }: Run, at: number): { readonly write: Sing
 export const hasSpace = (write: Write, space: number): boolean =>
   write.space === space || (write.type === 'run' && write.run instanceof EntryRun && write.run.spaces.has(space))
 
-/** Returns a run whose entries expire so much later. */
+/** Returns a run whose entries expire this much later. */
 export const shiftedRun = (write: Run, byMs: number): Run =>
   write.run instanceof EntryRun ? { ...write, run: write.run.shifted(byMs) } : write
 
 const isMerged = (write: Write): write is Put => write.type === 'put' && ((write.flags ?? 0) & putFlags.merged) !== 0
 
-/** So many writes are indexed in less than a millisecond. */
+/** This many writes are indexed in less than a millisecond. */
 const unindexedMax = 4_096
 /** `compact` waits for this many new writes, and copies no longer values than these. */
 const compactedMin = 1_000
 const copiedBytesMax = 8_192
-/** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
+/** This many keys are sorted, and this many writes are examined for that, in a few milliseconds. */
 const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
-/** A run begins after so many consecutive writes of members. */
+/** A run begins after this many consecutive writes of members. */
 const beforeRun = 256
 /** The same for index entries. Those of an ordinary document are not worth a run. */
 const beforeEntryRun = 1_024
 /** Each lookup searches all runs, so their number is limited. */
 const runsMax = 32
-/** Beyond `runsMax`, so many index entries still begin a run, because they could fill the heap. */
+/** Beyond `runsMax`, this many index entries still begin a run, because they could fill the heap. */
 const manyEntries = 8_192
 
 /** The keys of the puts of one space below the position `end`. Some may be of puts that were taken back. */

@@ -2,8 +2,8 @@
 //
 // 1. Every member keeps the log for every other one, because it may be the next leader. It keeps all of it for a member
 //    of which it knows nothing. The storage limits the size (lib/member/log-limits.ts).
-// 2. A member that receives a snapshot, or that is behind and advances, has a *hold*, to which a higher limit applies.
-//    The hold ends when the member has caught up, has made no progress for `resumableMs`, or the limit is exceeded.
+// 2. A member that receives a snapshot, or that is behind and advances, has a *reservation*, to which a higher limit applies.
+//    The reservation ends when the member has caught up, has made no progress for `resumableMs`, or the limit is exceeded.
 // 3. Nothing is kept for a member whose next entry has left the log, until it receives a snapshot.
 import type { Member } from '../../../../lib/internal/member.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
@@ -27,7 +27,7 @@ export interface CatchUpsContext {
 interface Peer {
   /** The last entry that the member is known to have. */
   has?: LogIndex
-  hold?: { readonly from: LogIndex; readonly untilMs: number } | undefined
+  reservation?: { readonly from: LogIndex; readonly untilMs: number } | undefined
   /** The index of the snapshot that the leader had ordered in the last round, if it had flushed again since. */
   overtaken?: LogIndex | undefined
   /** For how many rounds it has received more slowly than the cluster writes. */
@@ -45,7 +45,7 @@ const rateRounds = 5
 const behindRounds = 3
 /** More than `rateRounds`, so that a pause of the transfer is no obstacle. */
 const slowRoundsMax = 7
-/** After a restart, the log may be that of a hold. It is kept for this many rounds with a leader, in which the reports arrive. */
+/** After a restart, the log may be that of a reservation. It is kept for this many rounds with a leader, in which the reports arrive. */
 const startRounds = 5
 /** The number of applied entries that a follower always keeps, for the readers of its log if it becomes leader. */
 const followerEntries = 10_000
@@ -62,7 +62,7 @@ export class CatchUps {
   #spooled: LogIndex = 0
   #ticks = 0
   #startRoundsLeft: number
-  #wasHolding = false
+  #wasReserved = false
 
   constructor(context: CatchUpsContext) {
     const { log, flushed } = context.member
@@ -103,8 +103,8 @@ export class CatchUps {
     const isNew =
       report.snapshot !== undefined && report.snapshot.index !== states.last(from, 'position')?.snapshot?.index
     states.note(from, 'position', report)
-    if (report.snapshot !== undefined) this.#hold(peer, Math.max(report.snapshot.index, report.spooled) + 1)
-    else if (report.spooled > 0) this.#hold(peer, report.spooled + 1)
+    if (report.snapshot !== undefined) this.#reserve(peer, Math.max(report.snapshot.index, report.spooled) + 1)
+    else if (report.spooled > 0) this.#reserve(peer, report.spooled + 1)
     if (isNew) this.updateRetention()
   }
 
@@ -119,10 +119,10 @@ export class CatchUps {
     for (const id of this.#peers.keys())
       if (!members.includes(id) && this.#freshReport(id) === undefined) this.#peers.delete(id)
     for (const id of new Set([...members, status.id])) this.#follow(id, status)
-    const isHolding = this.updateRetention()
+    const isReserved = this.updateRetention()
     // Otherwise only a flush shortens the log, and none follows while puts are refused.
-    if ((this.#wasHolding && !isHolding) || member.isShortOfSpace) member.reclaim()
-    this.#wasHolding = isHolding
+    if ((this.#wasReserved && !isReserved) || member.isShortOfSpace) member.reclaim()
+    this.#wasReserved = isReserved
   }
 
   /** Undefined unless the member reports, and is behind. */
@@ -148,7 +148,7 @@ export class CatchUps {
     }
   }
 
-  /** Returns whether the log is kept for a hold. */
+  /** Returns whether the log is kept for a reservation. */
   updateRetention(): boolean {
     const { member, states } = this.#context
     const { id: ownId, role, membership, progress } = this.#context.status()
@@ -163,7 +163,7 @@ export class CatchUps {
       .filter((id) => (states.ageMs(id, 'position') ?? 0) < resumableMs)
       .flatMap((id) => states.last(id, 'position')?.heldFrom ?? [])
     const firstOf = (indexes: readonly LogIndex[]): LogIndex => Math.min(...indexes.filter((index) => index >= floor))
-    const heldFrom = this.#startRoundsLeft > 0 ? floor : firstOf([...this.#holds(ownId), ...relayed])
+    const heldFrom = this.#startRoundsLeft > 0 ? floor : firstOf([...this.#reservations(ownId), ...relayed])
     const own = member.applied.index - (role === 'leader' ? 0 : followerEntries)
     member.keepFrom(Math.min(firstOf(needed), Math.max(floor, own)), heldFrom)
     return heldFrom !== Number.POSITIVE_INFINITY
@@ -193,26 +193,28 @@ export class CatchUps {
     return this.#commits.length > behindRounds && has < (this.#commits[0] ?? 0)
   }
 
-  #hold(peer: Peer, from: LogIndex): void {
-    if (from >= this.#floor) peer.hold = { from, untilMs: this.#context.nowMs() + resumableMs }
+  #reserve(peer: Peer, from: LogIndex): void {
+    if (from >= this.#floor) peer.reservation = { from, untilMs: this.#context.nowMs() + resumableMs }
   }
 
   // Only the leader knows of a snapshot for a member that does not report, and not at which entry it ends. The member
-  // may refuse it again and again, so only an attempt that outlasts a flush and a round extends the hold.
-  #holdSilent(peer: Peer, pending: LogIndex): void {
+  // may refuse it again and again, so only an attempt that outlasts a flush and a round extends the reservation.
+  #reserveForSilent(peer: Peer, pending: LogIndex): void {
     const { member, nowMs } = this.#context
-    const { hold, overtaken } = peer
+    const { reservation, overtaken } = peer
     peer.overtaken = pending < member.flushed.index ? pending : undefined
-    if (hold === undefined) this.#hold(peer, this.#floor)
-    else if (pending === overtaken) this.#hold(peer, Math.max(this.#floor, hold.from))
-    else if (hold.untilMs <= nowMs()) this.#hold(peer, Math.max(this.#floor, pending + 1))
+    if (reservation === undefined) this.#reserve(peer, this.#floor)
+    else if (pending === overtaken) this.#reserve(peer, Math.max(this.#floor, reservation.from))
+    else if (reservation.untilMs <= nowMs()) this.#reserve(peer, Math.max(this.#floor, pending + 1))
   }
 
-  #holds(ownId: NodeId): LogIndex[] {
+  #reservations(ownId: NodeId): LogIndex[] {
     const nowMs = this.#context.nowMs()
     const floor = this.#floor
-    return [...this.#peers].flatMap(([id, { hold }]) =>
-      id !== ownId && hold !== undefined && hold.untilMs > nowMs && hold.from >= floor ? hold.from : []
+    return [...this.#peers].flatMap(([id, { reservation }]) =>
+      id !== ownId && reservation !== undefined && reservation.untilMs > nowMs && reservation.from >= floor
+        ? reservation.from
+        : []
     )
   }
 
@@ -221,12 +223,12 @@ export class CatchUps {
     const sample = { atMs: nowMs(), bytes: this.#bytes }
     this.#samples = [...this.#samples.slice(-rateRounds), sample]
     const [first = sample] = this.#samples
-    const holds = this.#holds(ownId)
+    const reservations = this.#reservations(ownId)
     const report: Position = {
       applied: member.applied.index,
       firstIndex: member.log.firstIndex,
       bytesPerSecond: Math.round((1_000 * (sample.bytes - first.bytes)) / Math.max(1, sample.atMs - first.atMs)),
-      heldFrom: holds.length > 0 ? Math.min(...holds) : undefined,
+      heldFrom: reservations.length > 0 ? Math.min(...reservations) : undefined,
       spooled: this.#spooled,
       snapshot: this.#snapshot
     }
@@ -245,14 +247,15 @@ export class CatchUps {
     const mark = `${has} ${snapshot?.receivedBytes}`
     const hasAdvanced = mark !== peer.mark
     peer.mark = mark
-    if (report === undefined && progress?.state === 'snapshot') this.#holdSilent(peer, progress.pendingSnapshot)
+    if (report === undefined && progress?.state === 'snapshot') this.#reserveForSilent(peer, progress.pendingSnapshot)
     if (has === undefined) return
     peer.has = has
     if (snapshot === undefined && has + 1 >= this.#floor) {
       // On a small disk, the writes of `behindRounds` may exceed the limit for an absent member.
-      const needsHold = this.#isBehind(has) || (peer.hold !== undefined && has < (this.#commits.at(-2) ?? 0))
-      if (!needsHold) peer.hold = undefined
-      else if (hasAdvanced) this.#hold(peer, has + 1)
+      const needsReservation =
+        this.#isBehind(has) || (peer.reservation !== undefined && has < (this.#commits.at(-2) ?? 0))
+      if (!needsReservation) peer.reservation = undefined
+      else if (hasAdvanced) this.#reserve(peer, has + 1)
     }
     this.#judge(id, peer, hasAdvanced, status)
   }

@@ -6,7 +6,7 @@
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
 import { setImmediate } from 'node:timers/promises'
-import { isSubEntryKey } from '../../../../lib/internal/collections.ts'
+import { isSubkey } from '../../../../lib/internal/collections.ts'
 import {
   type EntryBody,
   emptyBody,
@@ -92,7 +92,7 @@ const batchHeaderBytes = 8
 const bookkeeping = ['client:', 'expiry-', 'move:'].map((prefix) => Buffer.from(prefix))
 
 /**
- * Tells whether an entry writes records of the system space other than bookkeeping and the sub-entries of collections.
+ * Tells whether an entry writes records of the system space other than bookkeeping and the subkeys of collections.
  * Those records come first in their batch, so the first key decides.
  */
 export function isOfSystem(entry: Entry): boolean {
@@ -103,6 +103,6 @@ export function isOfSystem(entry: Entry): boolean {
   let at = batchHeaderBytes + 1
   while (at < payload.length && ((payload[at] as number) & 0x80) !== 0) at++
   const isEmptyKey = at === batchHeaderBytes + 1 && payload[at] === 1
-  if (payload[at + 1] !== 0 || (!isEmptyKey && isSubEntryKey(payload.subarray(at + 2)))) return false
+  if (payload[at + 1] !== 0 || (!isEmptyKey && isSubkey(payload.subarray(at + 2)))) return false
   return !bookkeeping.some((prefix) => prefix.every((byte, i) => payload[at + 2 + i] === byte))
 }

@@ -1,6 +1,6 @@
 // MemberWatchedLog: reports the puts and swaps of log entries to the watches of a member (store/watches.ts). A watch lives
 // on the member of its client and sees what that member applies, so a change of leader does not affect it.
-import { isSubEntryKey } from '../../../../lib/internal/collections.ts'
+import { isSubkey } from '../../../../lib/internal/collections.ts'
 import { type EntryBody, operationsOf } from '../../../../lib/internal/member.ts'
 import { positionsKey, swappedDatabaseOf, systemSpace } from '../../../core/store/databases.ts'
 import type { WatchedLog, Watches } from '../../../core/store/watches.ts'
@@ -66,7 +66,7 @@ export class MemberWatchedLog implements WatchedLog {
       if (operation.type !== 'put') continue
       const { space, key } = operation
       if (space === systemSpace) {
-        if (isSubEntryKey(key)) continue
+        if (isSubkey(key)) continue
         const text = Buffer.from(key).toString('latin1')
         if (text === positionsKey) swapped = []
         const database = swappedDatabaseOf(text)

@@ -2,7 +2,7 @@
 import { type Halves, majorityMs } from '../../raft/quorum.ts'
 import type { NodeId } from '../../raft/types.ts'
 
-/** The shortest of so many counts, because a busy member or a full link only adds to the time. */
+/** The shortest of this many counts, because a busy member or a full link only adds to the time. */
 const samplesMax = 4
 /** Smaller differences are noise. */
 const clearMs = 10

@@ -32,13 +32,13 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   const indexes: Space<Buffer, Buffer>[] = []
   // The members of earlier clusters may be of a release whose digest leaves out index entries.
   const hasIndexes = supports(memberListOf(member.applied.membership).version, features.indexes)
-  const subEntriesEnd = Buffer.from(allTimers.lt)
+  const subkeysEnd = Buffer.from(allTimers.lt)
   let internalEntries = 0
-  for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subEntriesEnd, fillCache: false })) {
+  for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subkeysEnd, fillCache: false })) {
     await digest.add(key, value, 0)
     if (++internalEntries % entriesAtOnce === 0) progress.check()
   }
-  const records = database.system.iterator({ snapshot, gte: subEntriesEnd.toString(), valueEncoding: 'buffer' })
+  const records = database.system.iterator({ snapshot, gte: subkeysEnd.toString(), valueEncoding: 'buffer' })
   for await (const [key, value] of records) {
     await digest.add(Buffer.from(key), value, 0)
     if (key.startsWith(spacePrefix)) spaces.push(database.space(key.slice(spacePrefix.length)))

@@ -1,10 +1,10 @@
-// LeaderOrphanGc: the leader deletes the sub-entries of collections that have no head any more
+// LeaderOrphanGc: the leader deletes the subkeys of collections that have no head any more
 // (lib/collections/structures/orphans.ts). A decision waits for the write lock, so it never sees a collection that is
 // being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
 // expired in the other shard.
 
 import { type Cancel, features, PassDriver } from '../../../../lib/internal/base.ts'
-import { OrphanPass, type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/internal/collections.ts'
+import { OrphanPass, type OrphanStep, orphanGcStep, type SubkeyStore } from '../../../../lib/internal/collections.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { isInTransit } from '../../../base/topology/shards/move-steps.ts'
@@ -29,10 +29,10 @@ const passMs = 10_000
 /** One step in each tick takes a few percent of a core. */
 const ownersPerStep = 128
 
-export const subEntriesIn = (workspace: Workspace): SubEntryStore => ({
-  pageSubEntries: (range, limits) => workspace.page(systemDatabase, range, limits),
-  deleteSubEntries: (range) => workspace.deleteRange(systemDatabase, range),
-  delSubEntry: (key) => workspace.del(systemDatabase, key)
+export const subkeysIn = (workspace: Workspace): SubkeyStore => ({
+  pageSubkeys: (range, limits) => workspace.page(systemDatabase, range, limits),
+  deleteSubkeys: (range) => workspace.deleteRange(systemDatabase, range),
+  delSubkey: (key) => workspace.del(systemDatabase, key)
 })
 
 export class LeaderOrphanGc {
@@ -92,7 +92,7 @@ export class LeaderOrphanGc {
     const record = this.#context.shard.recordIn(workspace)
     const step = orphanGcStep(
       {
-        ...subEntriesIn(workspace),
+        ...subkeysIn(workspace),
         timersDueMs: this.#context.time.nowMs(),
         // Other spaces date from the time before the cluster, and never change.
         entryIn: (name, key, wantsValue) =>

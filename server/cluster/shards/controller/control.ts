@@ -31,13 +31,13 @@ import { Registration } from './registration.ts'
 /** How long the release of the office may go on in the background after `close`. */
 const resignMsMax = 200
 const noController = 'The shards are electing their controller.'
-const passingCodes = ['NOT_LEADER', 'NO_LEADER', 'OUTCOME_UNKNOWN', 'BUSY']
+const transientCodes = ['NOT_LEADER', 'NO_LEADER', 'OUTCOME_UNKNOWN', 'BUSY']
 
 function refusalOf(error: unknown): ShardRefusal {
   if (isRefusal(error)) return error
   const { message, code = '' } = error as NodeJS.ErrnoException
   const blame = blameOf(error)
-  if (blame === undefined) return refusal(message, passingCodes.includes(code))
+  if (blame === undefined) return refusal(message, transientCodes.includes(code))
   return refusal(`The shards cannot be changed without etcd. ${message}`, blame === 'member')
 }
 

@@ -2,15 +2,15 @@
 // applies them with `writeBatch`.
 //
 // A large collection consists of a head under its key, and of entries in the system space under its random id: the
-// sub-entries with its elements, and one *owner entry*, which names the key
-// (lib/collections/structures/sub-entries.ts).
+// subkeys with its elements, and one *owner entry*, which names the key
+// (lib/collections/structures/subkeys.ts).
 //
 // The format is that of a write batch (lib/bytes/batch.ts), with everything replaced that is valid in only one shard:
 //
 // - In place of a space id, an operation has the number of its database, or `systemDatabase` for the system space.
-// - The value of an owner entry is: database u8 · key. It precedes the sub-entries, so that the cleanup after an
+// - The value of an owner entry is: database u8 · key. It precedes the subkeys, so that the cleanup after an
 //   aborted move finds all of them.
-// - Deleting an owner entry also deletes the sub-entries of its collection.
+// - Deleting an owner entry also deletes the subkeys of its collection.
 // - The timer of a hash whose fields expire is left out. The target makes it from the head.
 // - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
 //   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
@@ -19,7 +19,7 @@ import {
   deleteOrphans,
   formatOfHead,
   isOwnerKey,
-  isSubEntryKey,
+  isSubkey,
   ownerKey,
   ownerOf,
   ownerValue,
@@ -31,7 +31,7 @@ import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { ownsKey } from '../../../base/topology/shards/move-steps.ts'
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import { type Key, type StoredDatabases, systemDatabase } from '../../../core/store/store.ts'
-import { subEntriesIn } from '../../member/writes/leader-orphan-gc.ts'
+import { subkeysIn } from '../../member/writes/leader-orphan-gc.ts'
 
 type Value = Partial<Pick<Entry, 'expiresAt' | 'isTyped'>> & { readonly value?: Uint8Array }
 
@@ -53,7 +53,7 @@ export class BatchContent {
     this.batch.beginBatch()
   }
 
-  /** An estimate of the target's work, in entries. A deleted collection counts more, because of its sub-entries. */
+  /** An estimate of the target's work, in entries. A deleted collection counts more, because of its subkeys. */
   get work(): number {
     return this.batch.operations + 8 * this.#deletedCollections
   }
@@ -138,9 +138,9 @@ function writeHead(
 function isAllowed(operation: LoggedOperation): boolean {
   const { space } = operation
   if (operation.type !== 'deleteRange')
-    return space < systemDatabase || (space === systemDatabase && isSubEntryKey(operation.key))
+    return space < systemDatabase || (space === systemDatabase && isSubkey(operation.key))
   const { gte, lt } = operation.range
-  return space === systemDatabase && lt !== undefined && isSubEntryKey(gte) && isSubEntryKey(lt)
+  return space === systemDatabase && lt !== undefined && isSubkey(gte) && isSubkey(lt)
 }
 
 /** Stores an owner entry with the target's name of its space. Without a value, it deletes the collection. */
@@ -153,5 +153,5 @@ function writeOwner(key: Buffer, value: Uint8Array | undefined, { workspace, dat
   const owner = stored && ownerOf(key, stored.value)
   // The source sends the deletes of all collections, because it cannot tell their slots afterwards. If both shards were
   // restored from one backup, the target may have a collection of its own with that id, which has to stay.
-  if (owner !== undefined && !ownsKey(record, owner.key)) deleteOrphans(subEntriesIn(workspace), [owner.id])
+  if (owner !== undefined && !ownsKey(record, owner.key)) deleteOrphans(subkeysIn(workspace), [owner.id])
 }

@@ -2,7 +2,7 @@
 // that does not own them: the source after a completed move, or the target after an aborted one.
 //
 // Keys are not ordered by slot, so it reads all keys, a page at a time and at the rate of the move. It then deletes the
-// sub-entries of the deleted collections, and removes the move from the record. Its position is not stored, so a new
+// subkeys of the deleted collections, and removes the move from the record. Its position is not stored, so a new
 // leader starts from the beginning.
 import { noBytes, type Page, textOf } from '../../../../lib/internal/base.ts'
 import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../../lib/internal/collections.ts'
@@ -13,7 +13,7 @@ import { hasReplies } from '../../../core/services/sessions/member-session.ts'
 import { orIfLong, writeInSlices } from '../../../core/store/long-decisions.ts'
 import { fetched } from '../../../core/store/reading.ts'
 import { databaseIndexes } from '../../../core/store/store.ts'
-import { subEntriesIn } from '../../member/writes/leader-orphan-gc.ts'
+import { subkeysIn } from '../../member/writes/leader-orphan-gc.ts'
 import { writeMoved } from './batch.ts'
 import { sweepHashIndexes } from './moved-hashes.ts'
 import type { MoveTask } from './task.ts'
@@ -53,7 +53,7 @@ export class Cleanup {
     await this.#awaitPutBacks()
     return task.repeat(async () => {
       this.#keys ??= await task.estimateKeys()
-      await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteSubEntries())
+      await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteSubkeys())
       await (task.restMs > 0 ? task.sleep(task.restMs) : new Promise(setImmediate))
     })
   }
@@ -152,9 +152,9 @@ export class Cleanup {
 
   /**
    * Runs one step of the orphan GC for the move's slots; the last step ends the move. This cannot be left to the
-   * background: if the slots moved back, a collection would return under the same id and meet its old sub-entries.
+   * background: if the slots moved back, a collection would return under the same id and meet its old subkeys.
    */
-  async #deleteSubEntries(): Promise<void> {
+  async #deleteSubkeys(): Promise<void> {
     const task = this.#task
     const names = databaseIndexes.map((database) => task.context.store.databases.nameOf(database))
     // The keys of the move's slots count as missing. 'unknown' makes the GC leave all other collections alone.
@@ -162,7 +162,7 @@ export class Cleanup {
       names.includes(name) && this.#mask[slotOf(key)] === 1 ? undefined : 'unknown'
     let step: OrphanStep | undefined
     await task.change((record, _, { workspace }) => {
-      step = orphanGcStep({ ...subEntriesIn(workspace), entryIn }, this.#from, ownersPerStep)
+      step = orphanGcStep({ ...subkeysIn(workspace), entryIn }, this.#from, ownersPerStep)
       if (step.next !== undefined) return record
       if (task.move.targetId === record.shardId) sweepHashIndexes(task.context.store, workspace)
       return { ...record, move: undefined }

@@ -49,7 +49,7 @@ export interface Position {
   /** The sequence of the last operation that was read from the source's log. */
   readonly sequence: number
   /**
-   * The numbered database that is being scanned. `systemDatabase` follows the last one, and stands for the sub-entries
+   * The numbered database that is being scanned. `systemDatabase` follows the last one, and stands for the subkeys
    * of collections. A still higher number means that the scan is complete.
    */
   readonly database: number

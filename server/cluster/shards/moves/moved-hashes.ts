@@ -1,5 +1,5 @@
 // Keeps the indexes of a move's target right for large hashes. The store indexes a hash when its head is written, but
-// here the sub-entries come in other batches than the head, and the hash may be unreadable in between.
+// here the subkeys come in other batches than the head, and the hash may be unreadable in between.
 //
 // 1. Each batch with a piece of a hash writes all its index entries again. So none is missing after the last piece.
 // 2. An unreadable hash, or one that is renamed during the move, can leave orphans in an index. So the move ends by

@@ -2,14 +2,14 @@
 // Scan serves one batch; the next one continues at its `position`.
 //
 // It first reads the keys of each database. They are not ordered by slot, so it reads all and skips those of other
-// slots. It then reads the sub-entries of large collections, in the order of the collections' ids. It finds these
+// slots. It then reads the subkeys of large collections, in the order of the collections' ids. It finds these
 // through their owner entries (batch.ts) instead of their heads, so it also finds a collection that is renamed during
 // the scan, or whose head is missing.
 import { keyAfter, noBytes, type PageLimits, type Source } from '../../../../lib/internal/base.ts'
 import {
   allOwners,
-  allSubEntriesOf,
-  idOfSubEntry,
+  allSubkeysOf,
+  idOfSubkey,
   type Owner,
   ownerKey,
   ownerOf
@@ -68,7 +68,7 @@ export class Scan {
   hasReached(database: number, key: Key): boolean {
     if (database !== this.#database) return database < this.#database
     if (database !== systemDatabase) return Buffer.compare(key, this.#from) < 0
-    return Buffer.compare(idOfSubEntry(key), idOfSubEntry(this.#from)) <= 0
+    return Buffer.compare(idOfSubkey(key), idOfSubkey(this.#from)) <= 0
   }
 
   /** Returns the database of a collection, or -1 if the collection does not move. */
@@ -117,18 +117,18 @@ export class Scan {
     return rest === undefined
   }
 
-  /** Copies the sub-entries of the next collections, and returns true after the last collection. */
+  /** Copies the subkeys of the next collections, and returns true after the last collection. */
   async #readOwners(limits: PageLimits): Promise<boolean> {
     const { snapshot } = this.#context
     // `#from` lies within the collection at which the last page ended, or at its end if that one is complete.
-    const id = idOfSubEntry(this.#from)
-    const isPassed = id.length > 0 && Buffer.compare(this.#from, allSubEntriesOf(id).lt) >= 0
+    const id = idOfSubkey(this.#from)
+    const isPassed = id.length > 0 && Buffer.compare(this.#from, allSubkeysOf(id).lt) >= 0
     const range = { gte: isPassed ? keyAfter(ownerKey(id)) : ownerKey(id), lt: allOwners.lt }
     const { entries, rest } = await fetched(snapshot, () => snapshot.page(systemDatabase, range, limits))
     for (const [key, value] of entries) {
       const owner = ownerOf(key, value)
-      if (this.databaseOf(owner) >= 0) await this.#readSubEntries(owner, limits)
-      else this.#from = allSubEntriesOf(owner.id).lt
+      if (this.databaseOf(owner) >= 0) await this.#readSubkeys(owner, limits)
+      else this.#from = allSubkeysOf(owner.id).lt
       this.#work += weights.passed
       this.readBytes += key.length + value.length
       if (this.#isFull(limits)) return false
@@ -137,11 +137,11 @@ export class Scan {
     return rest === undefined
   }
 
-  async #readSubEntries(owner: Owner, limits: PageLimits): Promise<void> {
+  async #readSubkeys(owner: Owner, limits: PageLimits): Promise<void> {
     const { snapshot, content } = this.#context
-    const { gte, lt } = allSubEntriesOf(owner.id)
+    const { gte, lt } = allSubkeysOf(owner.id)
     if (!this.hasReached(systemDatabase, gte)) {
-      // A target that was restored from a backup of the source may have old sub-entries with this id.
+      // A target that was restored from a backup of the source may have old subkeys with this id.
       content.deleteCollection(owner.id)
       this.#from = gte
     }

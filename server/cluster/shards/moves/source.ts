@@ -9,7 +9,7 @@
 // timeout does: otherwise both shards could serve the same slots.
 
 import { type Fields, features, noop } from '../../../../lib/internal/base.ts'
-import { allSubEntries } from '../../../../lib/internal/collections.ts'
+import { allSubkeys } from '../../../../lib/internal/collections.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../../base/topology/shards/move-steps.ts'
 import type { Move } from '../../../base/topology/shards/moves.ts'
@@ -276,6 +276,6 @@ export class MoveSource {
     const { context, move } = this.#task
     const { shard, database } = context.store
     const share = sizeOf(move.slots) / Math.max(1, sizeOf(slotsIn(shard.record?.owned ?? [])))
-    return share * database.systemBytes.estimateCount(allSubEntries) + (await this.#task.estimateKeys())
+    return share * database.systemBytes.estimateCount(allSubkeys) + (await this.#task.estimateKeys())
   }
 }

@@ -10,15 +10,15 @@
 //    overwrites an entry with an older version. That does no harm: each logged operation replaces a whole entry, and
 //    all later ones follow. So the copy is exact once the log is read up to the fence.
 // 2. Changes of entries that the scan has not reached are left out, because the scan will read their result.
-// 3. A logged sub-entry has only the id of its collection, and no key. An id never changes its slot, so the present
+// 3. A logged subkey has only the id of its collection, and no key. An id never changes its slot, so the present
 //    owner entry (batch.ts) tells whether it moves. If that is missing, the collection is deleted later in the log.
 
 import { VarveError } from '../../../../lib/index.ts'
 import type { Source } from '../../../../lib/internal/base.ts'
 import {
-  idOfSubEntry,
+  idOfSubkey,
   isOwnerKey,
-  isSubEntryKey,
+  isSubkey,
   isTimerKey,
   ownerKey,
   ownerOf
@@ -161,7 +161,7 @@ export class MoveStream {
       if (space === systemSpace) {
         const key = operation.type === 'deleteRange' ? operation.range.gte : operation.key
         if (isTimerKey(key)) continue
-        if (isSubEntryKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
+        if (isSubkey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
         else if (key.length === positionsKey.length && Buffer.from(key).toString() === positionsKey)
           throw new BrokenStream('SWAPDB was run in the source. Repeat the move.')
         continue
@@ -180,12 +180,12 @@ export class MoveStream {
 }
 
 /**
- * Adds a logged change of a sub-entry or an owner entry. The first change of a moving collection in a batch is preceded
+ * Adds a logged change of a subkey or an owner entry. The first change of a moving collection in a batch is preceded
  * by its present owner entry. The delete of a collection is always sent, because its slot is unknown by then.
  */
 async function addPart(operation: LoggedOperation, key: Key, reading: Reading): Promise<void> {
   const { snapshot, content, scan, moving } = reading
-  const id = Buffer.from(idOfSubEntry(key))
+  const id = Buffer.from(idOfSubkey(key))
   const name = id.toString('latin1')
   if (isOwnerKey(key) && operation.type === 'del') {
     content.deleteCollection(id)

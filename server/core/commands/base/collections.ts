@@ -4,7 +4,7 @@ import {
   type Collection,
   type CollectionType,
   classes,
-  deleteSubEntriesAt,
+  deleteSubkeysAt,
   putMoved,
   StoredHash,
   saveOver,
@@ -65,7 +65,7 @@ export function typeNameOf(db: Keyspace, key: Key, entry: Entry | undefined): st
  * caller deletes the old key, and notifies of the command.
  */
 export function putMovedEntry(db: Keyspace, key: Key, entry: Entry): void {
-  if (deleteSubEntriesAt(db.collections, key)) db.notify('new', key)
+  if (deleteSubkeysAt(db.collections, key)) db.notify('new', key)
   if (entry.isTyped === true) putMoved(db.collections, key, entry)
   else db.collections.putHead(key, entry.value, entry.expiresAt, 0)
 }

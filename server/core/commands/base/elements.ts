@@ -81,7 +81,7 @@ export function replyWithTable<Element>(db: Keyspace, form: Form<Element>, from:
     : replyWith(db, form, from.size, from.reader())
 }
 
-/** So much of a reply is kept while its length is not known. */
+/** This much of a reply is kept while its length is not known. */
 const keptBytesMax = 2 ** 20
 
 /**

@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
 import { putFlags } from '../../../../lib/internal/base.ts'
-import { deleteSubEntriesAt, keyExpiryOf, withKeyExpiry } from '../../../../lib/internal/collections.ts'
+import { deleteSubkeysAt, keyExpiryOf, withKeyExpiry } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import { isHeld } from '../../store/import-record.ts'
@@ -95,7 +95,7 @@ export const expiryOfOptions = ({ word, argument }: ExpiryOptions, command: stri
 export function expireAt(db: Keyspace, key: Key, { value, isTyped }: Entry, atMs: number | undefined): void {
   const event = atMs === undefined ? 'persist' : 'expire'
   if (atMs !== undefined && atMs <= db.workspace.nowMs) {
-    if (isTyped === true) deleteSubEntriesAt(db.collections, key)
+    if (isTyped === true) deleteSubkeysAt(db.collections, key)
     db.del(key)
   } else if (isTyped === true) {
     const head = withKeyExpiry(value, atMs)

@@ -3,7 +3,7 @@
 const decimal = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
 const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i
 const infinity = /^[+-]?inf(inity)?$/i
-/** No number needs so many digits. */
+/** No number needs this many digits. */
 export const textBytesMax = 5_120
 
 /** Undefined unless the whole text is a number. */

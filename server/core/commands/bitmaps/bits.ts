@@ -6,7 +6,7 @@ import {
   byteOf,
   comparesFirst,
   countOnes,
-  deleteSubEntriesAt,
+  deleteSubkeysAt,
   fetched,
   firstBit,
   maskOf,
@@ -158,7 +158,7 @@ const bitop: Command = {
     const result = new Bitmap(store, key, undefined)
     yield* prepareBits(db, result, combination.length)
     yield* combination.into(result)
-    const existed = yield* fetched(store, () => deleteSubEntriesAt(store, key))
+    const existed = yield* fetched(store, () => deleteSubkeysAt(store, key))
     yield* saveBits(db, result)
     if (result.length > 0) db.notify('set', key)
     else if (existed) db.del(key)

@@ -27,7 +27,7 @@ const tooManyPrefixes = 'the connection tracks too many prefixes; raise limits.t
 const pairedMax = 100
 const optionsPerSlice = 500
 const overheadBytes = 64
-/** A connection may have so much in prefixes, whatever memory the others use. */
+/** A connection may have this much in prefixes, whatever memory the others use. */
 const prefixBytesMin = 100 * (1_024 + overheadBytes)
 const prefixesMaxOf = ({ server }: Caller): number => server.limits.prefixesMax || Number.POSITIVE_INFINITY
 const switchesMode = (modes: string): string =>

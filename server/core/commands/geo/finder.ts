@@ -43,7 +43,7 @@ interface Pending {
   readonly farthest: number
 }
 
-/** To divide a cell costs as much as to read about so many members. */
+/** To divide a cell costs as much as to read about this many members. */
 const undividedMax = 128
 /** More than the rounding errors of a distance, in meters. */
 const slack = 1

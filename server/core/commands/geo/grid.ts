@@ -67,7 +67,7 @@ function gathered(number: number): number {
 
 const interleaved = (column: number, row: number): number => 2 * spread(column) + spread(row)
 
-/** The lowest score of the cell, or of the one that comes so many cells later. */
+/** The lowest score of the cell, or of the one that comes this many cells later. */
 export function firstScoreOf({ column, row, depth }: Cell, later = 0): number {
   const number = interleaved(column >> 16, row >> 16) * 2 ** 32 + (interleaved(column, row) + later)
   const side = 1 << (depthMax - depth)

@@ -275,8 +275,8 @@ function reportEnd(db: Keyspace, { store, key, isStored }: StoredHash): void {
     return
   const timer = trailerOf(head)?.timer as Buffer
   // A RENAME that is not stored yet may have given the timer to another key.
-  if (store.getSubEntry(timer, true)?.equals(ownerValue(store.spaceName, key)) !== true) return
-  store.delSubEntry(timer)
+  if (store.getSubkey(timer, true)?.equals(ownerValue(store.spaceName, key)) !== true) return
+  store.delSubkey(timer)
   server.activity.fieldExpiry.report(sizeOf(head.value), key, db)
   db.notify('del', key)
 }

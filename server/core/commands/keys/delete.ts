@@ -1,6 +1,6 @@
 // The commands that remove keys. DEL and UNLINK return how many existed, and FLUSHDB and FLUSHALL empty the selected
 // database or all databases, as in Redis. DELEX of Redis and DELIFEQ of Valkey depend on the value of the key.
-import { deleteSubEntriesAt } from '../../../../lib/internal/collections.ts'
+import { deleteSubkeysAt } from '../../../../lib/internal/collections.ts'
 import { allKeys, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../../base/protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'
@@ -12,7 +12,7 @@ import { hasValue, isCollection } from '../base/strings.ts'
 
 /** Removes a key of any type, and returns whether it existed. */
 export function deleteKey(db: Keyspace, key: Buffer): boolean {
-  const exists = deleteSubEntriesAt(db.collections, key)
+  const exists = deleteSubkeysAt(db.collections, key)
   if (exists) db.del(key)
   return exists
 }

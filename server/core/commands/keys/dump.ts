@@ -5,8 +5,8 @@ import {
   type Collection,
   classes,
   collectionOf,
-  deleteAllSubEntries,
-  deleteSubEntriesAt,
+  deleteAllSubkeys,
+  deleteSubkeysAt,
   fetched,
   saveOver
 } from '../../../../lib/internal/collections.ts'
@@ -71,7 +71,7 @@ export const restore: Command = {
       return reply
     }
     if (value.length > 2 ** 16) decoded.set(payload, value)
-    if (exists) deleteSubEntriesAt(db.collections, key)
+    if (exists) deleteSubkeysAt(db.collections, key)
     if (expiresAt === undefined || expiresAt > db.workspace.nowMs) db.put(key, value, expiresAt, 'restore')
     else if (exists) db.del(key)
     applyHints(db, key, options)
@@ -104,8 +104,8 @@ function* restoreCollection(
     db.notify('restore', key)
     return ok
   }
-  if (target.id !== undefined) deleteAllSubEntries(store, target.id)
-  if (fault === undefined && (yield* fetched(store, () => deleteSubEntriesAt(store, key)))) db.del(key)
+  if (target.id !== undefined) deleteAllSubkeys(store, target.id)
+  if (fault === undefined && (yield* fetched(store, () => deleteSubkeysAt(store, key)))) db.del(key)
   return fault ?? ok
 }
 

@@ -80,10 +80,10 @@ const usage: Command = {
     const entry = db.getAny(key)
     if (entry === undefined) return missing
     const collection = collectionOf(db.collections, key, entry)
-    const subEntryBytes =
+    const subkeyBytes =
       collection?.id === undefined ? 0 : (yield* collection.estimateBytes()) + collection.size * entryOverheadBytes
     const pages = isPaged(entry) ? bitmapPageCountOf(entry.value) * (bitmapPageBytes + entryOverheadBytes) : 0
-    return integerReply(key.length + entry.value.length + entryOverheadBytes + subEntryBytes + pages)
+    return integerReply(key.length + entry.value.length + entryOverheadBytes + subkeyBytes + pages)
   }
 }
 

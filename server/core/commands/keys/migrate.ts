@@ -4,7 +4,7 @@
 // command may take longer than a follower waits.
 
 import { connect, type Socket } from 'node:net'
-import { collectionOf, deleteAllSubEntries, fetched, idOf, keyExpiryOf } from '../../../../lib/internal/collections.ts'
+import { collectionOf, deleteAllSubkeys, fetched, idOf, keyExpiryOf } from '../../../../lib/internal/collections.ts'
 import { resolvedSocket } from '../../../../lib/internal/names.ts'
 import { bareHost } from '../../../base/net/addresses.ts'
 import { withKeepAlive } from '../../../base/net/keep-alive.ts'
@@ -214,9 +214,9 @@ async function remove(key: Buffer, { sequence, value, isTyped }: Entry, caller: 
     if (view.get(key)?.sequence !== sequence) return false
     view.del(key)
     if (id !== undefined) {
-      const subEntries = view.in(systemDatabase)
-      deleteAllSubEntries(
-        { deleteSubEntries: (range) => subEntries.deleteRange(range), delSubEntry: (subKey) => subEntries.del(subKey) },
+      const subkeys = view.in(systemDatabase)
+      deleteAllSubkeys(
+        { deleteSubkeys: (range) => subkeys.deleteRange(range), delSubkey: (subkey) => subkeys.del(subkey) },
         id
       )
     }

@@ -33,7 +33,7 @@ function repliesFor({ version }: Caller, names: Arguments, replyOf: (name: Buffe
 
 /** The approximate memory of the reply for one name, which even a repeated name takes. */
 const replyBytes = 512
-/** A request may have so many names, whatever memory the connections use. */
+/** A request may have this many names, whatever memory the connections use. */
 const namesMin = 2 ** 20
 
 function namesRefusal(caller: Caller, { length }: Arguments): Reply | undefined {

@@ -89,7 +89,7 @@ function* hasFieldExpiry(store: SnapshotStore, page: readonly Pair[]): Steps<boo
 
 async function librariesIn(pinned: PinnedDatabase): Promise<Buffer[]> {
   const get = async (key: string): Promise<unknown> => {
-    const record = await pinned.run((store) => fetched(store, () => store.getSubEntry(Buffer.from(key), true)))
+    const record = await pinned.run((store) => fetched(store, () => store.getSubkey(Buffer.from(key), true)))
     return record && JSON.parse(record.toString())
   }
   return (await storedLibraries({ get })).map(({ code }) => Buffer.from(code, 'latin1'))

@@ -22,7 +22,7 @@ export interface EvictionContext extends RemovalContext {
 /** While an import follows its source, that alone decides what is evicted. */
 const hasImport = (source: Source): boolean => source.get(systemDatabase, importRecordKey, false) !== undefined
 
-/** A shard's bound is so much higher while it stores keys that it has given away, or its own would go in their place. */
+/** A shard's bound is this much higher while it stores keys that it has given away, or its own would go in their place. */
 const leavingFactor = 1.5
 
 export const hashOf = (key: Key): number => keyHash(key, 0, key.length)

@@ -6,7 +6,7 @@ import { type ClusterView, leaderOf } from '../../../base/topology/view.ts'
 
 const hashBytes = 4
 const reportBytesMax = 4_096 * hashBytes
-/** Reports are dropped while so many wait for a slow connection. */
+/** Reports are dropped while this many wait for a slow connection. */
 const queuedBytesMax = 2 ** 20
 
 export class ReadReports {

@@ -1,6 +1,6 @@
 // Deletes the keys that the evictor has chosen. The deletes are decisions in the store's queue, so they never fall into
 // a script or transaction, and watches, tracking, feeds and followers see them like those of DEL.
-import { deleteSubEntriesAt, RemovalStore } from '../../../../lib/internal/collections.ts'
+import { deleteSubkeysAt, RemovalStore } from '../../../../lib/internal/collections.ts'
 import type { Evictor, Victim } from '../../../../lib/internal/eviction.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
@@ -71,7 +71,7 @@ function batchesOf(victims: readonly Victim[], store: Store): VictimBatch[] {
     }
     batch.victims.push(victim)
     batch.bytesLeft -= victim.bytes
-    batch.units += victim.hasSubEntries ? units.collection : units.key
+    batch.units += victim.hasSubkeys ? units.collection : units.key
   }
   return batches
 }
@@ -100,13 +100,13 @@ function remove(
   // has to read each victim, or it would not notice that a program which shares the database writes it meanwhile.
   const isUnchanged = isBrief && store.cluster === undefined ? evictor.unchangedTest() : () => false
   for (const victim of victims) {
-    const { key, sequence, hasSubEntries } = victim
+    const { key, sequence, hasSubkeys } = victim
     if (!isServed(key) || workspace.hasWriteOf(database, key)) continue
-    if (hasSubEntries || !isUnchanged(victim)) {
+    if (hasSubkeys || !isUnchanged(victim)) {
       const entry = workspace.get(database, key, false)
       // A key that was written after its choice is in use, and may have lost its expiry time.
       if (entry?.sequence !== sequence) continue
-      if (entry.isTyped) deleteSubEntriesAt(collections, key)
+      if (entry.isTyped) deleteSubkeysAt(collections, key)
     }
     workspace.del(database, key)
     notifications.notified('evicted', key, effects)

@@ -47,9 +47,9 @@ interface Sender {
 export const holdMsMax = 5_000
 const heldBytesMax = 16 * 2 ** 20
 const bytesOf = ({ channel, message }: Held): number => 512 + channel.length + message.length
-/** So many held messages are delivered in one turn. */
+/** This many held messages are delivered in one turn. */
 const releasedMax = 256
-/** Members come and go, so each is forgotten after so many ticks without a message. */
+/** Members come and go, so each is forgotten after this many ticks without a message. */
 const idleTicksMax = 600
 
 export class MessageOrder {

@@ -15,7 +15,7 @@ export interface Changed {
 
 const writesPerUnit = 16
 
-/** The record of an expiry changes nothing. Sub-entries do not count, because each change of a hash writes its head. */
+/** The record of an expiry changes nothing. Subkeys do not count, because each change of a hash writes its head. */
 export const changesDocuments = (write: Write): boolean =>
   write.space < systemDatabase && (write.type !== 'del' || write.expiredAt === undefined)
 

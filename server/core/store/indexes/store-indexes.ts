@@ -289,8 +289,8 @@ export class StoreIndexes implements Indexes {
       if (indexes.length === 0) continue
       const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours)
       yield* deriveAll(workspace, changed, derivation, budget)
-      // The snapshot of a rehearsal may be older than orphans that the index has got since.
-      if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans || budget.isRehearsal) continue
+      // The snapshot of a dry run may be older than orphans that the index has got since.
+      if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans || budget.isDryRun) continue
       const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), changed.database)
       for (const index of indexes) {
         const { id } = index.record

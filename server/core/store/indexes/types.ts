@@ -8,8 +8,8 @@ import type { DeletedRanges } from './deleted-ranges.ts'
 /** Writes of the server itself. They return their result, or the steps to it. After a thrown CacheMiss they run again. */
 export type DocumentWrites<Result> = (workspace: Workspace, counter: WorkCounter) => Steps<Result> | { result: Result }
 
-/** The counter of a request's work. The writes of a rehearsal are discarded. */
-export type Budget = WorkCounter & { readonly isRehearsal?: true }
+/** The counter of a request's work. The writes of a dry run are discarded. */
+export type Budget = WorkCounter & { readonly isDryRun?: true }
 
 export interface Indexes {
   /** All work of `updateNow`, `runBriefly` and `declare` so far, in units of about a microsecond. */

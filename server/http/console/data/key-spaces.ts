@@ -12,7 +12,7 @@ export interface KeySpaces {
   /** The page offers them by name, and sends the id. */
   readonly all: readonly { readonly id: string; readonly name: string }[]
   /**
-   * Runs `work` on a snapshot, in which the key space has the number `space`, and the sub-entries of collections have
+   * Runs `work` on a snapshot, in which the key space has the number `space`, and the subkeys of collections have
    * the number `systemDatabase`. It may run it again.
    * @throws HttpError if there is no such space
    */

@@ -2,7 +2,7 @@
 import { byId, call, count, element, fieldsOf, handler, optionalCell, row, setChildren, setText } from './shared.js'
 
 /** A problem that a member overcomes by itself. */
-const isPassing = ({ kind }) => kind === 'snapshot' || kind === 'unchecked'
+const isTransient = ({ kind }) => kind === 'snapshot' || kind === 'unchecked'
 
 const verdicts = {
   unavailable: { text: 'No majority', line: 'Writes may wait or fail', tone: 'bad' },
@@ -40,7 +40,7 @@ export const verdictText = (verdict) => verdicts[verdict]?.text
 
 function findingItem(finding, members) {
   const { kind, member, text } = finding
-  const item = element('li', { className: isPassing(finding) ? '' : 'bad' }, text)
+  const item = element('li', { className: isTransient(finding) ? '' : 'bad' }, text)
   const snapshot = kind === 'snapshot' && members.find(({ name }) => name === member)?.snapshot
   if (snapshot) {
     const value = snapshot.receivedBytes / Math.max(1, snapshot.bytes)
@@ -83,7 +83,7 @@ function memberRow({ name, role, isOwn, isOnline, isDrained, lag, address }, fin
   if (mayChange && !isOwn) actions.append(button('Remove', remove))
   const own = findings.filter(({ member }) => member === name)
   const text = [role, ...own.map(({ kind }) => stateTexts[kind])].join(', ')
-  const state = own.every(isPassing) ? text : element('span', { className: 'bad' }, text)
+  const state = own.every(isTransient) ? text : element('span', { className: 'bad' }, text)
   return row(
     isOwn ? `${name} (this node)` : name,
     state,

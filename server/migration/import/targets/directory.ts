@@ -1,5 +1,5 @@
 // DirectoryTarget: an import loads batches into a database that is open only here, or shared. It reads the next entries
-// while a batch is stored. Like SET, it does not read what a key held, and leaves the sub-entries of a collection to
+// while a batch is stored. Like SET, it does not read what a key held, and leaves the subkeys of a collection to
 // the orphan GC.
 import { setImmediate } from 'node:timers/promises'
 import type { Database } from '../../../../lib/index.ts'
@@ -131,7 +131,7 @@ export class DirectoryTarget implements Target {
     const first = this.#first
     const keys = this.#keys
     if (first === undefined || this.#isStopped) return
-    // The head of an unfinished hash expires with the fields that it has so far, but its next part needs the sub-entries.
+    // The head of an unfinished hash expires with the fields that it has so far, but its next part needs the subkeys.
     if (earliestExpiryOf(this.#open) !== undefined) this.#resumeOrphanGc ??= this.#database.pauseOrphanGc()
     this.#firstOfAll ??= first
     this.#first = undefined
@@ -148,12 +148,12 @@ export class DirectoryTarget implements Target {
   }
 
   /**
-   * Each part is saved, or the orphan GC would take the sub-entries for orphans. For the same reason, only the last
+   * Each part is saved, or the orphan GC would take the subkeys for orphans. For the same reason, only the last
    * sets the expiry.
    */
   *#addPart(store: LocalStore, entry: FileEntry, { type, offset, elements }: Part): Steps<undefined> {
     if (offset === 0) {
-      // A new collection reads only its own sub-entries.
+      // A new collection reads only its own subkeys.
       this.#writer.forgetWrites()
       this.#open = new classes[type === 'zset' ? 'sortedSet' : type](store, bufferOf(entry.key), undefined)
     }

@@ -221,8 +221,8 @@ export class Lasting {
     const { term } = leader
     this.#availability.allowElection()
     if (leaderChange === 'transfer') {
-      const heir = this.#followers.find((node) => node !== behind)
-      leader.operate((store) => store.transferLeader(heir?.id ?? 0))
+      const successor = this.#followers.find((node) => node !== behind)
+      leader.operate((store) => store.transferLeader(successor?.id ?? 0))
     } else {
       // It may be the sender, and another one has other tables.
       if (this.#catchUp !== undefined) this.#catchUp.snapshotsMax = 2

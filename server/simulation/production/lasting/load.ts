@@ -6,7 +6,7 @@ import type { ProductionCluster } from '../cluster.ts'
 export const valueBytes = 8 << 10
 /** The number of values in a write of the first data. */
 const filledAtOnce = 8
-/** Further writes are left out while so many are not answered. */
+/** Further writes are left out while this many are not answered. */
 const openMax = 32
 
 export class Load {

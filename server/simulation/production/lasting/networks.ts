@@ -164,7 +164,7 @@ export class Networks {
       throw new Violation('catching up is economical', `Node ${source} has sent a snapshot from another zone.`)
   }
 
-  /** At most so many followers, by chance. */
+  /** At most this many followers, by chance. */
   #followers(count: number): readonly ProductionNode[] {
     const { cluster, random } = this.#context
     const followers = cluster.nodes.filter((node) => node !== cluster.leader)

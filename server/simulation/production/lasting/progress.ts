@@ -72,7 +72,7 @@ export class Availability {
 /** The manual says that a leader steps down after this many election timeouts in which its entries do not arrive. */
 export const stalledTimeouts = 6
 
-/** How many leaders can give way within so many election timeouts, if each member waits twice as long as it did before. */
+/** How many leaders can give way within this many election timeouts, if each member waits twice as long as it did before. */
 export function stalledLeadersMax(members: number, timeouts: number): number {
   let leaders = -1
   for (let left = timeouts; left >= 0; left -= stalledTimeouts * 2 ** Math.floor(leaders / members)) leaders++

@@ -1,4 +1,4 @@
-// Stores in which the sub-entries or the head of a collection are missing or older than the rest.
+// Stores in which the subkeys or the head of a collection are missing or older than the rest.
 import { expect } from 'vitest'
 import { VarveError } from '../../../../lib/base/errors.ts'
 import type { Entry } from '../../../../lib/base/source.ts'
@@ -22,31 +22,31 @@ export class WatchedStore extends MemoryStore {
 
 export interface State {
   readonly head: Entry
-  readonly subEntries: ReadonlyMap<string, Buffer>
+  readonly subkeys: ReadonlyMap<string, Buffer>
 }
 
-export function storeWith({ head, subEntries }: State, number = 1): WatchedStore {
+export function storeWith({ head, subkeys }: State, number = 1): WatchedStore {
   const store = new WatchedStore(seed + number)
   store.heads.set('key', head)
-  for (const [name, value] of subEntries) store.subEntries.set(name, value)
+  for (const [name, value] of subkeys) store.subkeys.set(name, value)
   return store
 }
 
-/** The last state, in which the head or a range of sub-entries is missing or older. */
+/** The last state, in which the head or a range of subkeys is missing or older. */
 export function damagedOf(history: readonly State[], number: number): WatchedStore {
   const last = history.at(-1) as State
   const store = storeWith(last, number)
   const older = history[store.below(history.length - 1)] as State
   if (number % 5 === 0) store.heads.set('key', older.head)
   else {
-    const names = [...new Set([...last.subEntries.keys(), ...older.subEntries.keys()])].sort()
+    const names = [...new Set([...last.subkeys.keys(), ...older.subkeys.keys()])].sort()
     const differing =
-      number % 5 === 1 ? names : names.filter((name) => last.subEntries.get(name) !== older.subEntries.get(name))
+      number % 5 === 1 ? names : names.filter((name) => last.subkeys.get(name) !== older.subkeys.get(name))
     const start = store.below(differing.length)
     for (const name of differing.slice(start, start + (number % 2 === 0 ? 1 : 20))) {
-      const value = number % 5 === 1 ? undefined : older.subEntries.get(name)
-      if (value === undefined) store.subEntries.delete(name)
-      else store.subEntries.set(name, value)
+      const value = number % 5 === 1 ? undefined : older.subkeys.get(name)
+      if (value === undefined) store.subkeys.delete(name)
+      else store.subkeys.set(name, value)
     }
   }
   return store

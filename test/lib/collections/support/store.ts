@@ -10,7 +10,7 @@ const cold = new CacheMiss(async () => {})
 
 export class MemoryStore implements CollectionStore {
   readonly heads = new Map<string, Entry>()
-  readonly subEntries = new Map<string, Buffer>()
+  readonly subkeys = new Map<string, Buffer>()
   readonly random: () => number
   spaceName = ''
   nowMs = 1_000
@@ -47,23 +47,23 @@ export class MemoryStore implements CollectionStore {
     this.heads.delete(textOf(key))
   }
 
-  getSubEntry(key: Uint8Array): Buffer | undefined {
+  getSubkey(key: Uint8Array): Buffer | undefined {
     this.#read()
-    return this.subEntries.get(textOf(key))
+    return this.subkeys.get(textOf(key))
   }
 
-  getSubEntries(keys: readonly Uint8Array[]): Entries {
+  getSubkeys(keys: readonly Uint8Array[]): Entries {
     return keys.map((key) => {
       if (this.coldShare > 0 && this.random() < this.coldShare) return null
       this.counts.reads++
-      const value = this.subEntries.get(textOf(key))
+      const value = this.subkeys.get(textOf(key))
       return value && { value, sequence: 0, expiresAt: undefined }
     })
   }
 
-  pageSubEntries(...[range, { entriesMax }]: Parameters<CollectionStore['pageSubEntries']>) {
+  pageSubkeys(...[range, { entriesMax }]: Parameters<CollectionStore['pageSubkeys']>) {
     this.#read()
-    this.#sorted ??= [...this.subEntries.keys()].sort()
+    this.#sorted ??= [...this.subkeys.keys()].sort()
     const [from, to] = [textOf(range.gte as Uint8Array), textOf(range.lt as Uint8Array)]
     const sorted = this.#sorted
     const positionOf = (key: string): number => {
@@ -83,7 +83,7 @@ export class MemoryStore implements CollectionStore {
       : sorted.slice(start, Math.min(end, start + count))
     const entries = keys.map(
       (key) =>
-        [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.subEntries.get(key)] as [
+        [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.subkeys.get(key)] as [
           Buffer,
           Buffer
         ]
@@ -91,21 +91,20 @@ export class MemoryStore implements CollectionStore {
     return { entries, rest: entries.length < count ? undefined : rangeAfter(range, entries.at(-1)?.[0] as Buffer) }
   }
 
-  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
+  putSubkey(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.#written(flags)
-    if (!this.subEntries.has(textOf(key))) this.#sorted = undefined
-    this.subEntries.set(textOf(key), Buffer.from(value))
+    if (!this.subkeys.has(textOf(key))) this.#sorted = undefined
+    this.subkeys.set(textOf(key), Buffer.from(value))
   }
 
-  delSubEntry(key: Uint8Array): void {
-    this.subEntries.delete(textOf(key))
+  delSubkey(key: Uint8Array): void {
+    this.subkeys.delete(textOf(key))
     this.#sorted = undefined
   }
 
-  deleteSubEntries(...[range]: Parameters<CollectionStore['deleteSubEntries']>): void {
+  deleteSubkeys(...[range]: Parameters<CollectionStore['deleteSubkeys']>): void {
     this.counts.ranges++
-    for (const key of this.subEntries.keys())
-      if (contains(range, Buffer.from(key, 'latin1'))) this.subEntries.delete(key)
+    for (const key of this.subkeys.keys()) if (contains(range, Buffer.from(key, 'latin1'))) this.subkeys.delete(key)
     this.#sorted = undefined
   }
 

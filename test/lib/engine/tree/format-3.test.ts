@@ -9,7 +9,7 @@ import { Survivor } from '../../../../lib/member/survivor.ts'
 import { inspectLevels, inspectWal } from '../../../../lib/repair/inspect.ts'
 import { scratch } from '../../../support/directory.ts'
 import { failureOf, openMemory } from '../../support/databases.ts'
-import { putHead, putSubEntry } from '../../support/heads.ts'
+import { putHead, putSubkey } from '../../support/heads.ts'
 import { newMember } from '../../support/members.ts'
 
 const manifestsOf = (path: string): string[] => readdirSync(path).filter((name) => name.startsWith('MANIFEST'))
@@ -91,7 +91,7 @@ test.each<[string, RegExp, (db: Database) => Promise<unknown>, number]>([
         .then(() => db.flush()),
     3
   ],
-  ['the manifest, with parts', /^MANIFEST/, (db) => putSubEntry(db, 'p'), 3],
+  ['the manifest, with parts', /^MANIFEST/, (db) => putSubkey(db, 'p'), 3],
   ['the manifest, without collections', /^MANIFEST/, (db) => db.space('other').put('b', ''), 1]
 ])('a repair after the loss of %s', async (name, lost, work, format) => {
   const path = await after(work)

@@ -23,7 +23,7 @@ async function digestAfter(each: (batch: Batch) => void, version = 1): Promise<s
   return digest
 }
 
-test('it covers the kinds, values and expiry times of heads, and every byte of sub-entries', async () => {
+test('it covers the kinds, values and expiry times of heads, and every byte of subkeys', async () => {
   const writes: ((batch: Batch) => void)[] = [
     (batch) => batch.del(1, 'k'),
     (batch) => batch.put(1, 'k', 'v'),

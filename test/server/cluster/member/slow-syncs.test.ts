@@ -252,12 +252,12 @@ describe('a leader', () => {
     const cluster = await Cluster.start(3, all(3, 2_000))
     const { members, term } = cluster
     const leader = members.leader?.store as ClusterMember
-    const heir = ((cluster.leaderId as number) % 3) + 1
+    const successor = ((cluster.leaderId as number) % 3) + 1
     const before = put(leader)
-    leader.handover.begin(heir)
+    leader.handover.begin(successor)
     expect(await Promise.all([before, put(leader)])).toEqual(['written', 'NOT_LEADER'])
     await cluster.elected()
-    expect([cluster.leaderId, cluster.term]).toEqual([heir, term + 1])
+    expect([cluster.leaderId, cluster.term]).toEqual([successor, term + 1])
   })
 })
 

@@ -246,8 +246,8 @@ describe('unexpected messages', () => {
   test('the answer to an append of an earlier term does not make the same leader send its log again', () => {
     const group = new Group(3).elect(1)
     group.isLost = ({ to, kind }) => to === 3 && kind === 'append'
-    for (const heir of [2, 1]) {
-      group.node(3 - heir).transferLeader(heir)
+    for (const successor of [2, 1]) {
+      group.node(3 - successor).transferLeader(successor)
       group.settle()
     }
     group.tick(1)

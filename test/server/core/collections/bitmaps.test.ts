@@ -12,7 +12,7 @@ import { opened, served } from '../../start/support.ts'
 import { type Call, callOf, outcomeOf, type Words } from '../../support/decoding-client.ts'
 import { atEnd, clientOf, databaseStore } from '../../support/served.ts'
 import { examplesOf } from './support/examples.ts'
-import { idsOfSubEntries, type World, worldOn } from './support/world.ts'
+import { idsOfSubkeys, type World, worldOn } from './support/world.ts'
 
 const atMs = 4_000_000_000_000
 const lengths = [5_000, 270_000]
@@ -266,7 +266,7 @@ test('a long plain string is converted once, and then a bit logs about a page', 
   // This reply is sent in pieces.
   expect((await all(call, ['GET', 'k'], ['PING'])).join() === `${changed},PONG`).toBe(true)
   await call('DEL', 'k')
-  expect(await idsOfSubEntries(store.database)).toEqual([])
+  expect(await idsOfSubkeys(store.database)).toEqual([])
 })
 
 test('the library reads it as a value, also at a snapshot and after a compaction', async () => {

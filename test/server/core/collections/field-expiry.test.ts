@@ -1,6 +1,6 @@
 // The expiry of hash fields on a server and in a cluster.
 import { describe, expect, test, vi } from 'vitest'
-import { allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
+import { allTimers } from '../../../../lib/collections/structures/subkeys.ts'
 import { systemClock } from '../../../../server/base/net/clock.ts'
 import { stopClock } from '../../../support/clock.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'

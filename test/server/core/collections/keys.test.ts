@@ -41,7 +41,7 @@ const encodings = {
   stream: ['stream', 'stream']
 }
 
-/** After each row, no sub-entries may be left without their head. */
+/** After each row, no subkeys may be left without their head. */
 const rows: Record<string, (call: Call, sample: Sample) => Promise<void>> = {
   'TYPE, EXISTS, TOUCH and OBJECT': async (call, { key, type, isLarge }) => {
     expect([await call('TYPE', key), await call('EXISTS', key), await call('TOUCH', key)]).toEqual([type, 1, 1])
@@ -183,7 +183,7 @@ test.each(Object.entries(rows))('%s', async (_, row) => {
   await expectNoOrphans(world)
 })
 
-test('the large samples have sub-entries, and the packed ones have none', async () => {
+test('the large samples have subkeys, and the packed ones have none', async () => {
   const { store, call } = await filledWorld()
   expect(await idsOfHeads(store)).toHaveLength(types.length)
   await call('DEL', ...samples.flatMap(({ key, isLarge }) => (isLarge ? key : [])))
@@ -265,7 +265,7 @@ test('SCAN with TYPE, KEYS, RANDOMKEY, DBSIZE and INFO count each collection as 
   expect(sampleKeys).toContain(await call('RANDOMKEY'))
 })
 
-test('a program for strings sees neither heads nor sub-entries', async () => {
+test('a program for strings sees neither heads nor subkeys', async () => {
   const { call, server, store } = await filledWorld()
   await call('MSET', 'a', 1, 'm', 2, 'zz', 3)
   const strings = ['a', '1', 'm', '2', 'zz', '3']

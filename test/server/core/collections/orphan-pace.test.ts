@@ -1,6 +1,6 @@
 // The removal of overwritten collections keeps up with the writes of clients, on one server and in a cluster.
 import { expect, test } from 'vitest'
-import { allOwners } from '../../../../lib/collections/structures/sub-entries.ts'
+import { allOwners } from '../../../../lib/collections/structures/subkeys.ts'
 import { waitingCluster } from '../../cluster/support/waits.ts'
 import { type Ask, askLines, connectTo } from '../../support/ask.ts'
 import { databaseStore, served } from '../../support/served.ts'

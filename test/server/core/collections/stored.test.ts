@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import native from '#native'
 import { operationsOf } from '../../../../lib/bytes/batch-reader.ts'
 import { idOf } from '../../../../lib/collections/structures/head.ts'
-import { isSubEntryKey, isTimerKey, ownerOf } from '../../../../lib/collections/structures/sub-entries.ts'
+import { isSubkey, isTimerKey, ownerOf } from '../../../../lib/collections/structures/subkeys.ts'
 import { Database } from '../../../../lib/database/database.ts'
 import { repair, restore, verify } from '../../../../lib/index.ts'
 import { Backups } from '../../../../server/core/backup/backups.ts'
@@ -27,7 +27,7 @@ import {
   sizeOf,
   verbs
 } from './support/samples.ts'
-import { expectNoOrphans, filledWorld, idOfSubEntry, idsOfHeads, type World, worldOn } from './support/world.ts'
+import { expectNoOrphans, filledWorld, idOfSubkey, idsOfHeads, type World, worldOn } from './support/world.ts'
 
 const atMs = 4_000_000_000_000
 
@@ -158,7 +158,7 @@ test('on a full disk, nothing is added, and pops and deletes go on', async () =>
   await expectNoOrphans(world)
 })
 
-test('every record that writes sub-entries also names the key of their head', async () => {
+test('every record that writes subkeys also names the key of their head', async () => {
   const { store, call } = await filledWorld()
   await eachSample(async ({ key, type }) => {
     await call('COPY', key, 'copy')
@@ -184,8 +184,8 @@ test('every record that writes sub-entries also names the key of their head', as
         keys.add(`${key}`)
         hasHead = true
         if (value !== undefined) name(idOf(value), `${key}`)
-      } else if (isSubEntryKey(key) && !isTimerKey(key)) {
-        ids.add(idOfSubEntry(key))
+      } else if (isSubkey(key) && !isTimerKey(key)) {
+        ids.add(idOfSubkey(key))
         const owner = key[0] === 2 && value !== undefined ? ownerOf(key, value) : undefined
         if (owner !== undefined) keys.add(`${owner.key}`) && name(owner.id, `${owner.key}`)
       }

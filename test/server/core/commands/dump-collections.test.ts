@@ -80,28 +80,28 @@ test('a changed payload is refused, or yields a collection that can be written a
   expect(accepted).toBeGreaterThan(20)
 })
 
-const subEntriesOf = ({ store }: LocalServer): Promise<number> => store.database.systemBytes.count({ lt: Buffer.of(3) })
+const subkeysOf = ({ store }: LocalServer): Promise<number> => store.database.systemBytes.count({ lt: Buffer.of(3) })
 const connect = ({ port }: LocalServer): Promise<Wire> => Wire.connect({ host: '127.0.0.1', port })
 const members = Array.from({ length: 2_500 }, (_, i) => `m${i}`)
 
-test('RESTORE leaves no sub-entries of what it replaces or refuses', async () => {
+test('RESTORE leaves no subkeys of what it replaces or refuses', async () => {
   await using server = await startServer()
   await using wire = await connect(server)
   await wire.call('RPUSH', 'list', ...members, 'm0')
   const list = (await wire.call('DUMP', 'list')) as Buffer
   await wire.call('DEL', 'list')
   await wire.call('SADD', 'k', ...members)
-  const [set, subEntries] = [(await wire.call('DUMP', 'k')) as Buffer, await subEntriesOf(server)]
+  const [set, subkeys] = [(await wire.call('DUMP', 'k')) as Buffer, await subkeysOf(server)]
   // As a set, the list has a duplicate at its end, when most of it is stored.
   const twice = signed(Buffer.concat([hex('02'), list.subarray(1, -10)]))
   await expect(wire.call('RESTORE', 'k', 0, twice, 'REPLACE')).rejects.toThrow('Bad data format')
   await expect(wire.call('RESTORE', 'k', 0, set)).rejects.toThrow('already exists')
-  expect([await wire.call('SCARD', 'k'), await subEntriesOf(server)]).toEqual([2_500, subEntries])
+  expect([await wire.call('SCARD', 'k'), await subkeysOf(server)]).toEqual([2_500, subkeys])
   await wire.call('RESTORE', 'k', 50_000, set, 'REPLACE')
-  expect([await wire.call('SCARD', 'k'), await subEntriesOf(server)]).toEqual([2_500, subEntries])
+  expect([await wire.call('SCARD', 'k'), await subkeysOf(server)]).toEqual([2_500, subkeys])
   expect(await wire.call('PTTL', 'k')).toBeGreaterThan(0)
   await wire.call('RESTORE', 'k', 1, list, 'REPLACE', 'ABSTTL')
-  expect([await wire.call('EXISTS', 'k'), await subEntriesOf(server)]).toEqual([0, 0])
+  expect([await wire.call('EXISTS', 'k'), await subkeysOf(server)]).toEqual([0, 0])
   const replies = await Promise.all([
     wire.call('MULTI'),
     wire.call('RESTORE', 'k', 0, list),
@@ -110,10 +110,10 @@ test('RESTORE leaves no sub-entries of what it replaces or refuses', async () =>
   ])
   expect(replies.at(-1)).toEqual(['OK', 2_501])
   await wire.call('RESTORE', 'k', 0, signed('00 0161'), 'REPLACE')
-  expect([String(await wire.call('GET', 'k')), await subEntriesOf(server)]).toEqual(['a', 0])
+  expect([String(await wire.call('GET', 'k')), await subkeysOf(server)]).toEqual(['a', 0])
 })
 
-test('MIGRATE moves a collection with its expiry, and deletes its sub-entries', async () => {
+test('MIGRATE moves a collection with its expiry, and deletes its subkeys', async () => {
   await using from = await startServer()
   await using to = await startServer()
   await using source = await connect(from)
@@ -122,7 +122,7 @@ test('MIGRATE moves a collection with its expiry, and deletes its sub-entries', 
   await source.call('EXPIRE', 'list', 100)
   await source.call('HSET', 'hash', 'a', '1')
   expect(await source.call('MIGRATE', '127.0.0.1', to.port, '', 0, 30_000, 'KEYS', 'list', 'hash')).toBe('OK')
-  expect([await source.call('DBSIZE'), await subEntriesOf(from)]).toEqual([0, 0])
+  expect([await source.call('DBSIZE'), await subkeysOf(from)]).toEqual([0, 0])
   expect(String(await target.call('LRANGE', 'list', 0, -1))).toBe(String(members))
   expect(String(await target.call('HGETALL', 'hash'))).toBe('a,1')
   expect(await target.call('TTL', 'list')).toBeGreaterThan(0)

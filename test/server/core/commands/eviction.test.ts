@@ -1,7 +1,7 @@
 // Eviction as clients see it: on one server, in a cluster and in a shard.
 import { describe, expect, test, vi } from 'vitest'
 import { evictionPolicies } from '../../../../lib/base/eviction-policies.ts'
-import { allSubEntries, allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
+import { allSubkeys, allTimers } from '../../../../lib/collections/structures/subkeys.ts'
 import type { Store } from '../../../../server/core/store/store.ts'
 import type { Server, ServerOptions } from '../../../../server/start/server.ts'
 import { recordAt } from '../../cluster/shards/ownership/support.ts'
@@ -149,7 +149,7 @@ test('collections go with their elements, and functions stay', async () => {
   await ask('CONFIG SET maxmemory 1')
   await settled(server)
   expect([await ask('DBSIZE'), await ask('FCALL one 0')]).toEqual([':0', ':1'])
-  expect(await store.database.systemBytes.count(allSubEntries as object)).toBe(0)
+  expect(await store.database.systemBytes.count(allSubkeys as object)).toBe(0)
 })
 
 test('a small hash goes with the timer of its fields', async () => {

@@ -31,7 +31,7 @@ const times = <Item>(length: number, make: (i: number) => Item): Item[] => Array
 const words = (text: string): string[] => text.split(' ')
 const long = (i: number): string => noise(i, 40)
 
-/** By the group of the command. The collections have sub-entries. */
+/** By the group of the command. The collections have subkeys. */
 const samples: Readonly<Record<string, Line[]>> = {
   string: [['SET', 'K', noise(1, 6_000)]],
   hash: [['HSET', 'K', '1', '1', ...times(6, (i) => [`f${i}`, noise(i, 1_400)]).flat()]],
@@ -200,7 +200,7 @@ const forms: Readonly<Record<string, (lines: readonly Line[]) => Line[]>> = {
   'in a script': inScript
 }
 
-/** The last run under the lock may differ a little from its rehearsals, and the log shares the one executor with the reads. */
+/** The last run under the lock may differ a little from its dry runs, and the log shares the one executor with the reads. */
 const othersMax = 3
 
 test.each(Object.keys(forms))('cold commands %s wait together, and no other client waits with them', async (form) => {
@@ -237,7 +237,7 @@ test('other clients write while a script finds its keys one by one, and it takes
   expect(others).toBeLessThanOrEqual(othersMax)
 })
 
-test('a rehearsal does not add its script to the cache', async () => {
+test('a dry run does not add its script to the cache', async () => {
   await using server = await opened()
   const digest = createHash('sha1').update('return 2').digest('hex')
   const lines = [words('STRLEN link:1'), ['SCRIPT', 'EXISTS', digest], ['EVAL', 'return 2', '0']]

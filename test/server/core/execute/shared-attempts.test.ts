@@ -90,11 +90,11 @@ test('a waiter gets its element before the next client', async () => {
 test.each([0, 40])('each request of many clients takes effect once; a read in %i needs the disk', async (cold) => {
   const { send } = await start()
   const { below } = drawsOf(randomOf(seedOf('joined jobs')))
-  const { getSubEntry } = CommandCollections.prototype
-  const reads = vi.spyOn(CommandCollections.prototype, 'getSubEntry')
+  const { getSubkey } = CommandCollections.prototype
+  const reads = vi.spyOn(CommandCollections.prototype, 'getSubkey')
   reads.mockImplementation(function (this: CommandCollections, ...args) {
     if (cold > 0 && below(cold) === 0) throw new CacheMiss(async () => {})
-    return getSubEntry.apply(this, args)
+    return getSubkey.apply(this, args)
   })
   const long = (i: number) => String(i).padStart(100, '0')
   const scores = new Map<string, number>()

@@ -62,13 +62,13 @@ test.each([0, 7])(
     for (const line of lines) replies.push(await ask(line))
     const expected = { replies, events: await events() }
     await ask('FLUSHALL')
-    const { getSubEntry } = CommandCollections.prototype
+    const { getSubkey } = CommandCollections.prototype
     let reads = 0
-    const spy = vi.spyOn(CommandCollections.prototype, 'getSubEntry')
+    const spy = vi.spyOn(CommandCollections.prototype, 'getSubkey')
     onTestFinished(() => spy.mockRestore())
     spy.mockImplementation(function (this: CommandCollections, key, wantsValue) {
       if (++reads % cold === 0) throw new CacheMiss(async () => {})
-      return getSubEntry.call(this, key, wantsValue)
+      return getSubkey.call(this, key, wantsValue)
     })
     expect({ replies: await pipelined(ask, lines), events: await events() }).toEqual(expected)
   }
@@ -272,10 +272,10 @@ test.each(['RPUSH k', 'LPUSH k', 'XADD k * f'])(
   'long values of short pipelines share their leaves: %s',
   async (push) => {
     const ask = await (await start())()
-    using puts = vi.spyOn(CommandCollections.prototype, 'putSubEntry')
+    using puts = vi.spyOn(CommandCollections.prototype, 'putSubkey')
     const line = `${push} ${'x'.repeat(1_100)}`
     for (let i = 0; i < 20; i++) await pipelined(ask, [line, line])
-    // Each value has a sub-entry of its own.
+    // Each value has a subkey of its own.
     expect(new Set(puts.mock.calls.map(([key]) => key.join())).size).toBeLessThan(40 + 5)
   }
 )

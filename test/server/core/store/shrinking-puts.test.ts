@@ -1,4 +1,4 @@
-// Tests the puts that belong to a removal on full disks, and that the sub-entries of collections get no special treatment.
+// Tests the puts that belong to a removal on full disks, and that the subkeys of collections get no special treatment.
 import { expect, test, vi } from 'vitest'
 import native from '#native'
 import { freedBytesMin } from '../../../../lib/base/memory.ts'

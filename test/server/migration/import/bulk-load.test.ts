@@ -56,7 +56,7 @@ test('a load that falls back to batches never shows the orphan GC a collection w
   const { path, db, target, send, components } = await beginImport()
   const { spaces, orphanGc } = components
   orphanGc.end()
-  // These keys lie between the sub-entries and the head.
+  // These keys lie between the subkeys and the head.
   for (let line = 0; line < 300; line++) target.send({ line, key: `a${line}`, value: '' })
   await send(4000, () => true)
   db.changes()

@@ -301,22 +301,22 @@ export const productionMutants: readonly Mutant[] = [
         find: '    yield* this.store.flush()\n',
         replace: '    this.save()\n    yield* this.store.flush()\n'
       },
-      // Otherwise the build would delete its own sub-entries at its end, and fail without any fault.
+      // Otherwise the build would delete its own subkeys at its end, and fail without any fault.
       {
         file: 'lib/collections/structures/any.ts',
-        find: 'const existed = yield* fetched(store, () => deleteSubEntriesAt(store, key))',
+        find: 'const existed = yield* fetched(store, () => deleteSubkeysAt(store, key))',
         replace: 'const existed = yield* fetched(store, () => store.get(key, false) !== undefined)'
       }
     ]
   },
   {
-    name: 'deletes the sub-entries of the old collection with the first batch of the new one',
+    name: 'deletes the subkeys of the old collection with the first batch of the new one',
     seedClass: 'collections',
     edits: [
       {
         file: 'lib/collections/structures/any.ts',
         find: '  yield* target.copyFrom(source)\n',
-        replace: '  yield* fetched(store, () => deleteSubEntriesAt(store, key))\n  yield* target.copyFrom(source)\n'
+        replace: '  yield* fetched(store, () => deleteSubkeysAt(store, key))\n  yield* target.copyFrom(source)\n'
       }
     ]
   },

@@ -6,11 +6,11 @@ import { checkCollections } from '../../../../lib/repair/collections/check.ts'
 import { MemberLog } from '../../../../server/cluster/member/log/log.ts'
 
 export interface Contents {
-  /** Hash of all keys and values in key order, including system records and the sub-entries of collections. */
+  /** Hash of all keys and values in key order, including system records and the subkeys of collections. */
   readonly digest: string
   /** The entries of users, as latin1 strings. */
   readonly values: ReadonlyMap<string, string>
-  /** System records and sub-entries, in hexadecimal. */
+  /** System records and subkeys, in hexadecimal. */
   readonly system: ReadonlyMap<string, string>
 }
 

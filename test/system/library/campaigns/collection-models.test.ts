@@ -56,7 +56,7 @@ function run<Kind extends AnyCollection>(
 }
 
 describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) => {
-  it('keeps a list like an array, and leaves no sub-entry behind', () => {
+  it('keeps a list like an array, and leaves no subkey behind', () => {
     const model: string[] = []
     const step = (list: StoredList, { below, name, isAdding }: Draws) => {
       const [value, index, isLast, choice] = [name(500), below(model.length + 1), below(2) === 0, below(20)]
@@ -95,10 +95,10 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
     const list = new StoredList(store, key, store.get(key))
     finish(list.removeRanks({ start: 0, end: list.size }))
     list.save()
-    expect([store.heads.size, store.subEntries.size, store.counts.ranges]).toEqual([0, 0, 0])
+    expect([store.heads.size, store.subkeys.size, store.counts.ranges]).toEqual([0, 0, 0])
   })
 
-  it('keeps a sorted set like a sorted array, and leaves no sub-entry behind', () => {
+  it('keeps a sorted set like a sorted array, and leaves no subkey behind', () => {
     const model: [number, string][] = []
     const special = [0, -0, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0.1]
     const pairsOf = (elements: readonly Scored[]) =>
@@ -144,7 +144,7 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
     const set = new StoredSortedSet(store, key, store.get(key))
     finish(set.popMany(set.size, true, () => {}))
     set.save()
-    expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
+    expect([store.heads.size, store.subkeys.size]).toEqual([0, 0])
   })
 
   it('keeps a hash like a map, and a set like a set', () => {

@@ -8,7 +8,7 @@ import { idOf } from '../../../../lib/collections/structures/head.ts'
 import { pageKey } from '../../../../lib/collections/structures/pages.ts'
 import type { StreamElement } from '../../../../lib/collections/structures/streams/elements.ts'
 import { streamIdOf } from '../../../../lib/collections/structures/streams/ids.ts'
-import { ownerKey, subEntriesOfKind, subEntryKinds } from '../../../../lib/collections/structures/sub-entries.ts'
+import { ownerKey, subkeyKinds, subkeysOfKind } from '../../../../lib/collections/structures/subkeys.ts'
 import { type Database, open, repair, verify } from '../../../../lib/index.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { DirectoryTarget } from '../../../../server/migration/import/targets/directory.ts'
@@ -48,10 +48,10 @@ async function databaseAfter(change: (db: Database) => Promise<unknown>): Promis
 
 async function loseOneOfEach(db: Database): Promise<void> {
   await lose(db, pageKey(await idAt(db, 'list'), 0))
-  const { gte, lt } = subEntriesOfKind(await idAt(db, 'hash', 'users'), subEntryKinds.member)
+  const { gte, lt } = subkeysOfKind(await idAt(db, 'hash', 'users'), subkeyKinds.member)
   const [field] = await db.systemBytes.keys({ gte: Buffer.from(gte), lt: Buffer.from(lt), limit: 1 }).all()
   await lose(db, field as Buffer)
-  const all = subEntriesOfKind(await idAt(db, 'set'), subEntryKinds.member)
+  const all = subkeysOfKind(await idAt(db, 'set'), subkeyKinds.member)
   await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
 }
 
@@ -148,7 +148,7 @@ describe('repair', () => {
       const part = { type: 'stream', elements, offset: 0, size: elements.length } as const
       target.send({ line: 1, key: 'stream', value: '', part })
       await target.drain()
-      const all = subEntriesOfKind(await idAt(db, 'stream'), subEntryKinds.page)
+      const all = subkeysOfKind(await idAt(db, 'stream'), subkeyKinds.page)
       await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
       await putHead(db, 'short', { value: '\x05\0\0\0\0\0' })
     })

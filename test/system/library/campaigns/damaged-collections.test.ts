@@ -1,11 +1,11 @@
-// Collections whose sub-entries or head are missing or older than the rest, as a repair of the files leaves them.
+// Collections whose subkeys or head are missing or older than the rest, as a repair of the files leaves them.
 import { describe, expect, it } from 'vitest'
 import { VarveError } from '../../../../lib/base/errors.ts'
 import { type Entry, putFlags } from '../../../../lib/base/source.ts'
 import {
   classes,
   collectionOf,
-  deleteSubEntriesAt,
+  deleteSubkeysAt,
   type PlainCollection
 } from '../../../../lib/collections/structures/any.ts'
 import type { Collection } from '../../../../lib/collections/structures/collection.ts'
@@ -71,16 +71,16 @@ function change(store: WatchedStore, type: PlainType, count: number, addedShare:
 /** The states of a collection that grows to three levels, and then changes. */
 function historyOf(type: PlainType): State[] {
   const store = new WatchedStore(seed)
-  // Each head of the list counts more than `fewSubEntriesMax` pages. The delete of a smaller list removes only the pages
+  // Each head of the list counts more than `fewSubkeysMax` pages. The delete of a smaller list removes only the pages
   // that its head knows, so newer ones would stay on the disk unless the list was rebuilt first.
   const [first, second] = type === 'list' ? [400, 200] : [100, 200]
   return [first, second, 20, 20, 3, 1].map((count, i) => {
     change(store, type, count, i < 2 ? 1 : 0.7)
-    return { head: store.get(key) as Entry, subEntries: new Map(store.subEntries) }
+    return { head: store.get(key) as Entry, subkeys: new Map(store.subkeys) }
   })
 }
 
-/** It can be changed and emptied, and no sub-entry stays. */
+/** It can be changed and emptied, and no subkey stays. */
 function expectWell(store: WatchedStore, type: PlainType): void {
   change(store, type, 30, 0.6)
   const collection = opened(store, type)
@@ -89,7 +89,7 @@ function expectWell(store: WatchedStore, type: PlainType): void {
     finish(collection.popMany(collection.size, false, () => {}))
   else for (const element of elementsOf(collection)) collection.remove(Buffer.from(nameOf(element)))
   finish(collection.saveInSlices())
-  expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
+  expect([store.heads.size, store.subkeys.size]).toEqual([0, 0])
 }
 
 describe.each(plainTypes)('a damaged %s', (type) => {
@@ -114,8 +114,8 @@ describe.each(plainTypes)('a damaged %s', (type) => {
       // Five changes remove up to 25 elements. The collection has to keep one, or there would be no head to delete.
       for (let i = 0; i < 20 && opened(store, type).size > 25; i++) isRefused(() => change(store, type, 5, 0.5))
       expect(opened(store, type).size).toBeLessThanOrEqual(before + 100)
-      expect(deleteSubEntriesAt(store, key)).toBe(true)
-      expect(store.subEntries.size).toBe(0)
+      expect(deleteSubkeysAt(store, key)).toBe(true)
+      expect(store.subkeys.size).toBe(0)
     }
   })
 
@@ -141,14 +141,14 @@ describe.each(plainTypes)('a damaged %s', (type) => {
     }
   })
 
-  it('loses only the members of a missing sub-entry when it is rebuilt', () => {
+  it('loses only the members of a missing subkey when it is rebuilt', () => {
     const last = history.at(-1) as State
     const names = elementsOf(opened(storeWith(last), type)).map(nameOf)
     const store = storeWith({ ...last, head: { ...last.head, expiresAt: 77 } })
     const lost = names.find((name) => name.length === 100) as string
     const holds = ([name, value]: [string, Buffer]) => name.endsWith(lost) || value.includes(lost)
-    const [name, value] = [...store.subEntries].findLast(holds) as [string, Buffer]
-    store.subEntries.delete(name)
+    const [name, value] = [...store.subkeys].findLast(holds) as [string, Buffer]
+    store.subkeys.delete(name)
     finish(rebuild(opened(store, type)))
     const kept = elementsOf(opened(store, type)).map(nameOf)
     expect(store.get(key)?.expiresAt).toBe(77)
@@ -166,13 +166,13 @@ describe.each(plainTypes)('a damaged %s', (type) => {
 
 it.each(['list', 'sortedSet'] as const)('the pages of a %s may refer to each other in any way', (type) => {
   const last = historyOf(type).at(-1) as State
-  const pages = [...last.subEntries.keys()].filter((name) => name[0] === '\x01' && name[13] === '\0')
+  const pages = [...last.subkeys.keys()].filter((name) => name[0] === '\x01' && name[13] === '\0')
   // A long element has a page of its own. Other bytes in that page are another element, and no damage.
-  const ofTree = pages.filter((name) => last.subEntries.get(name)?.length !== nameAt(0).length)
+  const ofTree = pages.filter((name) => last.subkeys.get(name)?.length !== nameAt(0).length)
   for (let number = 0; number < cases; number++) {
     const store = storeWith(last, number)
     const oneOf = (names: readonly string[]): string => names[store.below(names.length)] as string
-    for (let i = 0; i < 10; i++) store.subEntries.set(oneOf(ofTree), last.subEntries.get(oneOf(pages)) as Buffer)
+    for (let i = 0; i < 10; i++) store.subkeys.set(oneOf(ofTree), last.subkeys.get(oneOf(pages)) as Buffer)
     expect(isRefused(() => finish(verifyCollection(opened(store, type))))).toBe(true)
     isRefused(() => elementsOf(opened(store, type)))
     finish(rebuild(opened(store, type)))
@@ -184,19 +184,19 @@ it('a head of an unknown type can be deleted', () => {
   const store = new MemoryStore()
   store.putHead(key, Buffer.of(9), undefined, putFlags.typed)
   expect(() => collectionOf(store, key, store.get(key))).toThrow('unknown type 9')
-  expect(deleteSubEntriesAt(store, key)).toBe(true)
+  expect(deleteSubkeysAt(store, key)).toBe(true)
 })
 
-it('the orphan GC deletes an orphan whose sub-entries lie in a damaged table', () => {
+it('the orphan GC deletes an orphan whose subkeys lie in a damaged table', () => {
   const store = storeWith(historyOf('hash').at(-1) as State)
   const gcStore: OrphanStore = {
     entryIn: () => undefined,
-    pageSubEntries: (range, limits) => {
+    pageSubkeys: (range, limits) => {
       if (range.gte?.[0] === 1) throw new VarveError('VARVE_CORRUPTION', 'bad checksum of a block')
-      return store.pageSubEntries(range, limits)
+      return store.pageSubkeys(range, limits)
     },
-    deleteSubEntries: (range) => store.deleteSubEntries(range),
-    delSubEntry: (part) => store.delSubEntry(part)
+    deleteSubkeys: (range) => store.deleteSubkeys(range),
+    delSubkey: (part) => store.delSubkey(part)
   }
-  expect([orphanGcStep(gcStore, undefined, 10).orphans, store.subEntries.size]).toEqual([1, 0])
+  expect([orphanGcStep(gcStore, undefined, 10).orphans, store.subkeys.size]).toEqual([1, 0])
 })

@@ -1,7 +1,7 @@
-// Streams whose sub-entries or head are missing or older than the rest, and records that do not match each other.
+// Streams whose subkeys or head are missing or older than the rest, and records that do not match each other.
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../../lib/base/source.ts'
-import { copyTo, deleteSubEntriesAt } from '../../../../lib/collections/structures/any.ts'
+import { copyTo, deleteSubkeysAt } from '../../../../lib/collections/structures/any.ts'
 import { itemsOf, portionedCountOf, portionOf } from '../../../../lib/collections/structures/elements.ts'
 import { rebuild } from '../../../../lib/collections/structures/rebuild.ts'
 import { claimIdle, deliverAgain, deliverNew } from '../../../../lib/collections/structures/streams/delivery.ts'
@@ -72,7 +72,7 @@ function change(store: WatchedStore, count: number, removedShare: number): void 
 const growing = new WatchedStore(seed)
 const history = [100, 200, 20, 20, 3, 1].map((count, i): State => {
   change(growing, count, i < 2 ? 0 : 0.3)
-  return { head: growing.get(key) as Entry, subEntries: new Map(growing.subEntries) }
+  return { head: growing.get(key) as Entry, subkeys: new Map(growing.subkeys) }
 })
 const last = history.at(-1) as State
 
@@ -80,12 +80,11 @@ const last = history.at(-1) as State
 const hasSwappedPages = (number: number): boolean => number % 4 === 3
 
 function* damagedStores(): Generator<WatchedStore> {
-  const pages = [...last.subEntries.keys()].filter((name) => name[0] === '\x01')
+  const pages = [...last.subkeys.keys()].filter((name) => name[0] === '\x01')
   for (let number = 0; number < cases; number++) {
     const store = hasSwappedPages(number) ? storeWith(last, number) : damagedOf(history, number)
     const any = (): string => pages[store.below(pages.length)] as string
-    if (hasSwappedPages(number))
-      for (let i = 0; i < 5; i++) store.subEntries.set(any(), last.subEntries.get(any()) as Buffer)
+    if (hasSwappedPages(number)) for (let i = 0; i < 5; i++) store.subkeys.set(any(), last.subkeys.get(any()) as Buffer)
     yield store
   }
 }
@@ -110,7 +109,7 @@ function expectWell(store: WatchedStore): void {
   finish(removeOldest(stream, stream.size))
   while (groupsOf(stream).count > 0) for (const group of all(groupsOf(stream).from(0, 1))) finish(group.delete())
   finish(stream.saveInSlices())
-  expect([...store.subEntries.keys()].filter((name) => name[0] === '\x01')).toEqual([])
+  expect([...store.subkeys.keys()].filter((name) => name[0] === '\x01')).toEqual([])
 }
 
 test('it can be read and changed without an endless loop or another error, and deleted', () => {
@@ -124,10 +123,10 @@ test('it can be read and changed without an endless loop or another error, and d
     })
     for (let i = 0; i < 20; i++) isRefused(() => change(store, 3, 0.7))
     const { nextPage } = opened(store).opened
-    expect(deleteSubEntriesAt(store, key)).toBe(true)
+    expect(deleteSubkeysAt(store, key)).toBe(true)
     // A small stream deletes its pages by their numbers. Those that an older head does not know are orphans for `repair`.
     expect(
-      [...store.subEntries.keys()].filter(
+      [...store.subkeys.keys()].filter(
         (name) => Buffer.from(name.slice(-6), 'latin1').readUIntBE(0, 6) < nextPage || name[0] !== '\x01'
       )
     ).toEqual([])
@@ -206,5 +205,5 @@ test('pending entries outlast the loss of their consumer, and not that of their 
 
 test('a stream whose head is too short is reported, and can be deleted', () => {
   const store = storeWith({ ...last, head: { ...last.head, value: last.head.value.subarray(0, 40) } })
-  expect([isRefused(() => opened(store)), deleteSubEntriesAt(store, key)]).toEqual([true, true])
+  expect([isRefused(() => opened(store)), deleteSubkeysAt(store, key)]).toEqual([true, true])
 })

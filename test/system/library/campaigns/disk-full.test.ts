@@ -281,7 +281,7 @@ test('the consumers of a stream that has filled the disk go on, and a trim gives
     }
   })
   const ids = (await machine.run(group.consumer('dead').read({ limit: 10 }))).map(({ id }) => id)
-  const claimed = await machine.run(group.consumer('heir').claimIdle({ idleMs: 0 }))
+  const claimed = await machine.run(group.consumer('successor').claimIdle({ idleMs: 0 }))
   expect([refusal.code, claimed.length, await machine.run(group.acknowledgeMany(ids))]).toEqual([
     'VARVE_DISK_FULL',
     10,

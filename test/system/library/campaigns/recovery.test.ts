@@ -80,7 +80,7 @@ async function run(files: Files, key: OpenOptions, fault: Fault, n: number) {
 test.each([
   ['plain', {}],
   ['encrypted', { encryptionKey: keyA }]
-])('a database recovers from a passing fault by itself: %s', async (name, key) => {
+])('a database recovers from a transient fault by itself: %s', async (name, key) => {
   const files = await oldFiles(key)
   const first = seedOf('recovery')
   const callsByMask = new Map<number, number>()

@@ -2,7 +2,7 @@
 // RENAME, SWAPDB and their like treat it as Redis treats the key, and the number of such keys takes no memory. A command
 // that reads a marked key passes the mark on to the keys that it writes. The marks that remain at the end are what the
 // import cannot bring.
-import { deleteSubEntriesAt, keyExpiryOf } from '../../../../../lib/internal/collections.ts'
+import { deleteSubkeysAt, keyExpiryOf } from '../../../../../lib/internal/collections.ts'
 import { type Arguments, argument, keysOf } from '../../../../base/protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../../../base/protocol/reply.ts'
 import { flagsAt, keyFlagsOf } from '../../../../core/auth/key-flags.ts'
@@ -32,7 +32,7 @@ function putMark(db: Keyspace, keys: readonly Buffer[], mark: Uint8Array): Steps
   return eachKey(db, keys, (key) => {
     const entry = db.getAny(key)
     if (entry !== undefined && isOwn(entry.value)) return
-    deleteSubEntriesAt(db.collections, key)
+    deleteSubkeysAt(db.collections, key)
     db.put(key, mark, entry && keyExpiryOf(entry))
   })
 }

@@ -15,7 +15,7 @@ import type { ScratchResult } from './scratch.ts'
 
 type Source = Omit<Input, 'close'>
 
-/** For the progress, a key of the scratch database counts as so many bytes of an RDB file. */
+/** For the progress, a key of the scratch database counts as this many bytes of an RDB file. */
 const bytesPerKey = 100
 
 export class ReplayOutcome {

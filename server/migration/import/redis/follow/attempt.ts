@@ -21,7 +21,8 @@ export class Restart extends Error {
 export class TakenOver extends Error {}
 
 /** Whether the error is a lost connection or another temporary fault, so that the server should be tried again. */
-export const isPassing = (error: unknown): error is Error => isExit(error) && isTemporary(error, { isIdempotent: true })
+export const isTransient = (error: unknown): error is Error =>
+  isExit(error) && isTemporary(error, { isIdempotent: true })
 
 /** The pause before a lost server is tried again. */
 export const reconnectMs = 200

@@ -25,7 +25,7 @@ interface Status {
   readonly ready: boolean
 }
 
-/** Output that is no terminal gets one line for so many statuses. */
+/** Output that is no terminal gets one line for this many statuses. */
 const statusesPerLine = 10
 /** The same reason for a wait is printed only once in this time. */
 const repeatMs = 10_000

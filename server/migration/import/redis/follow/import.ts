@@ -28,7 +28,7 @@ import { plural } from '../../../../tooling/terminal/output.ts'
 import { downloadDirectory } from '../download.ts'
 import { type SourceFlags, sourceOf } from '../live/source.ts'
 import { Applier, copy } from './apply.ts'
-import { FollowAttempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
+import { FollowAttempt, isTransient, Restart, reconnectMs, TakenOver } from './attempt.ts'
 import { compare, type Extent, showComparison } from './compare.ts'
 import { Display } from './display.ts'
 import { checkSource, copyIsNeeded, obstacleToResuming, positionsIn, type Sides } from './guard.ts'
@@ -159,7 +159,7 @@ class FollowingImport {
       } catch (error) {
         if (error instanceof TakenOver) continue
         // Before the first claim, a silent server more likely means a wrong address, so the import does not wait for it.
-        if (!(error instanceof Restart || (this.#owner.hasClaimed && isPassing(error)))) throw error
+        if (!(error instanceof Restart || (this.#owner.hasClaimed && isTransient(error)))) throw error
         if (error instanceof Restart && error.needsCopy) this.#copyReason = error.message
         this.#shared.display.notice('waiting', `${capital(error.message).replace(/\.?$/, '.')} Trying again.`)
         pauseMs = reconnectMs
@@ -383,7 +383,7 @@ class Watch {
         attempt.check()
         if (!isExit(error)) throw error
         display.notice('warning', `The sides were not compared. ${error.message}`)
-        await attempt.sleep(isPassing(error) ? retryMs : compareMs)
+        await attempt.sleep(isTransient(error) ? retryMs : compareMs)
       }
     }
   }

@@ -9,7 +9,7 @@ import { type Info, infoIn, type Node, nodesOf, partOf, productOf } from '../liv
 import { headOf, introduce, isUnlinked, receive } from '../live/replica.ts'
 import { nodeAt, type Source } from '../live/source.ts'
 import type { ScratchPlace } from '../temporary-file.ts'
-import { type FollowAttempt, isPassing, Restart, reconnectMs } from './attempt.ts'
+import { type FollowAttempt, isTransient, Restart, reconnectMs } from './attempt.ts'
 import type { Display } from './display.ts'
 import { canContinue, isOnStream, type Origin, type Position, runOf, standingOfAll, standings } from './history.ts'
 import { Spool } from './stream.ts'
@@ -62,8 +62,8 @@ export class Masters {
         const isTrusted = trusted.includes(endpointText(source)) && (standing > standings.unknown || !isFollowedAway)
         if (!isInCluster && !isSuccessor && !isTrusted) continue
         // A master that has restarted yields to a replica that was promoted meanwhile.
-        const isHeir = isSuccessor && standing === standings.continued && best?.source === candidates[0]
-        if (best === undefined || standing > best.standing || (isHeir && standing === best.standing))
+        const isPreferred = isSuccessor && standing === standings.continued && best?.source === candidates[0]
+        if (best === undefined || standing > best.standing || (isPreferred && standing === best.standing))
           best = { source, masters: await Promise.all(nodes.map((node) => this.#named(node))), standing }
         if (positions.length === 0 || standing >= (isInCluster ? standings.continued : standings.same)) break
       } catch (error) {
@@ -268,7 +268,7 @@ export class Feed {
     } catch (error) {
       // The snapshot and the spool may have the only copy of some writes, and end with the attempt.
       const standing = standingOfAll(master === undefined ? found : [this.master], [this.#position])
-      if (error instanceof Restart ? standing < standings.continued : !isPassing(error)) {
+      if (error instanceof Restart ? standing < standings.continued : !isTransient(error)) {
         this.disconnect()
         await attempt.until(() => this.isDrained())
       }
@@ -284,7 +284,7 @@ export class Feed {
         await this.#receive(this.#connection as SourceConnection)
       } catch (error) {
         attempt.check()
-        if (!isPassing(error)) throw error
+        if (!isTransient(error)) throw error
         display.notice('waiting', `${error.message} Trying again.`)
         if (!isConnected) await attempt.sleep(reconnectMs)
       }

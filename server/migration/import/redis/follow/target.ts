@@ -23,7 +23,7 @@ import { connectionExit, exit, exitCodes } from '../../../../tooling/terminal/ex
 import { commandsBySlot } from '../../read-redis.ts'
 import { loadOf } from '../../targets/target.ts'
 import { withoutControls } from '../live/connection.ts'
-import { type FollowAttempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
+import { type FollowAttempt, isTransient, Restart, reconnectMs, TakenOver } from './attempt.ts'
 import type { Display } from './display.ts'
 import { beforeAnyHistory, type Position } from './history.ts'
 import { notApplied, refusalOf } from './requests.ts'
@@ -93,7 +93,7 @@ export class TargetConnection {
       } catch (error) {
         attempt.check()
         const fault = explained(error, member)
-        if (!isPassing(fault) && !isTemporary(error, { isIdempotent: true })) throw fault
+        if (!isTransient(fault) && !isTemporary(error, { isIdempotent: true })) throw fault
         if (wire === this.#wire) this.#disconnect()
         if (tries % this.members.length !== 0) continue
         display.notice('waiting', `${fault.message} Trying again.`)

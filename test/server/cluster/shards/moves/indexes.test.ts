@@ -17,7 +17,7 @@ import { batchOf, type Call, fillDisk, isSecondBatch, Shards, words } from './su
 const byN: Declaration = { fields: 'n', hashes: true }
 const batchLimits = { entriesMax: 64, bytesMax: 2 ** 16 }
 const filler = words(140, (i) => `f${i} ${'v'.repeat(70)}`)
-const isInSubEntries = (call: Call): boolean => (batchOf(call)?.position.scanned ?? 0) > 200
+const isInSubkeys = (call: Call): boolean => (batchOf(call)?.position.scanned ?? 0) > 200
 
 function declare(shards: Shards, shard: string, name = 'n', declaration = byN): Promise<unknown> {
   const store = shards.store(shard)
@@ -103,7 +103,7 @@ test('a full source cleans its index up', async () => {
 
 test('an abort in the middle of a hash leaves no index entry in the target', async () => {
   const { shards } = await filled()
-  const held = shards.hold(isInSubEntries)
+  const held = shards.hold(isInSubkeys)
   const order = await shards.begin()
   const release = await held
   await shards.moves('a').cancel(order.id)
@@ -114,7 +114,7 @@ test('an abort in the middle of a hash leaves no index entry in the target', asy
 
 test('indexes are replaced and built in the middle of a hash, and a new leader of the target continues', async () => {
   const { shards } = await filled({ groupSize: 3 })
-  const held = shards.hold(isInSubEntries)
+  const held = shards.hold(isInSubkeys)
   const moved = shards.move()
   const release = await held
   for (const shard of ['a', 'b']) await declare(shards, shard, 'n', { ...byN, version: 2 })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { allTimers } from '../../../../../lib/collections/structures/sub-entries.ts'
+import { allTimers } from '../../../../../lib/collections/structures/subkeys.ts'
 import { Database } from '../../../../../lib/database/database.ts'
 import { mergeRanges } from '../../../../../server/base/topology/shards/map.ts'
 import type { ShardOperation } from '../../../../../server/base/topology/shards/operation.ts'
@@ -13,7 +13,7 @@ import type { Ask } from '../../../support/ask.ts'
 import { batchOf, type Call, endsScan, fillDisk, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
 
 const back = { sourceId: 'b', targetId: 'a' }
-const nothing = { keys: 0, subEntries: 0 }
+const nothing = { keys: 0, subkeys: 0 }
 const largeBatches = { batchLimits: { entriesMax: 128, bytesMax: 2 ** 16 } }
 const hash = words(140, (i) => `f${i} ${'v'.repeat(70)}`)
 const abortedFor = (cause: RegExp) => ({ outcome: 'aborted', reason: expect.stringMatching(cause) })
@@ -349,7 +349,7 @@ describe('the copy', () => {
     }
   })
 
-  test('keeps sub-entries from the orphan GC while their head is yet to come, or was prolonged only in the source', async () => {
+  test('keeps subkeys from the orphan GC while their head is yet to come, or was prolonged only in the source', async () => {
     const { shards, a, b } = await filled(largeBatches)
     await a(`SADD {b}set ${words(2_500, (i) => `m${i}`)}`)
     await a(`HSET {b}hash ${hash}`)
@@ -367,7 +367,7 @@ describe('the copy', () => {
     await moved
     expect(await b('SINTERCARD 2 {b}set {b}built')).toBe(':2500')
     expect(await b('HVALS {b}hash')).toMatch(/^\*140 /)
-    expect(await shards.stored('a')).toEqual({ keys: 1, subEntries: 0 })
+    expect(await shards.stored('a')).toEqual({ keys: 1, subkeys: 0 })
   })
 })
 

@@ -29,12 +29,12 @@ export async function filledWorld(options: Partial<ServerOptions> = {}): Promise
   return world
 }
 
-export const idOfSubEntry = (key: Uint8Array): string => Buffer.from(key.subarray(1, 1 + idBytes)).toString('hex')
+export const idOfSubkey = (key: Uint8Array): string => Buffer.from(key.subarray(1, 1 + idBytes)).toString('hex')
 
-/** The ids of all stored sub-entries and owners. */
-export async function idsOfSubEntries({ systemBytes }: Pick<Database, 'systemBytes'>): Promise<string[]> {
+/** The ids of all stored subkeys and owners. */
+export async function idsOfSubkeys({ systemBytes }: Pick<Database, 'systemBytes'>): Promise<string[]> {
   const keys = await systemBytes.keys({ gte: Buffer.of(1), lt: Buffer.of(3) }).all()
-  return [...new Set(keys.map(idOfSubEntry))].sort()
+  return [...new Set(keys.map(idOfSubkey))].sort()
 }
 
 /** The ids in the heads of all databases. */
@@ -53,7 +53,7 @@ export async function idsOfHeads(store: Store): Promise<string[]> {
   return ids.sort()
 }
 
-/** Each large collection has sub-entries of its own, and there are no others. */
+/** Each large collection has subkeys of its own, and there are no others. */
 export async function expectNoOrphans({ store }: Pick<World, 'store'>): Promise<void> {
-  expect(await idsOfSubEntries(store.database)).toEqual(await idsOfHeads(store))
+  expect(await idsOfSubkeys(store.database)).toEqual(await idsOfHeads(store))
 }

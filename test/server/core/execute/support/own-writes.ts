@@ -70,7 +70,7 @@ export class OwnWrites {
       if (entry === undefined) return []
       const chosen = { space: databases.nameOf(database), key, sequence: entry.sequence, bytes: 1 }
       // With these, the evictor cannot vouch that the key is unchanged, so the decision reads it.
-      return [{ ...chosen, hasSubEntries: entry.isTyped === true, hash: 0, pageNumber: 0, expiresAt: 0 }]
+      return [{ ...chosen, hasSubkeys: entry.isTyped === true, hash: 0, pageNumber: 0, expiresAt: 0 }]
     })
     void this.#remove?.(victims)
   }

@@ -31,13 +31,13 @@ export const table: ReadonlyMap<string, Command> = new Map([
     db.del(Buffer.from('other'))
     return add(db, args, -1, putFlags.merged | putFlags.shrinking)
   }),
-  /** BULK key count [value]: puts as many sub-entries and the key, or deletes them. */
+  /** BULK key count [value]: puts as many subkeys and the key, or deletes them. */
   command('BULK', 'write', function* (db, [key, count, value]) {
     db.put(key as Buffer, Buffer.from('begun'))
     for (let i = 0; i < Number(count); i++) {
       const part = partOf(`${key}:${i}`)
-      if (value === undefined) db.collections.delSubEntry(part)
-      else db.collections.putSubEntry(part, value, putFlags.merged)
+      if (value === undefined) db.collections.delSubkey(part)
+      else db.collections.putSubkey(part, value, putFlags.merged)
       if (db.isSliceOver) yield
     }
     db.put(key as Buffer, count as Buffer)

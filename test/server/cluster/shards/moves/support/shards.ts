@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import native from '#native'
 import type { PageLimits } from '../../../../../../lib/base/source.ts'
-import { allOwners, allSubEntries } from '../../../../../../lib/collections/structures/sub-entries.ts'
+import { allOwners, allSubkeys } from '../../../../../../lib/collections/structures/subkeys.ts'
 import type { ShardCalls, ShardMessage } from '../../../../../../server/base/topology/shards/calls.ts'
 import type { EndedMove, MoveOrder } from '../../../../../../server/base/topology/shards/moves.ts'
 import type { ShardRecord } from '../../../../../../server/base/topology/shards/record.ts'
@@ -176,13 +176,13 @@ export class Shards {
   }
 
   /** What the leader has stored, whether it serves it or not. */
-  async stored(shard: string): Promise<{ keys: number; subEntries: number }> {
+  async stored(shard: string): Promise<{ keys: number; subkeys: number }> {
     const { databases, database } = this.store(shard)
     let keys = 0
     for (const index of databaseIndexes)
       if (databases.storedIdOf(index) !== undefined) keys += await databases.spaceOf(index).count({ collections: true })
-    const subEntries = await database.systemBytes.count({ gte: allSubEntries.gte, lt: allOwners.lt })
-    return { keys, subEntries }
+    const subkeys = await database.systemBytes.count({ gte: allSubkeys.gte, lt: allOwners.lt })
+    return { keys, subkeys }
   }
 }
 

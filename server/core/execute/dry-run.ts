@@ -1,6 +1,6 @@
 // When a request needs the disk, its job loads ahead (store/load-ahead.ts) for all requests that are known: its own, those
 // of its transaction, and those that follow on its connection. First come the keys that they name. Only a command itself
-// knows which parts of a collection it needs, and only a script which further keys. So such a request is then *rehearsed*:
+// knows which parts of a collection it needs, and only a script which further keys. So such a request then gets a *dry run*:
 // it runs on a workspace that is discarded, and no observer sees it.
 
 import type { Source } from '../../../lib/internal/base.ts'
@@ -25,14 +25,14 @@ import { DatabaseView, execute } from './database-view.ts'
 import { Execution, type Runner } from './execution.ts'
 import { unwrapOnce } from './once.ts'
 
-/** One load concerns at most so many keys, and so many requests behind those of its job. */
+/** One load concerns at most this many keys, and this many requests behind those of its job. */
 const keysMax = 16_384
 const upcomingMax = 256
-/** The work of beginning a rehearsal. */
-const rehearsalUnits = 10
+/** The work of beginning a dry run. */
+const dryRunUnits = 10
 
-/** The arguments of the requests that have had their rehearsal. A second one would get no further. */
-const rehearsed = new WeakSet<Arguments>()
+/** The arguments of the requests that have had their dry run. A second one would get no further. */
+const afterDryRun = new WeakSet<Arguments>()
 
 interface Known {
   readonly request: AdmittedRequest
@@ -61,12 +61,12 @@ async function load(job: Runner, known: readonly Known[]): Promise<void> {
   const probes: Probe[] = []
   for (const one of known) {
     const { command, args } = one.request
-    if (command.group === 'string' || rehearsed.has(args)) continue
+    if (command.group === 'string' || afterDryRun.has(args)) continue
     if (one.keys.length > 1) for (const key of one.keys) probes.push(firstPageOf(one.database, key))
-    // The next attempt of a single request does the same as a rehearsal.
+    // The next attempt of a single request does the same as a dry run.
     if (known.length === 1) continue
-    rehearsed.add(args)
-    probes.push(rehearsalOf(job, one))
+    afterDryRun.add(args)
+    probes.push(dryRunOf(job, one))
   }
   await probeAll(reads, probes)
 }
@@ -112,20 +112,20 @@ function admitAhead(sent: CommandRequest, { caller }: Runner): AdmittedRequest {
 
 const isScript = ({ command }: AdmittedRequest): boolean => command.flags.includes('script')
 
-function rehearsalOf(job: Runner, { request, database, keys }: Known): Probe {
+function dryRunOf(job: Runner, { request, database, keys }: Known): Probe {
   return (source, counter) => {
     if (!isScript(request) && keys.length <= keysAheadMax) {
       counter.units += keys.length
       if (keys.every((key) => largeHeadOf(source, database, key) === undefined)) return
     }
-    const execution = rehearsalOn(source, { ...standInFor(job), database, first: request, draws: [] }, 'short')
+    const execution = dryRunOn(source, { ...standInFor(job), database, first: request, draws: [] }, 'short')
     try {
       execution.beginJob(execution.runner, true)
-      execution.finish(rehearse(execution))
+      execution.finish(dryRun(execution))
       execution.open.saveAll()
     } finally {
       execution.workspace.failed(needsDisk)
-      counter.units += rehearsalUnits + execution.totalUnits
+      counter.units += dryRunUnits + execution.totalUnits
     }
   }
 }
@@ -146,15 +146,15 @@ export const standInFor = ({ caller, database, first, draws, runScript, runImpor
   runImported
 })
 
-export function rehearsalOn(source: Source, runner: Runner, mode: 'short' | 'rehearsing'): Execution {
+export function dryRunOn(source: Source, runner: Runner, mode: 'short' | 'dry-run'): Execution {
   const execution = new Execution(runner, new Workspace(source), mode)
-  execution.isRehearsal = true
+  execution.isDryRun = true
   execution.observers = { ...execution.observers, executing: [], putting: [], notified: [] }
   execution.beginRequest(undefined, true)
   return execution
 }
 
-export function* rehearse(execution: Execution): Steps<void> {
+export function* dryRun(execution: Execution): Steps<void> {
   const { caller, database, first } = execution.runner
   const outcome = execute(new DatabaseView(execution, caller, database, undefined), first)
   if (isSteps(outcome)) yield* outcome

@@ -1,4 +1,4 @@
-// The sub-entries of large collections. They lie in the system space, under the id of their collection:
+// The subkeys of large collections. They lie in the system space, under the id of their collection:
 //
 //   0x01 · id · 0x00 · number u48        a page, or a long item (pages.ts)
 //   0x01 · id · 0x01 · hash · member     a field or member (members.ts)
@@ -7,8 +7,8 @@
 //   0x03 · time u48 · random token       the timer of a hash in which fields expire, also a packed one; its value is
 //                                        like an owner's. It is valid while the head names it
 //
-// An id is random, so it is unique across databases and restores. Sub-entries know neither key nor space, so a
-// collection changes both by a new head and a new owner. Every batch that writes sub-entries also writes the head or
+// An id is random, so it is unique across databases and restores. Subkeys know neither key nor space, so a
+// collection changes both by a new head and a new owner. Every batch that writes subkeys also writes the head or
 // the owner.
 import type { Range } from '../../base/source.ts'
 import { idBytes } from './head.ts'
@@ -16,37 +16,37 @@ import { copy, int32At, numberBytes, uint48At, writeUint48 } from './items.ts'
 import { allocateKey } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
-export const subEntryPrefix = 1
+export const subkeyPrefix = 1
 const ownerPrefix = 2
 const timerPrefix = 3
-export const subEntryKinds = { page: 0, member: 1, fieldTime: 2 } as const
-export const subEntryPrefixBytes = 2 + idBytes
+export const subkeyKinds = { page: 0, member: 1, fieldTime: 2 } as const
+export const subkeyPrefixBytes = 2 + idBytes
 
 /** Whether a key of the system space belongs to a collection. */
-export const isSubEntryKey = (key: Uint8Array): boolean =>
-  key[0] === subEntryPrefix || key[0] === ownerPrefix || key[0] === timerPrefix
+export const isSubkey = (key: Uint8Array): boolean =>
+  key[0] === subkeyPrefix || key[0] === ownerPrefix || key[0] === timerPrefix
 
 export const isOwnerKey = (key: Uint8Array): boolean => key[0] === ownerPrefix
 
-export const idOfSubEntry = (key: Uint8Array): Uint8Array => key.subarray(1, 1 + idBytes)
+export const idOfSubkey = (key: Uint8Array): Uint8Array => key.subarray(1, 1 + idBytes)
 
 export const isMemberKey = (key: Uint8Array): boolean =>
-  key[0] === subEntryPrefix && key[subEntryPrefixBytes - 1] === subEntryKinds.member
+  key[0] === subkeyPrefix && key[subkeyPrefixBytes - 1] === subkeyKinds.member
 
 /** The hash in the key of a member, as a signed integer. */
-export const hashIn = (key: Uint8Array): number => int32At(key, subEntryPrefixBytes)
+export const hashIn = (key: Uint8Array): number => int32At(key, subkeyPrefixBytes)
 
 /** A key whose last `restBytes` bytes the caller has to fill. */
-export function subEntryKey(id: Uint8Array, kind: number, restBytes: number): Buffer {
-  const key = allocateKey(subEntryPrefixBytes + restBytes)
-  key[0] = subEntryPrefix
+export function subkeyOf(id: Uint8Array, kind: number, restBytes: number): Buffer {
+  const key = allocateKey(subkeyPrefixBytes + restBytes)
+  key[0] = subkeyPrefix
   key[copy(id, 0, idBytes, key, 1)] = kind
   return key
 }
 
-export const subEntriesOfKind = (id: Uint8Array, kind: number): Required<Range> => ({
-  gte: subEntryKey(id, kind, 0),
-  lt: subEntryKey(id, kind + 1, 0)
+export const subkeysOfKind = (id: Uint8Array, kind: number): Required<Range> => ({
+  gte: subkeyOf(id, kind, 0),
+  lt: subkeyOf(id, kind + 1, 0)
 })
 
 export interface Owner {
@@ -57,12 +57,12 @@ export interface Owner {
 
 export const allOwners: Required<Range> = { gte: Buffer.of(ownerPrefix), lt: Buffer.of(ownerPrefix + 1) }
 
-export const allSubEntries: Required<Range> = { gte: Buffer.of(subEntryPrefix), lt: Buffer.of(subEntryPrefix + 1) }
+export const allSubkeys: Required<Range> = { gte: Buffer.of(subkeyPrefix), lt: Buffer.of(subkeyPrefix + 1) }
 
 export const ownerKey = (id: Uint8Array): Buffer => Buffer.concat([allOwners.gte, id])
 
 export function putOwner(store: CollectionStore, id: Uint8Array, key: Uint8Array, flags: number): void {
-  store.putSubEntry(ownerKey(id), ownerValue(store.spaceName, key), flags)
+  store.putSubkey(ownerKey(id), ownerValue(store.spaceName, key), flags)
 }
 
 export function ownerValue(spaceName: string, key: Uint8Array): Buffer {
@@ -76,8 +76,8 @@ export function ownerOf(key: Buffer, value: Buffer): Owner {
 }
 
 /** Whether the owner record of the id names this key in the space of the store. */
-export function ownsSubEntries(store: CollectionStore, key: Uint8Array, id: Uint8Array): boolean {
-  const stored = store.getSubEntry(ownerKey(id), true)
+export function ownsSubkeys(store: CollectionStore, key: Uint8Array, id: Uint8Array): boolean {
+  const stored = store.getSubkey(ownerKey(id), true)
   const owner = stored && ownerOf(ownerKey(id), stored)
   return owner?.spaceName === store.spaceName && owner.key.equals(key)
 }
@@ -103,19 +103,16 @@ export const timeOfTimer = (key: Uint8Array): number => uint48At(key, 1)
 
 export const tokenOf = (timer: Buffer): Buffer => timer.subarray(tokenAt)
 
-/** Up to this number, sub-entries are deleted one by one, because many deleted ranges slow down reads. */
-export const fewSubEntriesMax = 32
+/** Up to this number, subkeys are deleted one by one, because many deleted ranges slow down reads. */
+export const fewSubkeysMax = 32
 
-export const allSubEntriesOf = (id: Uint8Array): Required<Range> => ({
-  gte: subEntryKey(id, 0, 0),
-  lt: subEntryKey(id, 0xff, 0)
+export const allSubkeysOf = (id: Uint8Array): Required<Range> => ({
+  gte: subkeyOf(id, 0, 0),
+  lt: subkeyOf(id, 0xff, 0)
 })
 
 /** One range and the owner, however large the collection is. */
-export function deleteAllSubEntries(
-  store: Pick<CollectionStore, 'deleteSubEntries' | 'delSubEntry'>,
-  id: Uint8Array
-): void {
-  store.deleteSubEntries(allSubEntriesOf(id))
-  store.delSubEntry(ownerKey(id))
+export function deleteAllSubkeys(store: Pick<CollectionStore, 'deleteSubkeys' | 'delSubkey'>, id: Uint8Array): void {
+  store.deleteSubkeys(allSubkeysOf(id))
+  store.delSubkey(ownerKey(id))
 }
