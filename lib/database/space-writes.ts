@@ -1,4 +1,8 @@
 // SpaceWrites: the writes to a key space. It checks and encodes them. Space has their public types and documentation.
+//
+// A call encodes its key and value before it returns. For example, after `db.put('a', user)` with the encoding 'json', the
+// caller may change `user` without awaiting the put. The bytes go straight to the Writer (engine/write/writer.ts), or
+// first through `Spaces.write` if the space is new, has indexes, or has writes that wait.
 
 import { checkedDecision, checkedUpdate, checkUpdater } from '../base/callbacks.ts'
 import { noBytes } from '../base/empty.ts'

@@ -106,7 +106,7 @@ export class LocalOrphanPass {
     return false
   }
 
-  /** Makes steps as long as they find orphans. It begins at an arbitrary owner, this many short runs visit all. */
+  /** Makes steps as long as they find orphans. It begins at an arbitrary owner, so that many short runs visit all. */
   async runWhileFruitful(stepsMax: number): Promise<void> {
     const hash = mixed(this.#context.now().sequence)
     let from: Uint8Array | undefined = ownerKey(Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8))

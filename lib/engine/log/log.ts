@@ -11,6 +11,9 @@
 //
 // When the disk is full, the active segment is sealed after its last complete record, and the header of the next
 // segment records this position. Nothing is appended until there is a next segment.
+//
+// As an example of group commit, one synced put starts a sync, and 63 others arrive while it runs. That sync may have
+// missed them, so they wait for the next one. The 64 puts thus cost two syncs.
 
 import native from '#native'
 import { type Cancel, WakeSignal } from '../../base/clock.ts'

@@ -7,6 +7,10 @@
 //  2. Every table of the version is open; `tables` has its handle. Only a cluster member opens with damaged tables that
 //     have none: reads do not see their entries, so the member must not answer reads until the tables are replaced.
 //  3. Edits are installed after the manifest has them, in the same order.
+//
+// For example, a full memtable is *frozen*: it takes no further writes, and an empty one replaces it. A flush writes it as
+// a table, and the manifest records that. One step then removes the frozen memtable and adds the table to the *version*,
+// the list of all tables. So a read finds each entry before and after that step.
 
 import native from '#native'
 import { assert } from '../../base/assert.ts'

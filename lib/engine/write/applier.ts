@@ -5,6 +5,9 @@
 //    position, so a flushed table always ends with a complete entry.
 // 2. A record becomes visible as a whole. Between slices of records, and between the sub-batches of a long one, the
 //    event loop may continue. Applying waits while flushes do not keep up. Committed entries are never refused.
+//
+// For example, the log of a follower has the entries up to 12, and the leader reports that those up to 10 are committed.
+// The follower applies those. Reads do not see 11 and 12, because a new leader may still replace them.
 
 import native from '#native'
 import { assert } from '../../base/assert.ts'

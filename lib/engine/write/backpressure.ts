@@ -3,6 +3,10 @@
 // Only a synchronous write blocks the event loop. It passes where others would wait, and a loop of such writes keeps
 // the event loop from running the steps of background work. So after each quarter of a memtable, a write *catches up*:
 // it runs those steps itself. Evictions need the event loop, so writes that are a memtable ahead of them are refused.
+//
+// For example, a loop awaits each of its puts. With three frozen memtables, the promises resolve at a limited rate (a
+// *slowdown*). With four, they wait for a flush (a *stall*). The puts themselves are already in the log, so a loop that
+// does not await them is not slowed down.
 
 import { sleep } from '../../base/clock.ts'
 import { wouldBlock } from '../../base/errors.ts'

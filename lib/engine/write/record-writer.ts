@@ -6,6 +6,9 @@
 //
 // A full disk, or a file of the log that cannot be opened, fails only the records that meet it. After another I/O error
 // the content of the log is unknown, so the database is *poisoned*: all later writes fail with `failure`.
+//
+// For example, a record has two puts, of which one has `sync: true`. Reads see both at once. With the default durability,
+// the plain put resolves without waiting for the disk, and the other after the next sync of the log.
 
 import native from '#native'
 import { nativeCode, poisoned, toVarveError } from '../../base/errors.ts'

@@ -6,6 +6,9 @@
 //
 // The records are written one at a time. Two kinds of work run between them: reads that were called at that point of
 // the order (`inOrder`), and work that needs the log or the memtable while no thread uses them (`whenFree`).
+//
+// For example, a program calls `batch` with 10 MB, then `get('a')`, then `put('a', 2)`. A thread writes the batch, while
+// the other two calls wait here. The get sees the batch, but not the later put.
 
 import type { Turn } from '../read/turn.ts'
 

@@ -13,6 +13,9 @@
 // they reach its front.
 //
 // A *synchronous write* applies all earlier writes at once, as a synchronous read does, and is then a record by itself.
+//
+// For example, a program calls `put('a', 1)`, `put('b', 2)` and `get('a')` without awaiting any. Both puts join the open
+// record. The get submits it, and so finds the value 1 before the promises of the puts have resolved.
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'

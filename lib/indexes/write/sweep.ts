@@ -54,7 +54,8 @@ export function sweepEntries(
   const visit = (key: string, keyBytes: Buffer, value: Buffer): boolean => {
     const primary = primaryOf(index, key, value)
     const term = termIn(index, key, primary)
-    // A document has many index entries, and healthy work must not return to a place.
+    // The crash guard stops work that ends the process twice at one place. The place is the index entry, and not its document:
+    // a document with 1 000 tags is visited 1 000 times, so two unrelated kills could both hit it.
     const terms = swept.beside(index, at, { primary, term }, counter, (bytes) => work?.visit(key, bytes))
     if (terms === undefined) unfinished = key
     else if (!mayInclude(terms, term)) sink.del(space, keyBytes)

@@ -45,7 +45,9 @@ export class RemoteCaches implements CacheBounds {
     void this.#sendBound(space, cache)
   }
 
-  // A space without an id is not marked as dropped, so a new owner would bound the next space of its name.
+  // Forgets the `maxBytes` of a dropped space that has only a provisional id, because such a space is not marked as dropped.
+  // Suppose that the cache 'pages' is dropped, and an ordinary space gets its name. After a change of owner, this process would
+  // otherwise send the old bound again, and the owner would evict entries of the new space.
   noteDrop(name: string): void {
     for (const space of this.#caches.keys()) {
       if (space.name !== name || space.id < firstProvisionalId) continue

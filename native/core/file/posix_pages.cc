@@ -14,7 +14,8 @@ namespace varve::posix {
 namespace {
 
 constexpr std::chrono::seconds kAllCachedFor{1};
-// The check of a whole file takes as long as one call of Find for each this many bytes.
+// Asking whether this many bytes of a file are cached takes as long as one call of Find. So a whole
+// file is checked only after hits that have cost as much, such as 512 for a file of 64 MiB.
 constexpr uint64_t kCheckedBytesPerHit = 128 << 10;
 // The check of a larger file would take several milliseconds.
 constexpr uint64_t kCheckedBytesMax = 256 << 20;

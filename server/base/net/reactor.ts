@@ -5,6 +5,9 @@
 // The chunks that are received lie one after the other in a slab, a buffer that connections share. Any part of a chunk
 // that is kept longer than its request keeps the whole slab in memory, so slabs are no larger than the buffers into
 // which Node reads.
+//
+// For example, if 50 clients each send a GET, JavaScript is called once with 50 chunks, and passes the 50 replies to the
+// addon in one call. A subscription outlasts its request, so it has to copy the name of its channel out of the slab.
 import { lookup } from 'node:dns/promises'
 import { getSystemErrorName } from 'node:util'
 import native from '#native'

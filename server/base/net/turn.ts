@@ -5,6 +5,9 @@
 //
 // The replies are sent one right after the other. A program with many connections then wakes up once instead of once
 // for each reply, and waking up costs more than everything else that a short request needs.
+//
+// For example, 30 clients have sent a GET and 20 an INCR. The GETs share one lookup in the addon, and the INCRs one record
+// of the log. If serving takes over 5 ms, the remaining connections come first in the next turn.
 import { performance } from 'node:perf_hooks'
 import { assert } from '../../../lib/internal/base.ts'
 

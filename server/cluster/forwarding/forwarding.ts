@@ -13,6 +13,10 @@
 //    sent again only if it begins with an atomic section.
 // 5. Blocking writes take another way (waits/), on which they can be sent again.
 // 6. Queries and declarations of indexes go to all shards (shards/).
+//
+// As an example of the first rule, a follower forwards an INCR during a change of leader. If the former leader refuses it,
+// the follower sends it to the new one. If the former leader has crashed instead, the INCR may be committed, so it is not
+// sent again.
 
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import { messageIdOf } from '../../base/peers/message-ids.ts'

@@ -4,6 +4,10 @@
 //
 //   write, decide ─▶ LeaderWrites ─▶ Driver (RawNode) ─▶ log and peers ─▶ applied ─▶ answered
 //   reads         ─▶ MemberReads ─▶ ReadIndex (the leader's commit index) ─▶ applied ─▶ database
+//
+// For example, the leader of three members answers a SET when two of them have it on disk, and it has applied it. If the
+// client then sends a GET to the third member, that asks the leader for its commit index, and answers once it has applied
+// the entries up to there. So the GET sees the SET.
 
 import type { Stats } from '../../../lib/index.ts'
 import { features, fieldsOf, type Spans, supports } from '../../../lib/internal/base.ts'

@@ -5,11 +5,12 @@
 // the read was requested, so the commit index of that moment is not stale. Every attempt of a read is queued
 // separately, because responses to an earlier attempt prove nothing for it.
 //
-// A round that begins for a read continuesly to as many peers as a quorum needs, and prefers those that answered the
+// A round that begins for a read goes only to as many peers as a quorum needs, and prefers those that answered the
 // latest round first: each heartbeat wakes one process on the peer and its response wakes this one, which is most of
 // the cost of a read. If one of these peers is silent, the regular heartbeat round, which goes to all peers, asks the
 // others. A request from a follower counts as that follower's response, because it shows that the follower was in the
-// leader's term after the read began.
+// leader's term after the read began. For example, the leader of three voters asks one follower for a read of its own,
+// and none for the read of a follower.
 //
 // The lease: a voter that has answered a round votes for no other candidate until an election timeout has passed. The
 // node therefore is the only leader for almost an election timeout from the tick in which the newest confirmed round

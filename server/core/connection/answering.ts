@@ -2,6 +2,10 @@
 //
 // The number of reads in a group adapts to the sizes of the values read so far. A group that reads long values therefore
 // stays short, which bounds the memory that one connection can make the server use.
+//
+// For example, a client sends 1 000 GETs of values with 1 MB each. After the first replies, each group has one GET, and
+// the connection sends its reply before it reads the next value. With values of 100 bytes, each group may have eight times
+// the reads of the one before, up to a limit.
 import { performance } from 'node:perf_hooks'
 import { turn } from '../../base/net/turn.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'

@@ -8,6 +8,9 @@
 // connection whose replies are not taken goes on reading, as far as memory.ts allows.
 //
 // The writes that were read run even if the client closes the connection, before later requests for their keys (write-order.ts).
+//
+// For example, a client sends `SET a 1`, times out, closes its connection, and sends `SET a 2` on a new one. The first SET
+// still runs, and the second waits for it, so the key ends with the value 2.
 
 import { assert } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'

@@ -1,5 +1,9 @@
 // ReplyWriter: the output side of a connection. It keeps replies and published messages in order, encodes them for its
 // outbox, and reports their memory to `Memory`. A message for an idle connection is sent at the end of the turn.
+//
+// For example, the replies to a pipeline of ten INCRs are collected, and are encoded and written together. If the client
+// does not read and its socket fills, `write` returns a promise, for which the connection waits before it answers further
+// requests.
 import type { Connection } from '../../base/net/connection.ts'
 import { longBytes, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'

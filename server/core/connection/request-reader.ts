@@ -4,6 +4,9 @@
 // A transaction that is arriving counts as an unfinished request.
 //
 // If writes wait for a sync or a commit, it joins the chunks that have arrived, so that a long pipeline needs few such waits.
+//
+// For example, a pipeline of 2 MB is decoded in chunks of 16 KiB, each when the previous one is answered. In a cluster
+// that would take 128 commits, so there it decodes up to 256 KiB or 1 000 requests at once.
 
 import { heapCosts, noop } from '../../../lib/internal/base.ts'
 import type { Codec, Decoded } from '../../base/protocol/request.ts'

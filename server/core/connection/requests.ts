@@ -1,6 +1,9 @@
 // Requests: the decoded requests of a chunk of input, taken group by group. A group is a burst for the fast path, or
 // consecutive requests that one job can execute, also a mixed group (execute/mixed-groups.ts). Requests are never
 // reordered, so a client reads its own writes.
+//
+// For example, `GET a`, `GET b`, `INCR c`, `HSET d f 1`, `SELECT 1` are three groups on a single server: a burst of two
+// GETs, a job of two writes, and SELECT alone, because it changes the meaning of the requests behind it.
 
 import { assert } from '../../../lib/internal/base.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'

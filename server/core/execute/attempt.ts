@@ -8,6 +8,10 @@
 // 3. The savepoint is then moved past the repeated requests. So the time stays linear, however many requests fail.
 // 4. A job does not end within an atomic section (atomic-sections.ts), but before it. If the section is the first of its job,
 //    a need for the disk is a failure of the job, which then loads and runs again. Only other obstacles divide the section.
+//
+// For example, two HSETs change one hash in memory, and then a third request needs the disk. The rollback discards both
+// changes, because the hash was not saved between them. So both HSETs run again, the hash is saved, and the job ends with
+// two replies.
 
 import { assert, sliceUnits } from '../../../lib/internal/base.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'

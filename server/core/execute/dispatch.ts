@@ -13,6 +13,9 @@
 //
 // A member can lose the leadership between the admission of a write and its execution, as in every handover. The store
 // then refuses the write, and it goes to the new leader like the writes after it.
+//
+// For example, a client of a follower sends `GET a`, and later `INCR b`. The GET is a job on the follower, once that has
+// applied the earlier commits. The INCR travels to the leader, and its reply comes back through the follower.
 
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Caller, ForwardedRequest, Forwarding } from '../commands/base/caller.ts'

@@ -4,6 +4,9 @@
 // the speed of the machine. A *slice* is 1 000 units. A command that may take long is a generator (`Steps`), which
 // yields after each slice. In a short attempt (attempt.ts) a job gives up after four slices. A sliced execution
 // (sliced-execution.ts) lets the event loop continue after each.
+//
+// For example, SMEMBERS of 100 members ends within its first slice. With 100 000 members it reaches the limit of the
+// attempt, throws `tooLong`, and starts again as a sliced execution.
 
 import { CacheMiss, DiskMiss, fillsHeap, fullHeapText, sliceUnits } from '../../../lib/internal/base.ts'
 import { type Collection, isPaged } from '../../../lib/internal/collections.ts'

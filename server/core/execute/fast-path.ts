@@ -1,6 +1,10 @@
 // The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) without an object for each request.
 // The short bursts of a turn share one call of the store. Whether it applies follows from `admit` and the observers, so it
 // knows no single feature.
+//
+// For example, the addon gets the positions of 100 keys in the received bytes, and returns the encoded replies. If the
+// 41st value is not in memory, it returns 40 replies, and the 41st GET becomes an ordinary request, which can wait for the
+// disk.
 
 import { performance } from 'node:perf_hooks'
 import { copy, copyAll, noBytes, SlabBuffer, type Spans } from '../../../lib/internal/base.ts'

@@ -25,6 +25,9 @@
 // `queued` means in the store's queue (store/queue.ts) or in a read batch (read-batch.ts). In all other states the jobs of
 // other clients overtake it. Those of its own client cannot, because a client has one job at a time. The states
 // `snapshot`, `streaming`, `locked` and `dry-run` are the modes of a sliced execution (sliced-execution.ts).
+//
+// For example, a job has `INCR a` and `INCR b`, and b is not in the cache. It answers the first request and ends. The
+// connection's next job begins with `INCR b`, and goes from `queued` to `loading`, back to `queued`, and to `answered`.
 
 import { setImmediate } from 'node:timers/promises'
 import { assert, CacheMiss, DiskMiss, type Source } from '../../../lib/internal/base.ts'

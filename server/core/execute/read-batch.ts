@@ -1,4 +1,8 @@
 // Read batches: the jobs that read in one turn, or wait for the same read barrier, run together on the latest state.
+//
+// A *read barrier* is the wait of a cluster member until it has applied all writes that were committed before the read
+// arrived. For example, 50 clients of a follower send an HGET at the same time. They share one barrier, and then one
+// attempt (attempt.ts), which looks up their keys together.
 
 import { performance } from 'node:perf_hooks'
 import { Workspace } from '../../../lib/internal/workspace.ts'

@@ -10,6 +10,10 @@
 // has read (store/isolation.ts), the request starts again.
 //
 // Other clients must not wait for the disk. So a request that needs it under the lock gives the lock up, and gets a dry run.
+//
+// For example, a long SUNIONSTORE begins without the lock. When it is about to write, it starts again under the lock. If a
+// set is then not in the cache, it releases the lock, runs once with its writes discarded to fill the cache, and takes the
+// lock again.
 
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, DiskMiss, noop, type Source, withResolvers } from '../../../lib/internal/base.ts'

@@ -19,6 +19,9 @@
 // 5. While a sliced execution holds the write lock, all other calls wait outside of the queue (write-lock.ts).
 // 6. An observer may insert an *urgent* decision ahead of those that wait, except under the write lock. Clients that
 //    are blocked in a command such as BLPOP are served in this way, before a later request can take their element.
+//
+// For example, n is 5, and two clients send `INCR n` in one turn. The first decision puts 6 into the workspace, where the
+// second reads it and puts 7. The log gets both puts as one batch, and only then do the clients get their replies.
 
 import { assert, CacheMiss, noop, type Source, type Spans } from '../../../lib/internal/base.ts'
 import { fetchesMax } from '../../../lib/internal/store.ts'

@@ -22,7 +22,10 @@ export interface Found extends ArchiveMoment {
   readonly sequenceMax: number
 }
 
-/** A header has no room for each millisecond of a busy writer. A restore may end this much before its time. */
+/**
+ * The header of a log object has room for the dates of only some of its records. So a restore may end this much before the
+ * requested time: one to 12:00:00.100 may lack a write of 12:00:00.090.
+ */
 const precisionMs = 16
 /** The time at which a store has received an object is not exact, and the upload may have been slow. */
 const receiptMs = 5000

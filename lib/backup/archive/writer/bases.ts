@@ -41,7 +41,10 @@ const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
 const idlePruneIntervalMs = 86_400_000
 const backoff: Backoff = { firstMs: 1_000, mostMs: 60_000 }
-/** For a bucket that damages each new base, too. */
+/**
+ * The pause between base backups that replace a damaged one. It grows, because a bucket may keep losing objects, for example
+ * by a wrong lifecycle rule. The writer would otherwise upload the database again and again.
+ */
 const healingBackoff: Backoff = { firstMs: 60_000, mostMs: 3_600_000 }
 
 export class Bases {

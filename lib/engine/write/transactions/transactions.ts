@@ -1,5 +1,9 @@
 // Transactions: runs functions as transactions, and repeats them after conflicts. After three conflicts a transaction
 // makes the writes wait that conflict with it (contest.ts).
+//
+// A transaction takes no locks. Its function reads at a snapshot, and its writes are buffered. The commit checks that all
+// that it has read is unchanged. For example, two transactions read a balance of 100, and each subtracts 30. The first
+// commits 70. The second has a *conflict*, runs again on a new snapshot, and commits 40.
 
 import type { Emit } from '../../../base/events.ts'
 import { textOf } from '../../../base/key-text.ts'

@@ -6,6 +6,9 @@
 // 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`, whose `undo` it calls.
 // 3. Keys and values are not copied. They must not change until the writes are stored.
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
+//
+// For example, the source has a = 1. After `put(a, 2)`, a savepoint and `del(a)`, the workspace has no a. After a rollback
+// to that savepoint it has a = 2. The source has a = 1 throughout.
 
 import { noBytes } from '../../../base/empty.ts'
 import { heapCosts } from '../../../base/heap.ts'

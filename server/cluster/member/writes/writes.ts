@@ -10,6 +10,9 @@
 // 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
 //    that this member still led when it decided. The commit of a later entry confirms that too. If the decision saw an
 //    entry as expired, an empty record commits that first.
+//
+// As an example of the last rule, `SET lock me NX` finds the key, and writes nothing. But this member may have been
+// replaced without knowing it, and the new leader may have deleted the key. So the reply waits for the quorum.
 
 import { CacheMiss, noop, type Source, type Spans } from '../../../../lib/internal/base.ts'
 import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/internal/member.ts'

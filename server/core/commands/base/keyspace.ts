@@ -100,8 +100,9 @@ export interface Keyspace {
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
   put(key: Key, value: Uint8Array, expiresAt?: number, event?: string): void
   /**
-   * Whether a command that reads may call `refresh`. It may not where a read would have to wait or fail for that, as on a
-   * follower. The command may begin again, in the order of the writes.
+   * Whether a command that reads may call `refresh`, as PFCOUNT does to cache its result in the value. It is false where that
+   * write would delay or fail the read, as on a follower or under the write lock of another request. PFCOUNT then answers
+   * without caching. Elsewhere the call may throw `wantsWrite`, after which the command runs again as a write.
    */
   mayRefresh(): boolean
   /** Replaces a value by one with the same meaning, without a notification. On a full disk it does nothing. */
