@@ -65,7 +65,7 @@ export function perform(db, prefix, operation, options) {
   }, options)
 }
 
-/** A move that finds no element is a read, which waits for no sync (docs/library/durability.md). */
+/** A move that finds no element is a read, which waits for no sync (docs/internals/waits.md). */
 export const countsAsWrite = ({ kind }, result) => kind !== 'move' || result !== undefined
 
 const [logSize, readCount] = [40, 20]
