@@ -12,7 +12,7 @@ function findCompiler() {
   if (isWindows) return undefined
   const missing = ['python3', 'make'].filter((tool) => !hasCommand(tool))
   const compiler = process.env.CXX || compilers.find(hasCommand)
-  if (!compiler || !hasCommand(compiler.split(' ')[0])) missing.push('a C++ compiler (g++ 10 or newer, or clang++)')
+  if (!compiler || !hasCommand(compiler.split(' ')[0])) missing.push('a C++ compiler (g++ 12 or newer, or clang++)')
   if (missing.length === 0) return compiler
   const hint = process.platform === 'darwin' ? 'xcode-select --install' : 'apt-get install -y python3 make g++'
   throw new SetupError(`The addon is built from source, and ${missing.join(' and ')} cannot be found. Try: ${hint}`)
@@ -28,7 +28,7 @@ export async function buildAddon(report) {
     else if (/^\s*(CXX\(|\w+\.cc$)/.test(line)) report(++started, total)
   }
   if (!(await runQuietly(process.execPath, [inRoot('native', 'build.cjs'), root], { env, onLine }))) {
-    const tools = isWindows ? 'Python 3, Visual Studio 2022 or newer with its C++ tools,' : 'C++20 (g++ 10 or newer)'
+    const tools = isWindows ? 'Python 3, Visual Studio 2022 or newer with its C++ tools,' : 'C++20 (g++ 12 or newer)'
     throw new SetupError(`The addon did not build; the cause is above. It needs ${tools} and the headers of Node.js.`)
   }
 }
