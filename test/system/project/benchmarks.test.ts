@@ -295,7 +295,7 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('failo
 test('every file in bench/ belongs to a suite', () => {
   const files = Object.values(suites).map(({ file }) => file.replace('.', 'bench'))
   const others = ['bench/run.mjs', 'bench/profiling/opening-process.mjs', 'bench/profiling/serve-process.mjs']
-  expect(pathsUnder('bench', /^bench\/[^/]+\.mjs$/)).toEqual([...files, ...others].sort())
+  expect(pathsUnder('bench', /^bench\/((figures|gates|profiling)\/)?[^/]+\.mjs$/)).toEqual([...files, ...others].sort())
 })
 
 describe('bench/native', () => {

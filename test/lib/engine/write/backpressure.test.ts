@@ -22,7 +22,7 @@ function msFor(level0: number, groups: number, bytes: number, entryBytes = 100):
     nowMs += ms
     return () => {}
   })
-  const tree = { pressure: () => 1, backlog: level0, version: { levels: [{ length: level0 }] } }
+  const tree = { pressure: () => 'slowdown', backlog: level0, version: { levels: [{ length: level0 }] } }
   const backpressure = new Backpressure({ tree, memtableBytes: 16 << 20, turn: { spend() {} } } as never, () => {})
   for (let i = 0; i < groups; i++) {
     backpressure.noteWritten(bytes, bytes / entryBytes)
