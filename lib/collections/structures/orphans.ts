@@ -73,7 +73,7 @@ export function deleteOrphans(store: SubkeyStore, orphans: readonly Buffer[]): v
   }
 }
 
-/** The keys of all subkeys; undefined if there are many, or if they are not in memory or damaged. */
+/** All subkeys; undefined if there are many, or if they are not in memory or damaged. */
 function fewSubkeys(store: SubkeyStore, id: Buffer): Buffer[] | undefined {
   try {
     const { entries, rest } = store.pageSubkeys(

@@ -19,7 +19,7 @@ export class Pause {
   }
 }
 
-/** The terms of further attributes replace those that are kept, once they are this many. */
+/** The terms of further attributes replace those that are kept, once there are this many. */
 const keptTermsMax = 20_000
 
 export class LongTest implements WorkCounter {

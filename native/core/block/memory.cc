@@ -35,7 +35,7 @@ namespace {
 constexpr size_t kHugePageBytes = 2 << 20;
 // Regions are small until they add up to a huge page, so that a small cache takes little memory.
 constexpr size_t kSmallRegionBytes = SpareBlocks::kBytes;
-// Each region may be a mapping of its own, of which a process can have only this many. So regions
+// Each region may be a mapping of its own, and their number is limited for a process. So regions
 // grow with the heap.
 constexpr size_t kRegionGrowthDivisor = 128, kRegionBytesMax = 1 << 30;
 // A region for large blocks has room for several, so that little of it is left over.

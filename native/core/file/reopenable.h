@@ -28,7 +28,7 @@ bool IsOutOfDescriptors(int os_error);
 // Files that are small, or seldom read, are kMinor.
 enum class FileRank : uint8_t { kMajor, kMinor };
 
-// 1. At most `limit` files are open, and at most kMinorMax minor ones. So many small databases take
+// 1. At most `limit` files are open, and at most kMinorMax minor ones. Thus many small databases take
 //    few descriptors, whatever the limit is.
 // 2. Files are closed in the order in which they were opened, but one that was used meanwhile gets
 //    a second chance (the CLOCK algorithm). A read therefore takes no lock.

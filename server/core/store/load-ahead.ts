@@ -72,7 +72,7 @@ export const firstPageOf =
     source.page(systemDatabase, range, { ...pageMax, entriesMax: fewSubkeysMax })
   }
 
-/** Goes through the keys of a collection's subkeys, which loads their blocks, but no large values. */
+/** Goes through a collection's subkeys, which loads their blocks, but no large values. */
 export function pagesOf(database: number, key: Key): Probe {
   let rest: Range | undefined
   let bytesLeft = pageMax.bytesMax

@@ -26,7 +26,7 @@ import { WriteGate } from './write-gate.ts'
 /** After this many conflicts a transaction makes other writes wait. @internal */
 export const conflictsMax = 3
 
-/** A commit goes ahead after this many waits, because the priorities of several queues may overlap for ever. */
+/** A commit goes ahead after this many waits, because with several queues some transaction may always have priority. */
 const commitWaitsMax = 8
 
 /** Options of `transaction`. */
