@@ -30,7 +30,7 @@ function install() {
 
 async function cluster(directory) {
   const args = [`--dir=${join(directory, 'nodes')}`, `--ports=${await steadyPorts(6)}`]
-  const script = new ServerProcess([process.execPath, inRoot('scripts', '../figures/cluster.mjs'), ...args])
+  const script = new ServerProcess([process.execPath, inRoot('scripts', 'cluster.mjs'), ...args])
   try {
     const ready = /Three nodes serve, after ([\d.]+) s/
     const [, seconds] = ready.exec(await script.printed(ready))
