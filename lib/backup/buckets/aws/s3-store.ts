@@ -113,8 +113,11 @@ export class S3Store implements ObjectStore {
     const body = [Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`)]
     const read = (reply: HttpReply, code: string | undefined, isRepeated: boolean) => {
       if (code === 'NoSuchUpload' && isRepeated) return 'unsure'
-      if (elementsOf(bodyText(reply), 'CompleteMultipartUploadResult').length > 0) return 'complete'
-      return reply.status === 200 && code === undefined ? 'unreadable' : undefined
+      const text = bodyText(reply)
+      if (elementsOf(text, 'CompleteMultipartUploadResult').length > 0) return 'complete'
+      // S3 sends the status and the XML declaration first. If nothing follows, it has aborted, and the request is repeated.
+      const isAborted = /^\s*(<\?xml[^>]*>\s*)?$/.test(text)
+      return reply.status === 200 && code === undefined && !isAborted ? 'unreadable' : undefined
     }
     const request = { key: this.#prefix + name, query: { uploadId }, headers: { 'content-type': 'application/xml' } }
     const outcome = await this.#client.request({ method: 'POST', ...request, body, read }, call)

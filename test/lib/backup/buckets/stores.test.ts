@@ -173,7 +173,13 @@ describe('a large object', () => {
     expect(s3.requests.map(({ method }) => method).join(' ')).toBe('POST PUT PUT POST GET')
   })
 
-  test('fails with the cause if such a reply has not completed it', async () => {
+  test('is completed again if S3 aborts its reply', async () => {
+    failNext(undefined, undefined, undefined, { status: 200, body: '<?xml version="1.0" encoding="UTF-8"?>\n ' })
+    await bucket.put('o', large)
+    expect(s3.objects.get('o')?.bytes.equals(large)).toBe(true)
+  })
+
+  test('fails with the cause if an unreadable reply has not completed it', async () => {
     await bucket.put('o', value)
     failNext(undefined, undefined, undefined, { status: 200, body: '<html>Welcome</html>' })
     await expect(bucket.put('o', large)).rejects.toThrow('with 200, but not as S3 does')
