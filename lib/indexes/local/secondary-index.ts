@@ -104,7 +104,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
       this.#live.definition.checkWanted(key)
       const ascii = asciiTermOf(key)
       if (ascii !== undefined && ascii.length <= keptLength) return ascii
-      return isNull(key, true) || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
+      const isByField = this.#live.definition.fields !== undefined
+      return isNull(key, isByField) || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
     } catch {
       return undefined
     }
