@@ -7,6 +7,9 @@ export interface Progress {
   readonly job: number
   readonly entries: number
   readonly entriesRead: number
+  /** The size of the inputs without compression. */
+  readonly bytes: number
+  readonly bytesRead: number
 }
 
 export interface ForecastContext {
@@ -39,8 +42,10 @@ export class Forecast {
     if (now?.job !== this.#first?.job) this.#first = now && { ...now, ms }
     if (now === undefined || this.#first === undefined || ms - this.#first.ms < measuredMsMin) return
     const entriesRead = Math.min(now.entries, now.entriesRead + unreportedEntries)
-    const msPerEntry = (ms - this.#first.ms) / (entriesRead - this.#first.entriesRead)
-    if (!((now.entries - entriesRead) * msPerEntry > remainingMs())) return
+    const byEntries = (now.entries - entriesRead) / (entriesRead - this.#first.entriesRead)
+    const byBytes = (now.bytes - now.bytesRead) / (now.bytesRead - this.#first.bytesRead)
+    // The sizes of entries may differ by key range, as with documents and their tags. So both measures have to miss the deadline.
+    if (!(Math.min(byEntries, byBytes) * (ms - this.#first.ms) > remainingMs())) return
     this.#first = undefined
     onTooSlow()
   }

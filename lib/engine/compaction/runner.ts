@@ -38,7 +38,7 @@ export class CompactionRunner {
   readonly #pacing: Pacing
   #isClosed = false
   /** The running job, the number of entries that it has to read, and the size of its outputs once they are complete. */
-  #running: { readonly job: number; readonly entries: number; outputBytes?: number } | undefined
+  #running: (Pick<Progress, 'job' | 'entries' | 'bytes'> & { outputBytes?: number }) | undefined
   readonly counts = { compactions: 0, collections: 0, moves: 0, compactionBytesRead: 0, compactionBytesWritten: 0 }
 
   constructor(context: CompactionRunnerContext, pacing: Pacing) {
@@ -79,7 +79,8 @@ export class CompactionRunner {
       ? startValueGc(compaction, options, this.#context)
       : startMerge(compaction, options, limits, this.#context)
     const done = outcome(job)
-    this.#running = { job, entries: totalsOf(tablesOf(compaction.inputs)).entries }
+    const { entries, plainBytes } = totalsOf(tablesOf(compaction.inputs))
+    this.#running = { job, entries, bytes: plainBytes }
     this.#pacing.begin(job, compaction)
     const result = yield* resultOf(done)
     const { garbage, bytesIn } = result
@@ -105,8 +106,9 @@ export class CompactionRunner {
 
   /** How far the running job has come; undefined if there is none. */
   get progress(): Progress | undefined {
-    const entriesRead = this.#running && native.progress(this.#running.job)?.[2]
-    return entriesRead === undefined ? undefined : this.#running && { ...this.#running, entriesRead }
+    const running = this.#running
+    const counts = running && native.progress(running.job)
+    return running && counts && { ...running, bytesRead: counts[0], entriesRead: counts[2] }
   }
 
   get writtenBytes(): number {
