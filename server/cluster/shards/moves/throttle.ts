@@ -9,7 +9,7 @@
 // The moving slots and the other slots have an allowance each. That of the others applies only while their changes set the
 // pace: the move has to read past them, and one batch examines only a limited part of the log.
 
-import type { Spans } from '../../../../lib/internal/base.ts'
+import { noop, type Spans } from '../../../../lib/internal/base.ts'
 import type { Write } from '../../../../lib/internal/workspace.ts'
 import { maskOf } from '../../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
@@ -22,6 +22,8 @@ import type { MoveTask } from './task.ts'
 const freeBatches = 16
 /** The rates are compared over this time. */
 const windowMs = 10_000
+/** While no batch follows, as when the target does not answer, the delayed replies are sent this often. */
+const silenceMsMax = 1_000
 
 /** The changes that clients may make. */
 class Allowance {
@@ -53,6 +55,7 @@ export class Throttle implements WriteThrottle, WriteObserver {
   #batches = 0
   /** The start of the present comparison of rates, the lag at that time, and the operations read since. */
   #window = { startMs: 0, lag: 0, taken: 0 }
+  #cancelTimer: () => void = noop
 
   constructor(task: MoveTask) {
     this.#task = task
@@ -75,6 +78,15 @@ export class Throttle implements WriteThrottle, WriteObserver {
     this.#moving.grant(changes.moving / 2 + Number(this.#slowsOthers))
     this.#others.grant(this.#slowsOthers ? changes.others / 2 : Number.POSITIVE_INFINITY)
     this.#compareRates(clock.monotonicMs(), taken, lag)
+    this.#limitSilence()
+  }
+
+  #limitSilence(): void {
+    this.#cancelTimer()
+    this.#cancelTimer = this.#task.context.clock.after(silenceMsMax, () => {
+      this.#releaseAll()
+      this.#limitSilence()
+    })
   }
 
   /** Lets clients write freely, because the move has caught up, failed or ended. */
@@ -85,6 +97,11 @@ export class Throttle implements WriteThrottle, WriteObserver {
     // The task of a later term may have set its own.
     if (store.shard.throttle === this) store.shard.throttle = undefined
     store.writeObservers.delete(this)
+    this.#cancelTimer()
+    this.#releaseAll()
+  }
+
+  #releaseAll(): void {
     for (const allowance of [this.#moving, this.#others]) allowance.grant(Number.POSITIVE_INFINITY)
   }
 

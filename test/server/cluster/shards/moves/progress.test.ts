@@ -143,6 +143,24 @@ describe('with 700 ms for each batch of 8 changes', () => {
     expect(await moveBeside([keysOf('{a}', 100)])).toEqual(['{a}0'])
   })
 
+  test('a client that is slowed down gets its reply although the target does not answer', async () => {
+    const shards = await filled()
+    using waits = vi.spyOn(Throttle.prototype, 'wait')
+    shards.carry = oneAtATime(shards, syncTicks)
+    const client = await shards.connect('a')
+    await shards.begin()
+    const write = () => client(setting(keysOf('{b}', 12)))
+    const isSlowed = () => waits.mock.results.some(({ value }) => value !== undefined)
+    for (let i = 0; i < 300 && !isSlowed(); i++) await write().then(() => shards.members.pass(4))
+    expect(isSlowed()).toBe(true)
+    shards.carry = oneAtATime(shards, 10 * syncTicks)
+    for (let i = 0; i < 3; i++) {
+      const { ticks } = shards.members
+      await write()
+      expect(shards.members.ticks - ticks).toBeLessThan(3 * syncTicks)
+    }
+  })
+
   test('a move that falls behind names both rates, until the writes end', async () => {
     const obstacleOf = (shards: Shards) => shards.moves('a').progress?.obstacle
     const { shards } = await writeUntil(64, (shards) => obstacleOf(shards) !== undefined)
