@@ -39,10 +39,12 @@ import type { WriteOrder } from './write-order.ts'
 
 /** Values count as long when fewer than this many of them fill a slice of replies. */
 const longReadsMax = 4
-/** The largest factor by which a group may have more reads than the one before it. */
+/** The largest factor by which a group may have more requests than the one before it. */
 const growthMax = 8
 /** This many GETs leave a burst together. */
 const singlesMax = 32
+/** This many requests may always share a wait. */
+const sharingMin = 32
 
 const writesAfterCommit = ({ kind, command }: AdmittedRequest): boolean => kind === 'serve' && command.isWrite
 
@@ -93,6 +95,8 @@ export class Answering implements Output, Asker {
   #hasMixingFailed = false
   /** The maximum number of reads in the next group. */
   #readsMax: number
+  /** The maximum number of requests that share a wait in the next mixed group. */
+  #sharingMax: number
   /** The next value is known to be long. */
   #isLongNext = false
   #isLookingUp = false
@@ -114,6 +118,7 @@ export class Answering implements Output, Asker {
     this.#memory = memory
     this.#isSynced = this.#caller.server.store.isAlwaysSynced === true
     this.#readsMax = limits.firstLookupMax
+    this.#sharingMax = limits.batchMax
   }
 
   /** Whether the last values were long, or the next one is. */
@@ -196,7 +201,7 @@ export class Answering implements Output, Asker {
     }
     const { batchMax } = this.#limits
     const alike = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, batchMax)
-    const group = isSingly ? alike : requests.mix(alike, batchMax, sharing)
+    const group = isSingly ? alike : requests.mix(alike, batchMax, sharing, this.#sharingMax)
     if (group[0]?.kind === 'read' && this.#connection.isGone && !mayWait(group[0])) return this.#skip(group.length)
     const earlier = this.#order.waitFor(group)
     if (earlier !== undefined) {
@@ -331,7 +336,16 @@ export class Answering implements Output, Asker {
     this.bytes = sizeOf(replies)
     this.isRead = group[0]?.kind === 'read'
     if (this.isRead) this.#adapt(replies.length)
+    else if (this.#isSynced) this.#adaptSharing(group, replies.length)
     return replies
+  }
+
+  /** A follower sends the unanswered rest of a mixed group again. So after a job that has ended early, the next groups are shorter. */
+  #adaptSharing(group: readonly AdmittedRequest[], answered: number): void {
+    if (!group.some(({ original }) => original !== undefined)) return
+    const next =
+      answered < group.length ? Math.max(sharingMin, 2 * answered) : Math.max(this.#sharingMax, growthMax * answered)
+    this.#sharingMax = Math.min(next, this.#limits.batchMax)
   }
 
   /** The time since the last call for each of `count` requests, in microseconds. */

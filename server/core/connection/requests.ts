@@ -1,6 +1,6 @@
 // Requests: the decoded requests of a chunk of input, taken group by group. A group is a burst for the fast path, or
-// consecutive requests that one job can execute, also a mixed group (execute/mixed-groups.ts). Requests are never
-// reordered, so a client reads its own writes.
+// consecutive requests that one job can execute. Those are usually all reads or all writes; execute/mixed-groups.ts says
+// when a group has both. Requests are never reordered, so a client reads its own writes.
 //
 // For example, `GET a`, `GET b`, `INCR c`, `HSET d f 1`, `SELECT 1` are three groups on a single server: a burst of two
 // GETs, a job of two writes, and SELECT alone, because it changes the meaning of the requests behind it.
@@ -98,15 +98,15 @@ export class Requests {
 
   /**
    * Returns the mixed group that begins with the group that was just taken. If there is none, it returns that group, or its
-   * part before an atomic section.
+   * part before an atomic section. A group that only shares a wait ends at `sharingMax` requests.
    */
-  mix(group: AdmittedRequest[], countMax: number, sharing: Sharing): AdmittedRequest[] {
+  mix(group: AdmittedRequest[], countMax: number, sharing: Sharing, sharingMax: number): AdmittedRequest[] {
     const first = group[0] as AdmittedRequest
     const isRead = first.kind === 'read'
     if (this.isAtEnd || !(isRead || first.kind === 'write' || isMulti(first)) || !mayMix(this.#caller)) return group
     if (isMulti(first)) return this.#beginTransaction(group, sharing)
     const sections = this.#sectionsFrom(group)
-    let count = sharing === 'barrier' || (sharing === 'commit' && !isRead) ? this.#countSharing(group, countMax) : 0
+    let count = sharing === 'barrier' || (sharing === 'commit' && !isRead) ? this.#countSharing(group, sharingMax) : 0
     if (this.#isWithinSection(this.#position + count)) {
       // A read is cheaper outside of a mixed group. And after a failure, only the section itself is worth another try.
       const before = sections.startOf(this.#position) - (this.#position - group.length)
