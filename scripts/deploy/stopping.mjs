@@ -38,7 +38,10 @@ function sickNodesIn(states) {
 }
 
 /** Resolves to the reason why the cluster needs this node; undefined if it does not. */
-async function obstacleOf(commands, outputs, name) {
+async function obstacleOf(commands, outputs, name, states) {
+  // A node whose agent has failed cannot be asked. The leader then answers for it.
+  const { verdict, failuresTolerated } = healthOf(states) ?? {}
+  if (!states.get(name).isReached && verdict === 'healthy' && failuresTolerated > 0) return undefined
   const { ok, text } = (await runOnNodes(commands, outputs, [name], healthLine('canstop'))).get(name)
   return ok ? undefined : text.replace(/\s*curl: \(22\).*/s, '')
 }
@@ -55,7 +58,7 @@ export async function nextToStop(commands, outputs, names, ignoresHealth) {
     const sick = sickNodesIn(states).find((name) => names.includes(name))
     if (sick !== undefined && !commands.isDry) return sick
     const name = names.find((one) => one !== leaderOf(states)) ?? names[0]
-    const obstacle = ignoresHealth ? undefined : await obstacleOf(commands, outputs, name)
+    const obstacle = ignoresHealth ? undefined : await obstacleOf(commands, outputs, name, states)
     if (obstacle === undefined) return name
     if (Date.now() > deadline)
       throw new DeployError(`${name} is not replaced, because the cluster needs it: ${obstacle}\n${override}`)
@@ -67,13 +70,14 @@ export async function nextToStop(commands, outputs, names, ignoresHealth) {
 
 /** Throws unless the cluster can do without all of these nodes at once. */
 export async function checkStop(commands, outputs, names) {
-  const sick = sickNodesIn(await askNodes(commands, outputs))
+  const states = await askNodes(commands, outputs)
+  const sick = sickNodesIn(states)
   const [name, ...others] = commands.isDry ? names.slice(0, 1) : names.filter((one) => !sick.includes(one))
   if (name === undefined) return
   const obstacle =
     others.length > 0
       ? `${others.join(' and ')} would stop at the same time.`
-      : await obstacleOf(commands, outputs, name)
+      : await obstacleOf(commands, outputs, name, states)
   if (obstacle !== undefined)
     throw new DeployError(`Nothing was changed, because the cluster needs ${name}: ${obstacle}\n${override}`)
 }

@@ -331,6 +331,13 @@ describe('a replacement', () => {
     expect(replaced(deploy('apply --replace-nodes'))).toEqual([])
   })
 
+  test('replaces a node that only SSM does not reach if the cluster is healthy', () => {
+    writeStates('2', [], { verdict: 'healthy', failuresTolerated: 1, summary: 'All is well.', findings: [] })
+    writeOutputs(['node1'])
+    write('i-1.agent', 'unknown')
+    expect(replaced(deploy(`apply ${byHand('node1')}`))).toEqual(['node1'])
+  })
+
   test('stops no node if SSM reaches none', () => {
     for (const id of [1, 2, 3]) write(`i-${id}.agent`, 'unknown')
     const result = deploy(`apply ${byHand(...all)}`)
