@@ -5,7 +5,7 @@ import { VarveError } from '../base/errors.ts'
 import { History } from '../changes/history.ts'
 import { LocalSource } from '../changes/source.ts'
 import { CollectionCalls } from '../collections/calls/calls.ts'
-import { isDiskFault, mayPass, Retry } from '../disk/retries.ts'
+import { isDiskFault, isTransientIoError, Retry } from '../disk/retries.ts'
 import { Pins, type Point } from '../engine/read/pins.ts'
 import { Conditional } from '../engine/write/conditional.ts'
 import { Spaces } from '../engine/write/spaces/spaces.ts'
@@ -52,7 +52,7 @@ async function load(components: Components): Promise<void> {
     if (!damage.hasBadPlace) throw error
     if (!settings.readOnly) throw unreadableNamesError(error as VarveError)
     const retry: Retry = new Retry(components, () => {
-      loadCatalog(components, !spaces.isLoaded).catch((again) => mayPass(again) && retry.schedule())
+      loadCatalog(components, !spaces.isLoaded).catch((again) => isTransientIoError(again) && retry.schedule())
     })
     retry.schedule()
   }

@@ -1,7 +1,7 @@
 // SpaceCompressions: applies the compression that `db.space` has chosen for a space, and stores it in the manifest.
 
 import { isFull } from '../disk/fs.ts'
-import { type Closable, mayPass, Retry } from '../disk/retries.ts'
+import { type Closable, isTransientIoError, Retry } from '../disk/retries.ts'
 import type { Layout } from '../engine/compaction/layout.ts'
 import type { Installer } from '../engine/tree/installer.ts'
 import type { Spaces } from '../engine/write/spaces/spaces.ts'
@@ -39,7 +39,7 @@ export class SpaceCompressions {
     this.#storing = this.#storing
       .then(() => this.#install())
       .catch((error) => {
-        if (mayPass(error) || isFull(error)) this.#retry.schedule()
+        if (isTransientIoError(error) || isFull(error)) this.#retry.schedule()
       })
     return this.#storing
   }

@@ -4,7 +4,7 @@
 import { VarveError } from '../base/errors.ts'
 import type { Range } from '../base/source.ts'
 import type { Components } from '../components/components.ts'
-import { mayPass, Retry } from '../disk/retries.ts'
+import { isTransientIoError, Retry } from '../disk/retries.ts'
 import type { Spaces } from '../engine/write/spaces/spaces.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { report } from '../indexes/local/steps.ts'
@@ -52,7 +52,7 @@ export class ServedIndexes {
       this.#endRefusal = undefined
       this.#retry.reset()
     } catch (error) {
-      if (!mayPass(error)) throw error
+      if (!isTransientIoError(error)) throw error
       this.#endRefusal?.()
       this.#endRefusal = IndexedSpace.refuseWrites(this.#components, this.#spaceNames, () =>
         this.#refuse(error as Error)

@@ -3,7 +3,7 @@
 
 import type native from '#native'
 import type { Disk } from './fs.ts'
-import { mayPass, Retry } from './retries.ts'
+import { isTransientIoError, Retry } from './retries.ts'
 import { ignoringError, startTask, type Task } from './tasks.ts'
 
 export class Removals {
@@ -31,7 +31,7 @@ export class Removals {
     try {
       yield this.#disk.unlink(path)
     } catch (error) {
-      if (!mayPass(error)) throw error
+      if (!isTransientIoError(error)) throw error
       this.#left.push(path)
       this.#retry.schedule()
     }
@@ -49,7 +49,7 @@ export class Removals {
       if (this.#lock !== undefined) yield this.#disk.renewLock(this.#lock)
       for (const path of this.#left.splice(0)) if (!this.#isClosed) yield* ignoringError(this.remove(path))
     } catch (error) {
-      if (!mayPass(error)) this.#left.length = 0
+      if (!isTransientIoError(error)) this.#left.length = 0
     }
     if (this.#left.length > 0) this.#retry.schedule()
     else this.#retry.reset()

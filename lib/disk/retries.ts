@@ -22,15 +22,15 @@ export const isIoError = (error: unknown): error is VarveError =>
   error instanceof VarveError && error.code === 'VARVE_IO_ERROR'
 
 /** Whether this is an I/O error that may end by itself, such as EIO or a lack of descriptors. */
-export const mayPass = (error: unknown): boolean => isIoError(error) && !isPermanent(error)
+export const isTransientIoError = (error: unknown): boolean => isIoError(error) && !isPermanent(error)
 
-/** Like `mayPass`, but false for a lack of descriptors, for which writes are refused at once. */
-export const isDiskFault = (error: unknown): boolean => mayPass(error) && !isOutOfDescriptors(error)
+/** Like `isTransientIoError`, but false for a lack of descriptors, for which writes are refused at once. */
+export const isDiskFault = (error: unknown): boolean => isTransientIoError(error) && !isOutOfDescriptors(error)
 
 /** A caller waits for about 0.6 seconds in all. */
 const callerPatience: Patience = { firstMs: 20, mostMs: 320, triesMax: 6, isRepeated: isDiskFault }
 /** A cluster member waits for about 5 seconds, because it has to stop if it gives up. */
-export const memberPatience: Patience = { firstMs: 20, mostMs: 1_000, triesMax: 11, isRepeated: mayPass }
+export const memberPatience: Patience = { firstMs: 20, mostMs: 1_000, triesMax: 11, isRepeated: isTransientIoError }
 
 /**
  * Repeats work after a fault of the disk, and rejects if the fault lasts. The pauses keep the process alive. Closing

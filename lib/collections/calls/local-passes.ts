@@ -106,7 +106,10 @@ export class LocalOrphanPass {
     return false
   }
 
-  /** Makes steps as long as they find orphans. It begins at an arbitrary owner, so that many short runs visit all. */
+  /**
+   * Deletes the subkeys of deleted collections (*orphans*) step by step, until several steps in a row find none. It begins at
+   * a random collection, so that a program that always exits early still visits all of them in the course of its runs.
+   */
   async runWhileFruitful(stepsMax: number): Promise<void> {
     const hash = mixed(this.#context.now().sequence)
     let from: Uint8Array | undefined = ownerKey(Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8))

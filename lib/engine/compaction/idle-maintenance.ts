@@ -14,7 +14,7 @@ import type { Emit } from '../../base/events.ts'
 import { type RestClock, rest, type Wake } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import { outcome } from '../../disk/jobs.ts'
-import { backgroundBackoff, mayPass } from '../../disk/retries.ts'
+import { backgroundBackoff, isTransientIoError } from '../../disk/retries.ts'
 import { startTask } from '../../disk/tasks.ts'
 import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
@@ -163,7 +163,7 @@ export class IdleMaintenance {
       while (!this.#isOver && this.#mayGoOn() && !this.#haveWritesResumed() && (await this.#step()));
       this.#failures = 0
     } catch (error) {
-      this.#failures = mayPass(error) ? this.#failures + 1 : 0
+      this.#failures = isTransientIoError(error) ? this.#failures + 1 : 0
       this.#report(error)
     }
     this.#running = undefined

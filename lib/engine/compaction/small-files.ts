@@ -7,7 +7,7 @@ import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn, valuesMax }
 import type { Compaction, PickerOptions } from './picker.ts'
 
 const lastLevel = limits.levels - 1
-/** A file is small if this many of it fit into an output. */
+/** A file is small if this many files of its size fit into an output. */
 const smallFiles = 4
 const filesMax = 64
 /** The tables of the level above the last one move on, and are joined again there. So that level may have many. */

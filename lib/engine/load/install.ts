@@ -1,6 +1,6 @@
 // Adds loaded tables to the tree, as one atomic write that the log does not have.
 //
-//   hold later writes → flush the memtable → one manifest edit → restart the log after the sequences of the tables
+//   stop later writes → flush the memtable → one manifest edit → restart the log after the sequences of the tables
 //
 // After a crash before the edit, recovery removes the tables. After a later one it finds a log that ends before the
 // tables do, and restarts it. View, sequence and log change in one turn, and snapshots have lower sequences.
@@ -56,15 +56,15 @@ export interface InstallableTables {
 }
 
 const attemptsMax = 3
-/** The log indexes that the restart leaves for records that only advance the time, because those pass the hold. */
+/** The log indexes that the restart leaves for records that only advance the time, because those pass the barrier. */
 const indexesAhead = 2 ** 16
 
 /** A barrier in the write queue. Later writes wait behind it until it is released, or a synchronous read ends it. */
-class Hold {
+class Barrier {
   /** A promise that resolves when all earlier writes are applied. */
   readonly reached: Promise<void>
   isOver = false
-  /** A function that runs if a synchronous read ends the hold, before the next write is applied. */
+  /** A function that runs if a synchronous read ends the barrier, before the next write is applied. */
   beforeEnd: () => void = noop
   #resume: () => void = noop
 
@@ -97,7 +97,7 @@ export async function installTables(
   isAllowed: () => boolean
 ): Promise<void> {
   const { tree, scheduler, log, health, settings } = context
-  // An early flush keeps the hold short, and a compaction keeps level 0 small.
+  // An early flush keeps the barrier short, and a compaction keeps level 0 small.
   await flush(context)
   await scheduler.runExclusive(() => {
     if (!meetsLevel0(tree.version, tables.files)) return undefined
@@ -137,7 +137,7 @@ async function flush(context: InstallContext): Promise<void> {
   if (newest !== undefined) await context.scheduler.drainFlushes(newest.upTo.index)
 }
 
-/** Makes one attempt. It installs nothing if a write gets past the hold, or if the tables have no place. */
+/** Makes one attempt. It installs nothing if a write gets past the barrier, or if the tables have no place. */
 async function attemptInstall(
   context: InstallContext,
   tables: InstallableTables,
@@ -145,9 +145,9 @@ async function attemptInstall(
 ): Promise<void> {
   const { engine, tree, log, writer, installer } = context
   await log.prepare()
-  let hold = new Hold(writer)
+  let barrier = new Barrier(writer)
   try {
-    await hold.reached
+    await barrier.reached
     const visible = native.visibleSequence(engine)
     await flush(context)
     const { index, term, timeMs, sequence } = log.state()
@@ -158,9 +158,9 @@ async function attemptInstall(
     const restart = await log.prepareRestart(flushed)
     await installer.install({ ...edit, flushed }, [], [], {
       confirm: (finishNow) => {
-        if (hold.isOver && writer.drain() === undefined) hold = new Hold(writer)
-        if (hold.isOver || native.visibleSequence(engine) !== visible || !isAllowed()) return false
-        hold.beforeEnd = finishNow
+        if (barrier.isOver && writer.drain() === undefined) barrier = new Barrier(writer)
+        if (barrier.isOver || native.visibleSequence(engine) !== visible || !isAllowed()) return false
+        barrier.beforeEnd = finishNow
         return true
       },
       after: () => {
@@ -178,7 +178,7 @@ async function attemptInstall(
     })
   } finally {
     log.keepsNext = false
-    hold.release()
+    barrier.release()
   }
 }
 

@@ -24,7 +24,7 @@ import { timers } from '../../base/timers.ts'
 import { join, walName } from '../../disk/files.ts'
 import { callNative, type Disk, isFull, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import { mayPass } from '../../disk/retries.ts'
+import { isTransientIoError } from '../../disk/retries.ts'
 import { afterwards, finish, ignoringError, resultOf, startTask, type Task, withShortcut } from '../../disk/tasks.ts'
 import type { OpenLogs } from './open-logs.ts'
 import { RecycledSegments } from './recycled-segments.ts'
@@ -183,7 +183,7 @@ export class Log {
 
   /** Whether an append has failed before it wrote anything, while it opened or read a file. It may then be repeated. */
   isIntactAfter(error: unknown): boolean {
-    return mayPass(error) && native.walState(this.#options.engine).isPoisoned !== true
+    return isTransientIoError(error) && native.walState(this.#options.engine).isPoisoned !== true
   }
 
   /** Counts an appended record, and switches to the next segment if the active one is full. */

@@ -6,7 +6,7 @@ import type { DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError } from '../../base/errors.ts'
 import { type Format, features } from '../../base/features.ts'
 import { callNative, type Disk, isShortage } from '../../disk/fs.ts'
-import { mayPass } from '../../disk/retries.ts'
+import { isTransientIoError } from '../../disk/retries.ts'
 import { finish, startTask, type Task } from '../../disk/tasks.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
@@ -156,7 +156,7 @@ export class Installer {
   }
 
   #mayRetry(error: unknown): boolean {
-    return isShortage(error) || (mayPass(error) && this.#context.manifest.isIntact)
+    return isShortage(error) || (isTransientIoError(error) && this.#context.manifest.isIntact)
   }
 
   *#discard(tables: readonly TableFile[], around: AroundInstall | undefined): Task<void> {

@@ -2,10 +2,10 @@
 // synchronous step that also passes the new view to the native code. Readers hold a view natively and never wait.
 //
 // Invariants
-//  1. `frozen` is sorted from newest to oldest. A flush takes the oldest ones, and its edit names the position that
-//     they reach.
-//  2. Every table of the version is open; `tables` has its handle. Only a cluster member opens with damaged tables that
-//     have none: reads do not see their entries, so the member must not answer reads until the tables are replaced.
+//  1. `frozen` is sorted from newest to oldest. A flush takes the oldest ones, and records in the manifest up to which
+//     position the log is then in tables.
+//  2. Every table of the version is open; `tables` has its handle. Only a cluster member may start with tables that are too
+//     damaged to open. Reads do not see their entries, so the member must not answer reads until the tables are replaced.
 //  3. Edits are installed after the manifest has them, in the same order.
 //
 // For example, a full memtable is *frozen*: it takes no further writes, and an empty one replaces it. A flush writes it as

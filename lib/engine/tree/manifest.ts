@@ -23,7 +23,7 @@ import { currentName, join, manifestName, parentOf, temporaryName } from '../../
 import { type Disk, isFull } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
-import { mayPass } from '../../disk/retries.ts'
+import { isTransientIoError } from '../../disk/retries.ts'
 import { inTurns, stepByStep } from '../../disk/steps.ts'
 import { ignoringError, resultOf, startTask, type Task, TaskQueue } from '../../disk/tasks.ts'
 import {
@@ -412,7 +412,7 @@ export class Manifest {
     try {
       return yield* resultOf(outcome(native.openAppend(disk.executor, disk.fs, join(directory, this.#name), 0)))
     } catch (error) {
-      if (!mayPass(error)) this.#failure = error
+      if (!isTransientIoError(error)) this.#failure = error
       throw error
     }
   }

@@ -16,7 +16,8 @@
 //
 // Before all of this, a transaction may hold a call (transactions/write-gate.ts). Its gate is private to this class, so a call
 // enters the order here: a batch by `write`, a read-modify-write by `inOrder`, a read by `beforeRead`, and a call that cannot wait by
-// `force`. The Writer and its queue come after that. docs/internals/waits.md lists all waits.
+// `force`. A call that orders itself among the blocked writes uses `beforeWrite` or `afterHeldWrites`, which ask only the gate.
+// The Writer and its queue come after that. docs/internals/waits.md lists all waits.
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'

@@ -10,7 +10,7 @@ import type { Range } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import { isFull } from '../../disk/fs.ts'
-import { isIoError, mayPass } from '../../disk/retries.ts'
+import { isIoError, isTransientIoError } from '../../disk/retries.ts'
 import type { Derived, Fetches, Slices } from '../../engine/write/derived.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -504,7 +504,7 @@ export class IndexedSpace implements Derived {
 
   // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.
   #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
-    const maySucceed = live === undefined || isFull(live.failure) || mayPass(live.failure)
+    const maySucceed = live === undefined || isFull(live.failure) || isTransientIoError(live.failure)
     if (definition !== undefined && maySucceed) void Promise.resolve().then(() => this.#maintain(name))
   }
 

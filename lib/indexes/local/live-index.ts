@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
-import { isDiskFault, isIoError, mayPass, Retry, withRetries } from '../../disk/retries.ts'
+import { isDiskFault, isIoError, isTransientIoError, Retry, withRetries } from '../../disk/retries.ts'
 import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -24,7 +24,7 @@ import type { IndexStore } from './store.ts'
 
 /** How an index recovers from an error of the disk or of another process. */
 interface Recovery {
-  mayPass(error: unknown): boolean
+  isTransientIoError(error: unknown): boolean
   again(): Promise<void>
 }
 
@@ -205,7 +205,7 @@ export class LiveIndex implements StoredIndex {
       return built
     }
     const built = begun.then(() => this.#build(build))
-    this.#await(built, { mayPass: (error) => error === this.diskFault, again })
+    this.#await(built, { isTransientIoError: (error) => error === this.diskFault, again })
     this.#reportFailure()
   }
 
@@ -234,7 +234,7 @@ export class LiveIndex implements StoredIndex {
     built.catch((error) => {
       if (built !== this.built || error === this.refusal) return
       if (isIoError(error)) this.isComplete = false
-      if (recovery?.mayPass(error) === true) this.#recovery = recovery
+      if (recovery?.isTransientIoError(error) === true) this.#recovery = recovery
       else if (this.#isInterruption(error)) this.isInterrupted = true
       else this.failure ??= toVarveError(error)
     })
@@ -249,7 +249,8 @@ export class LiveIndex implements StoredIndex {
     try {
       await withRetries(() => this.#attempt(build), this.store.context)
     } catch (error) {
-      if (isDiskFault(error) || (this.diskFault !== undefined && mayPass(error))) this.#suspend(error as Error)
+      if (isDiskFault(error) || (this.diskFault !== undefined && isTransientIoError(error)))
+        this.#suspend(error as Error)
       throw error
     }
   }

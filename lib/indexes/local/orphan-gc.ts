@@ -5,7 +5,7 @@
 import native from '#native'
 import { isCorruption, VarveError } from '../../base/errors.ts'
 import type { Range } from '../../base/source.ts'
-import { mayPass, Retry } from '../../disk/retries.ts'
+import { isTransientIoError, Retry } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { noteSwept } from '../model/records.ts'
@@ -105,7 +105,7 @@ export class IndexOrphanGc {
       const isInDeleted = isCorruption(error) && this.#tasks[0]?.snapshot !== undefined
       for (const { snapshot } of this.#tasks) snapshot?.close()
       if (!this.isDone) this.#tasks = [wholeIndex]
-      if (mayPass(error) || isInDeleted) this.#retry.schedule()
+      if (isTransientIoError(error) || isInDeleted) this.#retry.schedule()
       report(store.context, `sweeping the index '${record.name}'`, error)
     } finally {
       store.context.orphanGcPasses.delete(this.running as Promise<void>)

@@ -45,9 +45,9 @@ export class RemoteCaches implements CacheBounds {
     void this.#sendBound(space, cache)
   }
 
-  // Forgets the `maxBytes` of a dropped space that has only a provisional id, because such a space is not marked as dropped.
-  // Suppose that the cache 'pages' is dropped, and an ordinary space gets its name. After a change of owner, this process would
-  // otherwise send the old bound again, and the owner would evict entries of the new space.
+  // Forgets the `maxBytes` of a cache that is dropped before this process has learned its id. For other caches, the drop is
+  // noticed by their id. Suppose that the cache 'pages' is dropped, and an ordinary space gets its name. After a change of
+  // owner, this process would otherwise send the old bound again, and the owner would evict entries of the new space.
   noteDrop(name: string): void {
     for (const space of this.#caches.keys()) {
       if (space.name !== name || space.id < firstProvisionalId) continue

@@ -14,8 +14,9 @@ namespace varve::posix {
 namespace {
 
 constexpr std::chrono::seconds kAllCachedFor{1};
-// Asking whether this many bytes of a file are cached takes as long as one call of Find. So a whole
-// file is checked only after hits that have cost as much, such as 512 for a file of 64 MiB.
+// Find asks the kernel whether one block is cached. Asking that for a whole file saves those calls,
+// but costs as much as one of them for this many bytes. So a file of 64 MiB is checked as a whole
+// only after 512 calls have found their block in the cache.
 constexpr uint64_t kCheckedBytesPerHit = 128 << 10;
 // The check of a larger file would take several milliseconds.
 constexpr uint64_t kCheckedBytesMax = 256 << 20;

@@ -117,8 +117,8 @@ export class Catalog {
     let answeredMs = environment.monotonicMs()
     for (let pauseMs = pollMsMin; ; pauseMs = Math.min(2 * pauseMs, pollMsMax)) {
       const [status] = await ask().catch((error: ClientError) => {
-        const mayPass = error.code !== 'NOT_LEADER' && (isTransient(error) || error.code === 'UNREACHABLE')
-        if (mayPass && environment.monotonicMs() - answeredMs < timeoutMs) return []
+        const mayRetry = error.code !== 'NOT_LEADER' && (isTransient(error) || error.code === 'UNREACHABLE')
+        if (mayRetry && environment.monotonicMs() - answeredMs < timeoutMs) return []
         throw error
       })
       if (status !== undefined) {

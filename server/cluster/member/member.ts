@@ -12,7 +12,7 @@
 import type { Stats } from '../../../lib/index.ts'
 import { features, fieldsOf, type Spans, supports } from '../../../lib/internal/base.ts'
 import { emptyBody, type IncomingSnapshot, type LogEntry, type Member } from '../../../lib/internal/member.ts'
-import { mayPass, type Retry } from '../../../lib/internal/store.ts'
+import { isTransientIoError, type Retry } from '../../../lib/internal/store.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
 import { MemberStates } from '../../base/topology/member-states.ts'
 import { positionOf } from '../../base/topology/position.ts'
@@ -678,7 +678,7 @@ export class ClusterMember implements Store {
       return read()
     } catch (error) {
       this.#rereading ??= this.#member.retryOf(() => this.isHalted || this.#readRecords())
-      if (mayPass(error)) this.#rereading.schedule()
+      if (isTransientIoError(error)) this.#rereading.schedule()
       throw error
     }
   }

@@ -3,9 +3,9 @@
 //
 //   socket ─▶ RequestReader ─▶ Requests ─▶ Answering ─▶ ReplyWriter ─▶ socket
 //
-// One chunk of input is served at a time, and the socket is paused while `aheadBytesMax` wait. Replies are sent in slices of
-// about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before they read, so a
-// connection whose replies are not taken goes on reading, as far as memory.ts allows.
+// One chunk of input is served at a time, and the socket is paused while more input than `aheadBytesMax` waits. Replies are
+// sent in slices of about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before
+// they read, so a connection whose replies are not taken goes on reading, as far as memory.ts allows.
 //
 // The writes that were read run even if the client closes the connection, before later requests for their keys (write-order.ts).
 //

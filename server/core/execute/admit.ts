@@ -2,7 +2,7 @@
 // transaction (when they are queued, and again at EXEC), those of client sessions, forwarded ones and calls of scripts.
 //
 // It finds the command, and checks the number of arguments, the user's rights and the state of the server. It reads no
-// data, and a refusal is no exception. For example, a SET of a user who may only read gets the kind `answered` and a
+// data. It returns a refusal, and does not throw. For example, a SET of a user who may only read gets the kind `answered` and a
 // NOPERM reply, which keeps its place among the other replies of its pipeline.
 
 import {

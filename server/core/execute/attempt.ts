@@ -1,13 +1,14 @@
-// Attempt: takes the requests of several jobs through the stages fetch, run and derive, synchronously and on one
-// workspace. No other code runs meanwhile, so each request is atomic.
+// Attempt: takes the requests of several jobs through three stages: it fetches their keys, runs their commands, and derives
+// the entries of indexes. It does so synchronously and on one workspace. No other code runs meanwhile, so each request is atomic.
 //
 // 1. Collections stay open from one request to the next, and their saves are postponed (open-collections.ts). So the
 //    requests share a savepoint, which is moved only where nothing is postponed or after all is saved.
 // 2. If a request throws, the workspace is rolled back, and the requests since the savepoint run again. The job ends
 //    before that request. If it is the first one, the job has a failure, and job.ts decides what follows.
 // 3. The savepoint is then moved past the repeated requests. So the time stays linear, however many requests fail.
-// 4. A job does not end within an atomic section (atomic-sections.ts), but before it. If the section is the first of its job,
-//    a need for the disk is a failure of the job, which then loads and runs again. Only other obstacles divide the section.
+// 4. The requests of a pipeline that read and write one key are an atomic section (atomic-sections.ts). A job ends before a
+//    section rather than within it. If its first section needs the disk, the job loads the data and runs again. A section
+//    that takes too long or has an error is divided, and is then not atomic.
 //
 // For example, two HSETs change one hash in memory, and then a third request needs the disk. The rollback discards both
 // changes, because the hash was not saved between them. So both HSETs run again, the hash is saved, and the job ends with

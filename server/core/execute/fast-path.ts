@@ -1,6 +1,6 @@
 // The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) without an object for each request.
-// The short bursts of a turn share one call of the store. Whether it applies follows from `admit` and the observers, so it
-// knows no single feature.
+// The short bursts of a turn share one call of the store. It asks `admit` and the observers whether it applies, so it needs
+// no test of its own for features such as rights or MONITOR.
 //
 // For example, the addon gets the positions of 100 keys in the received bytes, and returns the encoded replies. If the
 // 41st value is not in memory, it returns 40 replies, and the 41st GET becomes an ordinary request, which can wait for the

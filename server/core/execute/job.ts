@@ -5,8 +5,8 @@
 //
 //   from        event                                            to
 //   preparing   its commands have what they need, such as Lua    queued
-//   queued      CacheMiss                                        loading, or snapshot if that does not pay
-//   queued      CacheMiss in an atomic section                   loading, or queued without sections if that does not pay
+//   queued      CacheMiss                                        loading, or snapshot if earlier loads brought no progress
+//   queued      CacheMiss in an atomic section                   loading, or in that case queued, with the section divided
 //   queued      `wantsWrite`                                     writing
 //   queued      `tooLong`; any other error of a read             snapshot
 //   loading     the disk has been read                           queued
@@ -16,8 +16,8 @@
 //   locked      `needsDisk`, up to twice                         dry-run
 //   dry-run     the request has run, and its result is dropped   locked
 //   locked      a Conflict with a program that shares the data   snapshot, up to five times
-//   any         `fenced`                                         fenced
-//   fenced      the move of the slot has gone on                 preparing
+//   any         `fenced`: its slot is moving to another shard    fenced
+//   fenced      that move has reached its next step              preparing
 //   any         `needsRoom`                                      reserving
 //   reserving   there is memory for its long reply               preparing
 //   any         a reply, or any other error                      answered

@@ -10,11 +10,11 @@
 //
 // 1. Decisions take effect in the order of their calls, whether they are synced or not.
 // 2. While a synced batch is being written, further synced writes gather for the next one (group commit). They would
-//    have to wait for another sync anyway. `hurry` suspends this, and leaves the group commit to the log. A leader whose
-//    followers are far away writes several batches at a time (`batchesMax`), because their round trips can overlap.
+//    have to wait for another sync anyway. After `hurry`, batches are written at once, and the log combines their syncs. A leader
+//    whose followers are far away writes several batches at a time (`batchesMax`), because their round trips can overlap.
 // 3. A batch ends early when it is too large, after a swap of databases, and before a decision that needs the disk. The
 //    remaining decisions are *carried over* until it is written and the fetch has ended, and all later calls wait
-//    behind them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
+//    behind them. Only the server's own decisions wait for the disk like that: a client's job leaves the queue (execute/job.ts).
 // 4. A batch also ends after a few milliseconds of work. The remaining decisions then wait only for the next turn.
 // 5. While a sliced execution holds the write lock, all other calls wait outside of the queue (write-lock.ts).
 // 6. An observer may insert an *urgent* decision ahead of those that wait, except under the write lock. Clients that

@@ -2,7 +2,7 @@
 // others from the connection's own member.
 import { expect, test } from 'vitest'
 import { Broker } from '../../../server/core/services/pubsub/broker.ts'
-import { holdMsMax, MessageOrder } from '../../../server/core/services/pubsub/message-order.ts'
+import { delayMsMax, MessageOrder } from '../../../server/core/services/pubsub/message-order.ts'
 import { askLines } from '../support/ask.ts'
 import { FakeClock } from '../support/served.ts'
 import { turns } from '../support/turns.ts'
@@ -58,7 +58,7 @@ test('they keep their order across a change of leader', async () => {
   expect(await received(2)).toBe('a b')
 })
 
-test('a connection that keeps its route is not held by the slow link of another member', async () => {
+test('a connection that keeps its route is not delayed by the slow link of another member', async () => {
   const { group, send, received } = await start(1)
   await send('SET job 1', 'PUBLISH jobs slow')
   await (await group.connect(2))('PUBLISH jobs quick')
@@ -73,7 +73,7 @@ test('a single message needs no leader, and waits for no member that is cut off'
   expect(await received(1)).toBe('done')
 })
 
-test('a message that was sent while a member was down holds others there for a second at most', async () => {
+test('a message that was sent while a member was down delays others there for a second at most', async () => {
   const { group, clock, send, received } = await start(0)
   group.cutMessages.add('2 3')
   await send('PUBLISH jobs lost')
@@ -110,7 +110,7 @@ test('a later message shows that the awaited one is lost, and does not overtake 
   expect(delivered()).toBe('b1 c1 a3')
 })
 
-test('so does a later message that is held itself', () => {
+test('so does a later message that is delayed itself', () => {
   const { arrive, delivered } = orderOf()
   arrive('a2', 'b1')
   arrive('b1', 'a1')
@@ -120,7 +120,7 @@ test('so does a later message that is held itself', () => {
 test('after a wait in vain, no message waits for that member until it is heard again', () => {
   const { clock, arrive, delivered } = orderOf()
   arrive('b1', 'a1')
-  clock.pass(holdMsMax / 1_000 - 1)
+  clock.pass(delayMsMax / 1_000 - 1)
   arrive('b2', 'a2')
   expect(delivered()).toBe('')
   clock.pass(1)
@@ -131,7 +131,7 @@ test('after a wait in vain, no message waits for that member until it is heard a
   expect(delivered()).toBe('a3')
 })
 
-test('many held messages are delivered over several turns', () => {
+test('many delayed messages are delivered over several turns', () => {
   const { clock, arrive, delivered } = orderOf()
   for (let number = 1; number <= 300; number++) arrive(`b${number}`, 'a1')
   arrive('a1')
@@ -150,7 +150,7 @@ test('the backlog of one member does not keep the older messages of another one 
   expect(delivered()).toMatch(/^b1 a1 c1 b2 /)
 })
 
-test('the held messages take at most 16 MiB', () => {
+test('the delayed messages take at most 16 MiB', () => {
   const { arrive, delivered } = orderOf()
   for (let number = 1; number <= 3; number++) arrive(`b${number}`, 'a1', 5 * 2 ** 20)
   expect(delivered()).toBe('')

@@ -1,11 +1,11 @@
 // Workspace: writes that are not stored yet, on top of a source. Its reads see both. It is a source itself, so the
 // workspace of a batch can lie on the writes that a leader has proposed, and those on the stored entries.
 //
-// 1. Writes keep their order, and each of them is logged, because change feeds show every write. Only a merged put
-//    (`putFlags`) is left out if a later write that is stored atomically with it replaces it.
+// 1. Writes keep their order, and each of them is logged, because change feeds show every write. Only a put with the flag
+//    `merged` (`putFlags`) is left out if the same atomic batch writes its key again.
 // 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`, whose `undo` it calls.
 // 3. Keys and values are not copied. They must not change until the writes are stored.
-// 4. Writes carry the number that their space has in the source. A swap only changes `order`.
+// 4. Writes carry the number that their space has in the source. A swap of two spaces, as by SWAPDB, only changes `order`.
 //
 // For example, the source has a = 1. After `put(a, 2)`, a savepoint and `del(a)`, the workspace has no a. After a rollback
 // to that savepoint it has a = 2. The source has a = 1 throughout.

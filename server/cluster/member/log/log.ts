@@ -17,7 +17,7 @@ import {
   type IncomingSnapshot,
   type Member
 } from '../../../../lib/internal/member.ts'
-import { mayPass } from '../../../../lib/internal/store.ts'
+import { isTransientIoError } from '../../../../lib/internal/store.ts'
 import { limitEntries } from '../../raft/entry.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../../raft/membership.ts'
@@ -162,7 +162,7 @@ export class MemberLog implements LogStorage {
       this.#write(append)
       return true
     } catch (error) {
-      if (mayPass(error)) return false
+      if (isTransientIoError(error)) return false
       throw error
     }
   }

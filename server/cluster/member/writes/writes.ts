@@ -8,8 +8,8 @@
 // 2. If leadership is lost before a proposed write is applied, the write rejects with OUTCOME_UNKNOWN. Any other error
 //    means that nothing was proposed.
 // 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
-//    that this member still led when it decided. The commit of a later entry confirms that too. If the decision saw an
-//    entry as expired, an empty record commits that first.
+//    that this member still led when it decided. The commit of a later entry confirms that too. If the decision saw a
+//    key as expired, an empty record first commits the leader's time, so that no later leader sees the key as alive.
 //
 // As an example of the last rule, `SET lock me NX` finds the key, and writes nothing. But this member may have been
 // replaced without knowing it, and the new leader may have deleted the key. So the reply waits for the quorum.

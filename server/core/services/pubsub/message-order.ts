@@ -9,8 +9,8 @@
 //   PUBLISH jobs done                          follower ─────────────────────▶ this member
 //
 // 1. Each member numbers its messages. A message that takes another route than the previous one of its connection names that
-//    one, and is *held* until it is delivered. No publisher waits.
-// 2. The later messages of the same member are held behind it, so the leader's stay in the order of the commits.
+//    one, and is *delayed* until it is delivered. No publisher waits.
+// 2. The later messages of the same member are delayed behind it, so the leader's stay in the order of the commits.
 // 3. The messages of one member arrive in their order, and it tells its last number once a second. A higher number shows
 //    that the awaited message is lost, as it is if this member was down.
 // 4. The wait is also bounded in time and memory. After a wait in vain, no message waits for that member until it is heard again.
@@ -27,7 +27,7 @@ export interface OrderContext {
   readonly after: (ms: number, call: () => void) => () => void
 }
 
-interface Held extends MessagePlace {
+interface Delayed extends MessagePlace {
   readonly channel: Buffer
   readonly message: Buffer
   readonly kind: ChannelKind
@@ -37,17 +37,17 @@ interface Held extends MessagePlace {
 interface Sender {
   /** Its messages up to this number have arrived or are lost. */
   arrived: number
-  held: Held[]
+  delayed: Delayed[]
   /** A message has waited for it in vain. */
   isLate: boolean
   /** The ticks since it was last used. */
   idleTicks: number
 }
 
-export const holdMsMax = 5_000
-const heldBytesMax = 16 * 2 ** 20
-const bytesOf = ({ channel, message }: Held): number => 512 + channel.length + message.length
-/** This many held messages are delivered in one turn. */
+export const delayMsMax = 5_000
+const delayedBytesMax = 16 * 2 ** 20
+const bytesOf = ({ channel, message }: Delayed): number => 512 + channel.length + message.length
+/** This many delayed messages are delivered in one turn. */
 const releasedMax = 256
 /** Members come and go, so each is forgotten after this many ticks without a message. */
 const idleTicksMax = 600
@@ -55,7 +55,7 @@ const idleTicksMax = 600
 export class MessageOrder {
   readonly #context: OrderContext
   readonly #senders = new Map<string, Sender>()
-  #heldBytes = 0
+  #delayedBytes = 0
   #cancelTimer: (() => void) | undefined
 
   constructor(context: OrderContext) {
@@ -66,33 +66,33 @@ export class MessageOrder {
   deliver(channel: Buffer, message: Buffer, kind: ChannelKind, place: MessagePlace): number {
     const { broker, nowMs } = this.#context
     const sender = this.#senderOf(place.member)
-    // A gap shows a loss. Up to `releasedMax` held messages go first, because this one may follow a lost message that followed them.
-    if (this.#heldBytes > 0 && place.number !== undefined && place.number > sender.arrived + 1)
+    // A gap shows a loss. Up to `releasedMax` delayed messages go first, because this one may follow a lost message that followed them.
+    if (this.#delayedBytes > 0 && place.number !== undefined && place.number > sender.arrived + 1)
       this.passed(place.member, place.number - 1)
     sender.isLate = false
     sender.arrived = place.number ?? sender.arrived
-    if (sender.held.length === 0 && !this.#awaits(place.follows)) {
+    if (sender.delayed.length === 0 && !this.#awaits(place.follows)) {
       const count = broker.publish(channel, message, kind)
-      if (this.#heldBytes > 0) this.#release()
+      if (this.#delayedBytes > 0) this.#release()
       return count
     }
     const copies = { channel: Buffer.from(channel), message: Buffer.from(message) }
-    const held = { ...place, ...copies, kind, untilMs: nowMs() + holdMsMax }
-    sender.held.push(held)
-    this.#heldBytes += bytesOf(held)
-    if (sender.held.length === 1 || this.#heldBytes > heldBytesMax) this.#release()
+    const delayed = { ...place, ...copies, kind, untilMs: nowMs() + delayMsMax }
+    sender.delayed.push(delayed)
+    this.#delayedBytes += bytesOf(delayed)
+    if (sender.delayed.length === 1 || this.#delayedBytes > delayedBytesMax) this.#release()
     return broker.receiverCount(channel, kind)
   }
 
   /** The member has told the number of its last message, behind all that it has sent. */
   passed(member: string, number: number): void {
     Object.assign(this.#senderOf(member), { arrived: number, isLate: false })
-    if (this.#heldBytes > 0) this.#release()
+    if (this.#delayedBytes > 0) this.#release()
   }
 
   /** Has to be called about once a second. */
   tick(): void {
-    if (this.#heldBytes > 0) this.#release()
+    if (this.#delayedBytes > 0) this.#release()
     for (const [member, sender] of this.#senders) if (++sender.idleTicks > idleTicksMax) this.#senders.delete(member)
   }
 
@@ -103,7 +103,7 @@ export class MessageOrder {
   #senderOf(member: string): Sender {
     let sender = this.#senders.get(member)
     if (sender === undefined) {
-      sender = { arrived: 0, held: [], isLate: false, idleTicks: 0 }
+      sender = { arrived: 0, delayed: [], isLate: false, idleTicks: 0 }
       this.#senders.set(member, sender)
     }
     sender.idleTicks = 0
@@ -112,12 +112,12 @@ export class MessageOrder {
 
   #awaits(id: MessageId | undefined): boolean {
     if (id === undefined) return false
-    const { arrived, held, isLate } = this.#senderOf(id.member)
-    if (held.length > 0) return (held[0]?.number ?? 0) <= id.number
+    const { arrived, delayed, isLate } = this.#senderOf(id.member)
+    if (delayed.length > 0) return (delayed[0]?.number ?? 0) <= id.number
     return arrived < id.number && !isLate && !this.#context.isCutOff(id.member)
   }
 
-  /** Delivers the held messages that wait for no other, or have waited too long. */
+  /** Delivers the delayed messages that wait for no other, or have waited too long. */
   #release(): void {
     const { nowMs, after } = this.#context
     let left = releasedMax
@@ -125,39 +125,41 @@ export class MessageOrder {
       before = left
       left -= this.#giveUpOldest(left)
       // The oldest come first, so that the backlog of one member cannot take all turns.
-      for (const sender of this.#holding()) left -= this.#releaseFrom(sender, 0, left)
+      for (const sender of this.#delaying()) left -= this.#releaseFrom(sender, 0, left)
     }
     this.#cancelTimer?.()
-    const oldest = this.#holding()[0]?.held[0]
+    const oldest = this.#delaying()[0]?.delayed[0]
     this.#cancelTimer = oldest && after(left === 0 ? 0 : oldest.untilMs - nowMs(), () => this.#release())
   }
 
   /** Returns the number of messages that it has delivered. The first `countMin` do not wait. */
   #releaseFrom(sender: Sender, countMin: number, countMax: number): number {
     let count = 0
-    for (const held of sender.held) {
-      if (count === countMax || (count >= countMin && this.#awaits(held.follows))) break
-      this.#context.broker.publish(held.channel, held.message, held.kind)
-      this.#heldBytes -= bytesOf(held)
+    for (const delayed of sender.delayed) {
+      if (count === countMax || (count >= countMin && this.#awaits(delayed.follows))) break
+      this.#context.broker.publish(delayed.channel, delayed.message, delayed.kind)
+      this.#delayedBytes -= bytesOf(delayed)
       count++
     }
-    if (count > 0) sender.held = sender.held.slice(count)
+    if (count > 0) sender.delayed = sender.delayed.slice(count)
     return count
   }
 
   /** `#releaseFrom` for the oldest message, if it cannot wait further. */
   #giveUpOldest(countMax: number): number {
-    const [sender] = this.#holding()
-    const first = sender?.held[0]
+    const [sender] = this.#delaying()
+    const first = sender?.delayed[0]
     if (sender === undefined || first === undefined) return 0
-    if (first.untilMs > this.#context.nowMs() && this.#heldBytes <= heldBytesMax) return 0
+    if (first.untilMs > this.#context.nowMs() && this.#delayedBytes <= delayedBytesMax) return 0
     if (first.follows !== undefined && this.#awaits(first.follows)) this.#senderOf(first.follows.member).isLate = true
     return this.#releaseFrom(sender, 1, countMax)
   }
 
-  /** The senders with held messages, that of the oldest message first. */
-  #holding(): Sender[] {
-    const untilMs = ({ held }: Sender): number => (held[0] as Held).untilMs
-    return [...this.#senders.values()].filter(({ held }) => held.length > 0).sort((a, b) => untilMs(a) - untilMs(b))
+  /** The senders with delayed messages, that of the oldest message first. */
+  #delaying(): Sender[] {
+    const untilMs = ({ delayed }: Sender): number => (delayed[0] as Delayed).untilMs
+    return [...this.#senders.values()]
+      .filter(({ delayed }) => delayed.length > 0)
+      .sort((a, b) => untilMs(a) - untilMs(b))
   }
 }

@@ -8,7 +8,7 @@ import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import { type ClusterView, othersOf } from '../../../base/topology/view.ts'
 import type { ChannelKind, RelayCounts } from './broker.ts'
 import type { Deliveries } from './deliveries.ts'
-import { holdMsMax, type MessageOrder } from './message-order.ts'
+import { delayMsMax, type MessageOrder } from './message-order.ts'
 
 /** A connection, or the caller that stands for it on the leader. */
 export interface Publisher {
@@ -18,7 +18,7 @@ export interface Publisher {
 
 /** The message that the publisher's next one has to follow, if that leaves from this member. An old one has arrived or is lost. */
 export const predecessorAt = (member: string, { lastMessage }: Publisher, nowMs: number): MessageId | undefined =>
-  lastMessage !== undefined && lastMessage.id.member !== member && nowMs - lastMessage.atMs < holdMsMax
+  lastMessage !== undefined && lastMessage.id.member !== member && nowMs - lastMessage.atMs < delayMsMax
     ? lastMessage.id
     : undefined
 
