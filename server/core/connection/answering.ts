@@ -336,15 +336,14 @@ export class Answering implements Output, Asker {
     this.bytes = sizeOf(replies)
     this.isRead = group[0]?.kind === 'read'
     if (this.isRead) this.#adapt(replies.length)
-    else if (this.#isSynced) this.#adaptSharing(group, replies.length)
+    if (this.#isSynced) this.#adaptSharing(group, replies.length)
     return replies
   }
 
   /** A follower sends the unanswered rest of a mixed group again. So after a job that has ended early, the next groups are shorter. */
   #adaptSharing(group: readonly AdmittedRequest[], answered: number): void {
-    if (!group.some(({ original }) => original !== undefined)) return
-    const next =
-      answered < group.length ? Math.max(sharingMin, 2 * answered) : Math.max(this.#sharingMax, growthMax * answered)
+    const isCut = answered < group.length && group.some(({ original }) => original !== undefined)
+    const next = isCut ? Math.max(sharingMin, 2 * answered) : Math.max(this.#sharingMax, growthMax * answered)
     this.#sharingMax = Math.min(next, this.#limits.batchMax)
   }
 
