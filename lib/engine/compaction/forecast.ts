@@ -7,7 +7,7 @@ export interface Progress {
   readonly job: number
   readonly entries: number
   readonly entriesRead: number
-  /** The size of the inputs without compression. */
+  /** An estimate of the size of the inputs. It is too low if their keys share long prefixes. */
   readonly bytes: number
   readonly bytesRead: number
 }
@@ -43,7 +43,8 @@ export class Forecast {
     if (now === undefined || this.#first === undefined || ms - this.#first.ms < measuredMsMin) return
     const entriesRead = Math.min(now.entries, now.entriesRead + unreportedEntries)
     const byEntries = (now.entries - entriesRead) / (entriesRead - this.#first.entriesRead)
-    const byBytes = (now.bytes - now.bytesRead) / (now.bytesRead - this.#first.bytesRead)
+    const bytesLeft = now.bytes - now.bytesRead
+    const byBytes = bytesLeft > 0 ? bytesLeft / (now.bytesRead - this.#first.bytesRead) : byEntries
     // The sizes of entries may differ by key range, as with documents and their tags. So both measures have to miss the deadline.
     if (!(Math.min(byEntries, byBytes) * (ms - this.#first.ms) > remainingMs())) return
     this.#first = undefined
