@@ -2,8 +2,8 @@
 //
 // Only a synchronous write blocks the event loop. It passes where others would wait, and a loop of such writes keeps
 // the event loop from running the steps of background work. So after each quarter of a memtable, a write *catches up*:
-// it runs those steps itself. It cannot evict from a cache, which needs the event loop. So synchronous writes are
-// refused once they have put a memtable more into a cache than eviction has dealt with.
+// it runs those steps itself. Eviction from a space with `maxBytes` is an exception, because it needs the event loop.
+// If it lags by as many bytes as a memtable has, all synchronous writes are refused.
 //
 // For example, a loop awaits each of its puts. With three frozen memtables, the promises resolve at a limited rate (a
 // *slowdown*). With four, they wait for a flush (a *stall*). The puts themselves are already in the log, so a loop that

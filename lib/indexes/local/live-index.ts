@@ -24,7 +24,7 @@ import type { IndexStore } from './store.ts'
 
 /** How an index recovers from an error of the disk or of another process. */
 interface Recovery {
-  isTransientIoError(error: unknown): boolean
+  mayRecover(error: unknown): boolean
   again(): Promise<void>
 }
 
@@ -205,7 +205,7 @@ export class LiveIndex implements StoredIndex {
       return built
     }
     const built = begun.then(() => this.#build(build))
-    this.#await(built, { isTransientIoError: (error) => error === this.diskFault, again })
+    this.#await(built, { mayRecover: (error) => error === this.diskFault, again })
     this.#reportFailure()
   }
 
@@ -234,7 +234,7 @@ export class LiveIndex implements StoredIndex {
     built.catch((error) => {
       if (built !== this.built || error === this.refusal) return
       if (isIoError(error)) this.isComplete = false
-      if (recovery?.isTransientIoError(error) === true) this.#recovery = recovery
+      if (recovery?.mayRecover(error) === true) this.#recovery = recovery
       else if (this.#isInterruption(error)) this.isInterrupted = true
       else this.failure ??= toVarveError(error)
     })

@@ -200,10 +200,10 @@ export class DeclaredIndexes implements Declarations {
 
   #awaitOwner(live: LiveIndex, declared?: Promise<void>): void {
     const build = (): Promise<void> => this.#build(live)
-    const isTransientIoError = (error: unknown): boolean =>
+    const mayRecover = (error: unknown): boolean =>
       isIoError(error) ||
       (live.isDeclared && (this.#withOtherKeys.has(live) || transientCodes.includes((error as VarveError).code)))
-    live.awaitOwner(Promise.resolve(declared).then(build), { isTransientIoError, again: build })
+    live.awaitOwner(Promise.resolve(declared).then(build), { mayRecover, again: build })
   }
 
   async #build(live: LiveIndex): Promise<void> {

@@ -14,9 +14,9 @@ namespace varve::posix {
 namespace {
 
 constexpr std::chrono::seconds kAllCachedFor{1};
-// Find asks the kernel whether one block is cached. Asking that for a whole file saves those calls,
-// but costs as much as one of them for this many bytes. So a file of 64 MiB is checked as a whole
-// only after 512 calls have found their block in the cache.
+// `Find` asks the kernel whether one block is cached. Asking once for the whole file saves those
+// calls, but each 128 KiB of the file costs as much as one call. So a file of 64 MiB is checked as
+// a whole only after 512 calls have found their block in the cache.
 constexpr uint64_t kCheckedBytesPerHit = 128 << 10;
 // The check of a larger file would take several milliseconds.
 constexpr uint64_t kCheckedBytesMax = 256 << 20;

@@ -10,7 +10,7 @@
 //    client's connection. A transaction usually travels as a message of its own, with `watched`: only that form carries
 //    watched keys, and a leader of varve 0.6.0 or earlier knows no other. In a mixed group it is one EXEC with its commands in `queued`.
 // 4. A mixed group, that is, reads and writes of a pipeline that travel together, is one job on the leader. The connection goes
-//    on with what has not run. After a refusal, the group is sent again only if its first requests have to run together
+//    on with what has not run. After a refusal, its requests go separately, unless they have to run together
 //    (core/execute/atomic-sections.ts).
 // 5. Blocking writes take another way (waits/), on which they can be sent again.
 // 6. Queries and declarations of indexes go to all shards (shards/).

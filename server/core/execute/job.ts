@@ -5,8 +5,8 @@
 //
 //   from        event                                            to
 //   preparing   its commands have what they need, such as Lua    queued
-//   queued      CacheMiss                                        loading, or snapshot if earlier loads brought no progress
-//   queued      CacheMiss in an atomic section                   loading, or in that case queued, with the section divided
+//   queued      CacheMiss                                        loading; snapshot if there is nothing to load, or that costs too much
+//   queued      CacheMiss in an atomic section                   loading; if loads bring no progress, queued with the section divided
 //   queued      `wantsWrite`                                     writing
 //   queued      `tooLong`; any other error of a read             snapshot
 //   loading     the disk has been read                           queued
