@@ -39,7 +39,7 @@ function sickNodesIn(states) {
 
 /** Resolves to the reason why the cluster needs this node; undefined if it does not. */
 async function obstacleOf(commands, outputs, name, states) {
-  // A node whose agent has failed cannot be asked. The leader then answers for it.
+  // Without its SSM agent, a node's /canstop is out of reach. The leader's report of the health then decides.
   const { verdict, failuresTolerated } = healthOf(states) ?? {}
   if (!states.get(name).isReached && verdict === 'healthy' && failuresTolerated > 0) return undefined
   const { ok, text } = (await runOnNodes(commands, outputs, [name], healthLine('canstop'))).get(name)

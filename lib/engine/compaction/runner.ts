@@ -37,7 +37,7 @@ export class CompactionRunner {
   readonly #context: CompactionRunnerContext
   readonly #pacing: Pacing
   #isClosed = false
-  /** The running job, the number of entries that it has to read, and the size of its outputs once they are complete. */
+  /** The running job, the entries and bytes that it has to read, and the size of its outputs once they are complete. */
   #running: (Pick<Progress, 'job' | 'entries' | 'bytes'> & { outputBytes?: number }) | undefined
   readonly counts = { compactions: 0, collections: 0, moves: 0, compactionBytesRead: 0, compactionBytesWritten: 0 }
 

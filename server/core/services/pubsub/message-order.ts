@@ -9,7 +9,7 @@
 //   PUBLISH jobs done                          follower ─────────────────────▶ this member
 //
 // 1. Each member numbers its messages. A message that takes another route than the previous one of its connection names that
-//    one, and is *delayed* until it is delivered. No publisher waits.
+//    one, and is *delayed* until that one is delivered. No publisher waits.
 // 2. The later messages of the same member are delayed behind it, so the leader's stay in the order of the commits.
 // 3. The messages of one member arrive in their order, and it tells its last number once a second. A higher number shows
 //    that the awaited message is lost, as it is if this member was down.
