@@ -209,7 +209,7 @@ export class DiskSpace {
       reserveRoomBytes: typeof reserveRoomBytes === 'number' ? reserveRoomBytes : 0
     }
     this.#reports.set(from, { ...report, at: this.#ticks })
-    this.#context.driver.holdAppends(from, report.isRefusing)
+    this.#context.driver.suspendAppends(from, report.isRefusing)
   }
 
   tick(): void {
@@ -223,7 +223,7 @@ export class DiskSpace {
     for (const [id, { at }] of this.#reports) {
       if (this.#ticks - at <= silentTicks) continue
       this.#reports.delete(id)
-      driver.holdAppends(id, false)
+      driver.suspendAppends(id, false)
     }
     const { status } = driver
     const isAnyFull = isFull || [...this.#reports.values()].some((report) => report.isFull)

@@ -168,8 +168,8 @@ export class Driver {
     this.#node.mayLead(may)
   }
 
-  holdAppends(peer: NodeId, isHeld: boolean): void {
-    this.#node.holdAppends(peer, isHeld)
+  suspendAppends(peer: NodeId, isSuspended: boolean): void {
+    this.#node.suspendAppends(peer, isSuspended)
   }
 
   /** Gives up leadership without a successor. */

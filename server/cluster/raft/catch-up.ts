@@ -27,13 +27,13 @@ export function renewAllowance({ settings: { catchUpBytesPerTick } }: Raft, peer
   return before <= 0
 }
 
-function isDispensable({ id: ownId, tracker, log, held, transferee, settings }: Raft, peer: Progress): boolean {
+function isDispensable({ id: ownId, tracker, log, suspended, transferee, settings }: Raft, peer: Progress): boolean {
   const keepsUp = (other: Progress | undefined): boolean =>
     other?.state === 'replicate' &&
     other !== peer &&
     other.silentTicks < settings.electionTicks / 2 &&
     other.match >= log.committed &&
-    !held.has(other.id)
+    !suspended.has(other.id)
   return (
     peer.id !== transferee &&
     jointIndex(tracker.membership, (id) => (id === ownId || keepsUp(tracker.progress(id)) ? 1 : 0)) > 0

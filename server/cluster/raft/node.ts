@@ -75,9 +75,9 @@ export class RawNode implements RaftNode {
   }
 
   /** Stops or resumes the appends to a peer that cannot store them. It still gets heartbeats and snapshots. */
-  holdAppends(id: NodeId, isHeld: boolean): void {
-    if (isHeld) this.#raft.held.add(id)
-    else this.#raft.held.delete(id)
+  suspendAppends(id: NodeId, isSuspended: boolean): void {
+    if (isSuspended) this.#raft.suspended.add(id)
+    else this.#raft.suspended.delete(id)
   }
 
   /** Gives up leadership without a successor. */
