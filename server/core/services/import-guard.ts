@@ -12,7 +12,7 @@ export const importIsOpen: Reply = errorReply(
 
 /** The import sends FUNCTION as any client does. The request in VARVE.ONCE is admitted by itself. */
 const passing = /^(VARVE\.(IMPORT|SESSION|ONCE)|FUNCTION)\b/
-/** They could take a held expiry time to a key that the release has passed, which would then never expire. */
+/** They could take a shifted expiry time to a key that the release has passed, which would then never expire. */
 const movingExpiry: ReadonlySet<string> = new Set(['RENAME', 'RENAMENX', 'COPY', 'MOVE', 'SWAPDB'])
 
 export class ImportGuard {

@@ -1,8 +1,8 @@
 // The system record `import`, which exists while `varve import --follow` keeps this store equal to a Redis.
 //
 // Redis sends a deletion for each key or field that expires, and may extend an expiry until then. So nothing may expire
-// here by the clock, however far the import is behind. The import therefore *holds* each expiry time: it stores it about
-// a thousand years later. At its end it *releases* the times. A held time is recognised by its range, so a release can
+// here by the clock, however far the import is behind. The import therefore *shifts* each expiry time: it stores it about
+// a thousand years later. At its end it *releases* the times. A shifted time is recognised by its range, so a release can
 // be repeated, and leaves alone what clients have written meanwhile.
 import { assert, type Source } from '../../../lib/internal/base.ts'
 import { systemDatabase } from './store.ts'
@@ -34,21 +34,22 @@ export function importRecordIn(source: Pick<Source, 'get'>): ImportRecord | unde
 /** The first words of the errors of VARVE.IMPORT. */
 export const importErrors = { notOwner: 'NOTOWNER', outdated: 'OUTDATED', notApplied: 'NOTAPPLIED' } as const
 
-const holdMs = 34e12
+const shiftMs = 34e12
 /**
- * Later times are stored as they are. That of keys is in the year 2109, which keeps the range of held times small. The
+ * Later times are stored as they are. That of keys is in the year 2109, which keeps the range of shifted times small. The
  * times of fields must keep their order, because one command compares several with GT or LT, and must stay below 2^46.
  */
-const heldEndMs = { key: 2 ** 42, field: holdMs } as const
+const shiftedEndMs = { key: 2 ** 42, field: shiftMs } as const
 
-export type Expiring = keyof typeof heldEndMs
+export type Expiring = keyof typeof shiftedEndMs
 
-export const isHeld = (timeMs: number | undefined, of: Expiring): timeMs is number =>
-  timeMs !== undefined && timeMs > holdMs && timeMs < holdMs + heldEndMs[of]
+export const isShifted = (timeMs: number | undefined, of: Expiring): timeMs is number =>
+  timeMs !== undefined && timeMs > shiftMs && timeMs < shiftMs + shiftedEndMs[of]
 
-export function heldTime(timeMs: number, of: Expiring): number {
-  assert(!isHeld(timeMs, of), 'a time is held twice')
-  return timeMs < heldEndMs[of] ? Math.max(1, timeMs) + holdMs : Math.min(timeMs, Number.MAX_SAFE_INTEGER)
+export function shiftedTime(timeMs: number, of: Expiring): number {
+  assert(!isShifted(timeMs, of), 'a time is shifted twice')
+  return timeMs < shiftedEndMs[of] ? Math.max(1, timeMs) + shiftMs : Math.min(timeMs, Number.MAX_SAFE_INTEGER)
 }
 
-export const releasedTime = (timeMs: number, of: Expiring): number => (isHeld(timeMs, of) ? timeMs - holdMs : timeMs)
+export const releasedTime = (timeMs: number, of: Expiring): number =>
+  isShifted(timeMs, of) ? timeMs - shiftMs : timeMs

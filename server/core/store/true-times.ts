@@ -1,4 +1,4 @@
-// The expiry times that clients see. While an import is open, the stored times are held (import-record.ts), so every
+// The expiry times that clients see. While an import is open, the stored times are shifted (import-record.ts), so every
 // reply and export converts them back. A key whose true time has passed still exists, because only the source of the
 // import may delete it.
 import type { Steps } from '../../../lib/internal/base.ts'
@@ -10,22 +10,22 @@ import {
   fieldOf,
   type HashField
 } from '../../../lib/internal/collections.ts'
-import { type Expiring, importRecordKey, isHeld, releasedTime } from './import-record.ts'
+import { type Expiring, importRecordKey, isShifted, releasedTime } from './import-record.ts'
 
 /** The record has to come from the same snapshot as the times, because the import may have ended since. */
 const hasImport = (store: CollectionStore): boolean => store.getSubkey(importRecordKey, false) !== undefined
 
-/** It reads the store only for a time in the range of held ones. @throws CacheMiss */
+/** It reads the store only for a time in the range of shifted ones. @throws CacheMiss */
 export function trueTime<Time extends number | undefined>(
   store: CollectionStore,
   timeMs: Time,
   of: Expiring
 ): Time | number {
-  return isHeld(timeMs, of) && hasImport(store) ? releasedTime(timeMs, of) : timeMs
+  return isShifted(timeMs, of) && hasImport(store) ? releasedTime(timeMs, of) : timeMs
 }
 
-/** Converts the fields of a hash that may have held times. */
-export const heldFields = {
+/** Converts the fields of a hash that may have shifted times. */
+export const shiftedFields = {
   /** During the release a hash has times of both kinds, so its first stored time says nothing about the true ones. */
   earliestMs: 1,
   convert: ({ 0: name, 1: value, expiresAt }: HashField): HashField =>
@@ -33,8 +33,8 @@ export const heldFields = {
 } as const
 
 /** Undefined unless the collection is a hash whose fields need a conversion. */
-export function* conversionOf(collection: Collection<unknown> | undefined): Steps<typeof heldFields | undefined> {
+export function* conversionOf(collection: Collection<unknown> | undefined): Steps<typeof shiftedFields | undefined> {
   if (collection === undefined || earliestExpiryOf(collection) === undefined) return undefined
   const { store } = collection
-  return (yield* fetched(store, () => hasImport(store))) ? heldFields : undefined
+  return (yield* fetched(store, () => hasImport(store))) ? shiftedFields : undefined
 }

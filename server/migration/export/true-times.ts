@@ -1,8 +1,8 @@
 // Gives the entries of an export their true expiry times while an import is open. A directory and a server of 0.4.0
-// return held times. A true time is never in their range, so it does no harm that a later server has converted them.
+// return shifted times. A true time is never in their range, so it does no harm that a later server has converted them.
 import type { HashField } from '../../../lib/internal/collections.ts'
 import { releasedTime } from '../../core/store/import-record.ts'
-import { heldFields } from '../../core/store/true-times.ts'
+import { shiftedFields } from '../../core/store/true-times.ts'
 import type { StoredCollection } from '../../tooling/connection/collections.ts'
 import type { PageEntry } from '../../tooling/connection/range.ts'
 import type { Pages } from './sources.ts'
@@ -23,8 +23,8 @@ function trueEntry(entry: PageEntry): PageEntry {
 
 const trueHash = (hash: StoredCollection): StoredCollection => ({
   ...hash,
-  earliestExpiry: heldFields.earliestMs,
+  earliestExpiry: shiftedFields.earliestMs,
   async *portions() {
-    for await (const fields of hash.portions()) yield (fields as readonly HashField[]).map(heldFields.convert)
+    for await (const fields of hash.portions()) yield (fields as readonly HashField[]).map(shiftedFields.convert)
   }
 })

@@ -4,7 +4,7 @@ import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
-import { heldTime, type ImportPhase } from '../../../server/core/store/import-record.ts'
+import { type ImportPhase, shiftedTime } from '../../../server/core/store/import-record.ts'
 import { serve } from '../../../server/start/index.ts'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { scratch } from '../../support/directory.ts'
@@ -61,7 +61,7 @@ test.each(phases)('commands have the true times in the phase %s', async (phase) 
   expect(await wire.call('EVAL_RO', "return redis.call('EXPIRETIME', KEYS[1])", 1, 'list')).toBe(times.key / 1000)
   const past = await Promise.all(['EXISTS', 'TTL', 'PEXPIRETIME'].map((name) => wire.call(name, 'past')))
   expect(past).toEqual([1, 0, times.past])
-  const held = /\b3[5-9]\d{12}\b/
+  const shifted = /\b3[5-9]\d{12}\b/
   for (const line of [
     'ENTRIES session',
     'CHANGES SINCE START WITHCOLLECTIONS',
@@ -69,10 +69,10 @@ test.each(phases)('commands have the true times in the phase %s', async (phase) 
   ]) {
     const reply = String(await wire.request(line.split(' ')))
     expect(reply, line).toContain(times.key)
-    expect(reply, line).not.toMatch(held)
+    expect(reply, line).not.toMatch(shifted)
   }
   const elements = String(await wire.call('ELEMENTS', 'wide', 0, 'FIELDTIMES'))
-  expect([elements.includes(String(times.field)), held.test(elements)]).toEqual([true, false])
+  expect([elements.includes(String(times.field)), shifted.test(elements)]).toEqual([true, false])
   const other = await started()
   for (const key of ['hash', 'wide']) await other.wire.call('RESTORE', key, 0, (await wire.call('DUMP', key)) as Buffer)
   expect((await timesAt(other.wire)).slice(5)).toEqual(trueTimes.slice(5))
@@ -98,7 +98,7 @@ test('a snapshot keeps its true times after the end, and without an import no ti
   const before = await page('PIN')
   expect((await detach(...at(server))).code).toBe(0)
   expect([await page('PINNED'), await timesAt(wire), await wire.call('EXISTS', 'past')]).toEqual([before, trueTimes, 0])
-  const late = heldTime(times.key, 'key')
+  const late = shiftedTime(times.key, 'key')
   await wire.call('SET', 'session', 1, 'PXAT', late)
   expect(await wire.call('PEXPIRETIME', 'session')).toBe(late)
   expect(await run(['export', '-', '--skip-collections', ...at(server)])).toMatchObject({

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { encodeRequest } from '../../../server/base/protocol/resp-requests.ts'
-import { heldTime } from '../../../server/core/store/import-record.ts'
+import { shiftedTime } from '../../../server/core/store/import-record.ts'
 import { requestsOfCommand } from '../../../server/migration/import/redis/follow/requests.ts'
 import { Spool, TransactionReader } from '../../../server/migration/import/redis/follow/stream.ts'
 import { serve } from '../../../server/start/index.ts'
@@ -53,12 +53,12 @@ test('an end that was interrupted is completed, and no time is released twice', 
   const { wire, apply, importing } = target
   const times = Array.from({ length: 1_500 }, (_, i) => (i % 5 === 0 ? 1_000 : 4e12 + i))
   const writes = times.flatMap((time, i) => [
-    `SET ${i} v PXAT ${heldTime(time, 'key')}`,
-    `HSETEX hash PXAT ${heldTime(time, 'field')} FIELDS 1 ${i} v`
+    `SET ${i} v PXAT ${shiftedTime(time, 'key')}`,
+    `HSETEX hash PXAT ${shiftedTime(time, 'field')} FIELDS 1 ${i} v`
   ])
   await apply(
     1,
-    [...writes, `HSETEX gone PXAT ${heldTime(1, 'field')} FIELDS 1 f v`],
+    [...writes, `HSETEX gone PXAT ${shiftedTime(1, 'field')} FIELDS 1 f v`],
     JSON.stringify({ phase: 'ending' })
   )
   expect([await wire.call('DBSIZE'), await wire.call('HLEN', 'hash')]).toEqual([1_502, 1_500])
@@ -116,7 +116,7 @@ test('options that would leave keys out or rename them are refused', async () =>
     expect((await target.importing(...flags.split(' '))).code).toBe(2)
 })
 
-test('a time that cannot be held exactly is refused, and a value is never taken for an option', () => {
+test('a time that cannot be shifted exactly is refused, and a value is never taken for an option', () => {
   const sent = (line: string): string[] => {
     const [name = '', ...words] = line.split(' ')
     return requestsOfCommand({ name, args: words.map((word) => Buffer.from(word)) }, { rdb: 12 }).map(({ args }) =>
@@ -124,7 +124,7 @@ test('a time that cannot be held exactly is refused, and a value is never taken 
     )
   }
   expect(sent('HSETEX h FIELDS 1 PXAT 5 PXAT 7')[0]).toContain('FIELDS 1 PXAT 5')
-  expect(sent('SET PXAT PXAT PXAT 7')).toEqual([`PXAT PXAT PXAT ${heldTime(7, 'key')}`])
+  expect(sent('SET PXAT PXAT PXAT 7')).toEqual([`PXAT PXAT PXAT ${shiftedTime(7, 'key')}`])
   expect(() => sent('EXPIRE k 5')).toThrow('not in milliseconds since 1970')
   expect(() => sent('PEXPIREAT k 35000000000000')).toThrow('year 3079')
 })

@@ -4,7 +4,7 @@ import { putFlags } from '../../../../lib/internal/base.ts'
 import { deleteSubkeysAt, keyExpiryOf, withKeyExpiry } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
-import { isHeld } from '../../store/import-record.ts'
+import { isShifted } from '../../store/import-record.ts'
 import type { Entry, Key } from '../../store/store.ts'
 import { trueTime } from '../../store/true-times.ts'
 import { notANumber } from './arguments.ts'
@@ -29,7 +29,7 @@ export function ownExpiryOf(db: Keyspace, key: Key, entry: Entry | undefined): n
 
 /** The expiry time of a key as clients see it. */
 export const shownExpiry = (db: Keyspace, storedMs: number | undefined): number | undefined =>
-  isHeld(storedMs, 'key') ? trueTime(db.collections, storedMs, 'key') : storedMs
+  isShifted(storedMs, 'key') ? trueTime(db.collections, storedMs, 'key') : storedMs
 
 export type ExpiryWord = 'EX' | 'PX' | 'EXAT' | 'PXAT'
 

@@ -146,7 +146,7 @@ const expireCommand = (name: string, unit: ExpiryWord, time: string, summary: st
     const event = eventOf(db, atMs)
     const expire = (field: Buffer): Reply => {
       if (!hash.has(field)) return noField
-      // An import sends held times, and clients send true ones during its release.
+      // An import sends shifted times, and clients send true ones during its release.
       if (
         condition !== undefined &&
         !holds(condition, trueTime(db.collections, atMs, 'field'), trueExpiryOf(hash, field))

@@ -12,7 +12,7 @@ import {
   importErrors,
   importRecordIn,
   importRecordKey,
-  isHeld,
+  isShifted,
   releasedTime
 } from '../../store/import-record.ts'
 import { systemDatabase } from '../../store/store.ts'
@@ -183,9 +183,9 @@ function* releaseSome(db: Keyspace, from: Buffer, cursor: Buffer): Steps<Reply> 
 /** Returns the entry as it was, unless it is a string that needs no change. */
 function releaseKey(db: Keyspace, key: Buffer): ReturnType<Keyspace['getAny']> {
   const found = db.getAny(key, false)
-  const entry = found?.isTyped === true || isHeld(found?.expiresAt, 'key') ? db.getAny(key) : undefined
+  const entry = found?.isTyped === true || isShifted(found?.expiresAt, 'key') ? db.getAny(key) : undefined
   const atMs = entry && keyExpiryOf(entry)
-  if (entry !== undefined && isHeld(atMs, 'key')) expireAt(db, key, entry, releasedTime(atMs, 'key'))
+  if (entry !== undefined && isShifted(atMs, 'key')) expireAt(db, key, entry, releasedTime(atMs, 'key'))
   return entry
 }
 
@@ -194,7 +194,7 @@ function* releaseFields(db: Keyspace, key: Buffer, start: number): Steps<{ curso
   const hash = yield* fetched(store, () => hashes.get(db, key).withExpiries())
   const { elements, cursor } = yield* fetched(store, () => hash.scan(start, fieldsMax))
   yield* each(store, elements, ({ 0: name, expiresAt }) => {
-    if (isHeld(expiresAt, 'field')) hash.expire(name, releasedTime(expiresAt, 'field'))
+    if (isShifted(expiresAt, 'field')) hash.expire(name, releasedTime(expiresAt, 'field'))
   })
   yield* saveInSlices(db, hash, 'hexpire')
   return { cursor, count: elements.length }

@@ -315,7 +315,7 @@ function threadUsage(): NodeJS.CpuUsage | undefined {
   }
 }
 
-/** Held times would distort the mean, so it is 0 during an import, as on a replica of Redis. */
+/** Shifted times would distort the mean, so it is 0 during an import, as on a replica of Redis. */
 const keyspace = ({ activity }: ServerView): Fields =>
   activity.summaries.map(({ database, keys, expiring, meanTtlMs }) => [
     `db${database}`,

@@ -1,9 +1,9 @@
 // Leaves an open import in a server, as a stopped `varve import --follow` does.
 
-import { heldTime, type ImportPhase } from '../../../../server/core/store/import-record.ts'
+import { type ImportPhase, shiftedTime } from '../../../../server/core/store/import-record.ts'
 import type { Wire } from '../../../../server/tooling/connection/wire.ts'
 
-/** The true times. `past` has passed, and `never` is too late to be held. */
+/** The true times. `past` has passed, and `never` is too late to be shifted. */
 export const times = { past: 1_500_000_000_000, key: 4e12, field: 4.1e12, never: 9e12 } as const
 
 export const wideFields: readonly string[] = Array.from({ length: 600 }, (_, i) => `f${i}`)
@@ -13,12 +13,12 @@ export const wideFields: readonly string[] = Array.from({ length: 600 }, (_, i) 
  * which is later than that of the others.
  */
 export async function leaveImportOpen(wire: Wire, phase: ImportPhase = 'following', tag = ''): Promise<void> {
-  const [key, field] = [heldTime(times.key, 'key'), heldTime(times.field, 'field')]
+  const [key, field] = [shiftedTime(times.key, 'key'), shiftedTime(times.field, 'field')]
   const released = phase === 'ending' ? times.field + 1 : field + 1
   const lines = [
     `SET ${tag}session ann PXAT ${key}`,
-    `SET ${tag}past 1 PXAT ${heldTime(times.past, 'key')}`,
-    `SET ${tag}never 1 PXAT ${heldTime(times.never, 'key')}`,
+    `SET ${tag}past 1 PXAT ${shiftedTime(times.past, 'key')}`,
+    `SET ${tag}never 1 PXAT ${shiftedTime(times.never, 'key')}`,
     `RPUSH ${tag}list a`,
     `PEXPIREAT ${tag}list ${key}`,
     `HSETEX ${tag}hash PXAT ${field} FIELDS 1 f0 v`,

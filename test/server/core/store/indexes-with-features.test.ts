@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { newestClusterVersion } from '../../../../lib/base/features.ts'
-import { heldTime } from '../../../../server/core/store/import-record.ts'
+import { shiftedTime } from '../../../../server/core/store/import-record.ts'
 import { needsRequests } from '../../../../server/core/store/signals.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { Store } from '../../../../server/core/store/store.ts'
@@ -92,12 +92,12 @@ test('VARVE.IMPORT indexes its batches and released times, and repeats a refused
   const { call } = await start()
   const apply = (batch: number, ...requests: Words[]) =>
     call('VARVE.IMPORT', 'APPLY', 'me', batch, '', ...requests.flatMap((words) => [words.length, ...words]))
-  const held = [1_000, 4e12].flatMap((time) => [
-    ['SET', `s${time}`, user(`s${time}`), 'PXAT', heldTime(time, 'key')],
-    ['HSETEX', `h${time}`, 'PXAT', heldTime(time, 'field'), 'FIELDS', 1, 'mail', time]
+  const shifted = [1_000, 4e12].flatMap((time) => [
+    ['SET', `s${time}`, user(`s${time}`), 'PXAT', shiftedTime(time, 'key')],
+    ['HSETEX', `h${time}`, 'PXAT', shiftedTime(time, 'field'), 'FIELDS', 1, 'mail', time]
   ])
   await call('VARVE.IMPORT', 'CLAIM', 'me', '')
-  expect([await apply(1, ...held), await apply(2, ['COPY', 's1000', 'b'])]).toEqual(['OK', duplicate])
+  expect([await apply(1, ...shifted), await apply(2, ['COPY', 's1000', 'b'])]).toEqual(['OK', duplicate])
   expect([await apply(2, ['SET', 'b', user('b')]), await call('CHECK')]).toEqual(['OK', 'mail:5'])
   await call('VARVE.IMPORT', 'RELEASE', 'me', 0, '', '')
   expect(await call('CHECK')).toBe('mail:3')

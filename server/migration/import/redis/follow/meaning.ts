@@ -40,7 +40,7 @@ interface Content {
 interface Side {
   /** The clock of the source. */
   readonly nowMs: number
-  /** A target of 0.4.0 replies with held times. */
+  /** A target of 0.4.0 replies with shifted times. */
   readonly trueTime: (timeMs: number, of: Expiring) => number
   readonly isDocument: boolean
 }

@@ -1,4 +1,4 @@
-// Turns the keys of a snapshot and the commands of the stream into requests for the target, with held expiry times
+// Turns the keys of a snapshot and the commands of the stream into requests for the target, with shifted expiry times
 // (store/import-record.ts). Redis 7.0 and later send all of these times as milliseconds since 1970.
 import { atOnce, noBytes } from '../../../../../lib/internal/base.ts'
 import type { AnyElement } from '../../../../../lib/internal/collections.ts'
@@ -6,7 +6,7 @@ import { type Arguments, type CommandRequest, wordOf } from '../../../../base/pr
 import { malformed, RdbFault } from '../../../../base/rdb/fault.ts'
 import { bytesOf, RdbInput } from '../../../../base/rdb/input.ts'
 import { type RdbCollection, readValue, typeIn } from '../../../../base/rdb/read-value.ts'
-import { type Expiring, heldTime, isHeld } from '../../../../core/store/import-record.ts'
+import { type Expiring, isShifted, shiftedTime } from '../../../../core/store/import-record.ts'
 import { printable } from '../../../../tooling/connection/range.ts'
 import { type Exit, exit, exitCodes } from '../../../../tooling/terminal/exit.ts'
 import { type FileEntry, shown } from '../../entry.ts'
@@ -26,7 +26,7 @@ export const refusalOf = ({ name, args: [key] }: CommandRequest, reason: string)
 
 export const requestsOfEntry = (entry: FileEntry): CommandRequest[] =>
   requestsOf(entry).map(([name, ...words]) =>
-    withHeldTimes({
+    withShiftedTimes({
       name: String(name),
       args: words.map((one) => (Buffer.isBuffer(one) ? one : Buffer.from(`${one}`)))
     })
@@ -37,24 +37,24 @@ export function requestsOfCommand(command: CommandRequest, version: SourceVersio
   if (command.name === 'RESTORE') return restoring(command)
   const requests = translate(command, version)
   if (typeof requests === 'string') throw refusalOf(command, requests)
-  return requests.map(withHeldTimes)
+  return requests.map(withShiftedTimes)
 }
 
 const isRelative = 'its expiry time is not in milliseconds since 1970'
 
-function withHeldTimes(request: CommandRequest): CommandRequest {
+function withShiftedTimes(request: CommandRequest): CommandRequest {
   const { name, args } = request
   switch (name) {
     case 'SET':
-      return withHeldOption(request, 2, 'key')
+      return withShiftedOption(request, 2, 'key')
     case 'HSETEX':
     case 'HGETEX':
-      return withHeldOption(request, 1, 'field')
-    // NX, XX, GT and LT are dropped. The source has checked them, and held times of keys may compare differently.
+      return withShiftedOption(request, 1, 'field')
+    // NX, XX, GT and LT are dropped. The source has checked them, and shifted times of keys may compare differently.
     case 'PEXPIREAT':
-      return { name, args: heldAt(request, 1, 'key').slice(0, 2) }
+      return { name, args: shiftedAt(request, 1, 'key').slice(0, 2) }
     case 'HPEXPIREAT':
-      return { name, args: heldAt(request, 1, 'field') }
+      return { name, args: shiftedAt(request, 1, 'field') }
     // The source has set the field. Valkey does that also for an expired one, which the target still holds.
     case 'HSETNX':
       return { name: 'HSET', args }
@@ -65,31 +65,31 @@ function withHeldTimes(request: CommandRequest): CommandRequest {
 }
 
 /**
- * Replaces the time of a PXAT option by its held time. REQUIRES: the options come before the fields, and only expiry
+ * Replaces the time of a PXAT option by its shifted time. REQUIRES: the options come before the fields, and only expiry
  * options have values, as after `translate`.
  */
-function withHeldOption(request: CommandRequest, from: number, of: Expiring): CommandRequest {
+function withShiftedOption(request: CommandRequest, from: number, of: Expiring): CommandRequest {
   const { name, args } = request
   for (let at = from; at < args.length; at++) {
     const word = wordOf(args[at] as Buffer)
     if (word === 'FIELDS') break
-    if (word === 'PXAT') return { name, args: heldAt(request, at + 1, of) }
+    if (word === 'PXAT') return { name, args: shiftedAt(request, at + 1, of) }
     if (word === 'EX' || word === 'PX' || word === 'EXAT') throw refusalOf(request, isRelative)
   }
   return request
 }
 
-function heldAt(request: CommandRequest, at: number, of: Expiring): Arguments {
+function shiftedAt(request: CommandRequest, at: number, of: Expiring): Arguments {
   const timeMs = Number(String(request.args[at]))
   if (Number.isNaN(timeMs)) throw refusalOf(request, isRelative)
-  if (!isHeld(timeMs, of)) return request.args.with(at, Buffer.from(String(heldTime(timeMs, of))))
+  if (!isShifted(timeMs, of)) return request.args.with(at, Buffer.from(String(shiftedTime(timeMs, of))))
   const year = new Date(timeMs).getUTCFullYear()
-  throw refusalOf(request, `it expires in the year ${year}, which the import uses to hold other expiry times`)
+  throw refusalOf(request, `it expires in the year ${year}, which the import uses to store other expiry times`)
 }
 
 /**
  * The requests for RESTORE. A hash is written like a key of the snapshot, because its payload may contain expiry times
- * of fields, which have to be held too.
+ * of fields, which have to be shifted too.
  */
 function restoring(request: CommandRequest): readonly CommandRequest[] {
   const [key = noBytes, time, payload = noBytes, ...options] = request.args
@@ -98,7 +98,7 @@ function restoring(request: CommandRequest): readonly CommandRequest[] {
   try {
     const value = valueOfDump(payload)
     if (Buffer.isBuffer(value) || value.type !== 'hash')
-      return [expiresAt === undefined ? request : { name: request.name, args: heldAt(request, 1, 'key') }]
+      return [expiresAt === undefined ? request : { name: request.name, args: shiftedAt(request, 1, 'key') }]
     const elements = [...elementsOf(value)]
     const part = { type: value.type, elements, offset: 0, size: elements.length }
     return requestsOfEntry({ line: 0, key, value: noBytes, part, expiresAt })
