@@ -27,13 +27,14 @@ export function renewAllowance({ settings: { catchUpBytesPerTick } }: Raft, peer
   return before <= 0
 }
 
-function isDispensable({ id: ownId, tracker, log, suspended, transferee, settings }: Raft, peer: Progress): boolean {
+function isDispensable(raft: Raft, peer: Progress): boolean {
+  const { id: ownId, tracker, log, suspendedAppends, transferee, settings } = raft
   const keepsUp = (other: Progress | undefined): boolean =>
     other?.state === 'replicate' &&
     other !== peer &&
     other.silentTicks < settings.electionTicks / 2 &&
     other.match >= log.committed &&
-    !suspended.has(other.id)
+    !suspendedAppends.has(other.id)
   return (
     peer.id !== transferee &&
     jointIndex(tracker.membership, (id) => (id === ownId || keepsUp(tracker.progress(id)) ? 1 : 0)) > 0

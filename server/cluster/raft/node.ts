@@ -76,8 +76,8 @@ export class RawNode implements RaftNode {
 
   /** Stops or resumes the appends to a peer that cannot store them. It still gets heartbeats and snapshots. */
   suspendAppends(id: NodeId, isSuspended: boolean): void {
-    if (isSuspended) this.#raft.suspended.add(id)
-    else this.#raft.suspended.delete(id)
+    if (isSuspended) this.#raft.suspendedAppends.add(id)
+    else this.#raft.suspendedAppends.delete(id)
   }
 
   /** Gives up leadership without a successor. */

@@ -7,7 +7,7 @@
 //   has arrived or failed.
 //
 // Invariants: match < next; the entries after `match` and before `next` are in flight; in `snapshot`, `next` is
-// `pendingSnapshot` + 1. `isFlowPaused` holds appends back until the peer answers an append or a heartbeat.
+// `pendingSnapshot` + 1. `isFlowPaused` stops appends until the peer answers an append or a heartbeat.
 
 import { Inflight } from './inflight.ts'
 import { invariant } from './invariant.ts'

@@ -66,7 +66,7 @@ export class Raft {
   /** Set by the caller while this node must not lead. It still votes. */
   isBarred = false
   /** The peers that get no appends for the time being. */
-  readonly suspended = new Set<NodeId>()
+  readonly suspendedAppends = new Set<NodeId>()
 
   messages: PeerMessage[] = []
   durableMessages: DurableMessage[] = []

@@ -17,7 +17,7 @@ export function sendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean): bo
   const index = peer.next - 1
   const logTerm = log.term(index)
   if (logTerm === undefined) return sendSnapshot(raft, peer)
-  if (raft.suspended.size > 0 && raft.suspended.has(peer.id)) return false
+  if (raft.suspendedAppends.size > 0 && raft.suspendedAppends.has(peer.id)) return false
   if (isThrottled(raft, peer)) return false
   let entries: readonly Entry[] | undefined = []
   // A peer whose in-flight window is full still gets empty appends: if all appends in flight were lost, its rejection
