@@ -1,9 +1,9 @@
 // The system record `import`, which exists while `varve import --follow` keeps this store equal to a Redis.
 //
 // Redis sends a deletion for each key or field that expires, and may extend an expiry until then. So nothing may expire
-// here by the clock, however far the import is behind. The import therefore *shifts* each expiry time: it stores it about
-// a thousand years later. At its end it *releases* the times. A shifted time is recognised by its range, so a release can
-// be repeated, and leaves alone what clients have written meanwhile.
+// here by the clock, however far the import is behind. The import therefore *shifts* each expiry time: it adds about
+// a thousand years to it. At its end it *releases* the times. A shifted time is recognised by its range, so a release
+// can be repeated, and leaves alone what clients have written meanwhile.
 import { assert, type Source } from '../../../lib/internal/base.ts'
 import { systemDatabase } from './store.ts'
 
@@ -36,8 +36,9 @@ export const importErrors = { notOwner: 'NOTOWNER', outdated: 'OUTDATED', notApp
 
 const shiftMs = 34e12
 /**
- * Later times are stored as they are. That of keys is in the year 2109, which keeps the range of shifted times small. The
- * times of fields must keep their order, because one command compares several with GT or LT, and must stay below 2^46.
+ * Later times are stored as they are. That of keys is in the year 2109, which keeps the range of shifted times small.
+ * The times of fields must keep their order, because one command compares several with GT or LT, and must stay below
+ * 2^46.
  */
 const shiftedEndMs = { key: 2 ** 42, field: shiftMs } as const
 
