@@ -164,6 +164,7 @@ export class MoveSource {
     while (this.#inFlight.length >= (takesAll ? 1 : this.#window.size)) {
       const { progress, answered } = this.#inFlight.shift() as InFlight
       const { answer, ms } = await answered
+      this.#throttle.noteAnswer()
       await this.#take(answer)
       if (answer.state !== 'receiving' || answer.waitMs !== undefined || !isSameProgress(answer, progress)) {
         this.#forgetInFlight()

@@ -22,8 +22,7 @@ import type { MoveTask } from './task.ts'
 const freeBatches = 16
 /** The rates are compared over this time. */
 const windowMs = 10_000
-/** While no batch follows, as when the target does not answer, the delayed replies are sent this often. */
-const silenceMsMax = 1_000
+const silenceMsMin = 1_000
 
 /** The changes that clients may make. */
 class Allowance {
@@ -55,6 +54,12 @@ export class Throttle implements WriteThrottle, WriteObserver {
   #batches = 0
   /** The start of the present comparison of rates, the lag at that time, and the operations read since. */
   #window = { startMs: 0, lag: 0, taken: 0 }
+  /**
+   * While the target does not answer, the delayed replies are sent at this interval. It is twice the longest time between
+   * two answers. With a fixed second, 50 clients would outrun a link that takes 2 s for a batch of 50 changes.
+   */
+  #silenceMs = silenceMsMin
+  #answeredAtMs = 0
   #cancelTimer: () => void = noop
 
   constructor(task: MoveTask) {
@@ -67,8 +72,13 @@ export class Throttle implements WriteThrottle, WriteObserver {
   note({ changes, isLimitedByLog }: ReadBatch, taken: number, lag: number): void {
     const { store, clock } = this.#task.context
     if (this.#task.isOver) return
+    const nowMs = clock.monotonicMs()
+    if (this.#batches === 0) {
+      this.#silenceMs = silenceMsMin
+      this.#answeredAtMs = nowMs
+    }
     if (++this.#batches <= freeBatches) {
-      this.#window = { startMs: clock.monotonicMs(), lag, taken: 0 }
+      this.#window = { startMs: nowMs, lag, taken: 0 }
       return
     }
     store.shard.throttle = this
@@ -77,13 +87,21 @@ export class Throttle implements WriteThrottle, WriteObserver {
     // A rare write to the moving slots must not wait until the move has read past all those of the others.
     this.#moving.grant(changes.moving / 2 + Number(this.#slowsOthers))
     this.#others.grant(this.#slowsOthers ? changes.others / 2 : Number.POSITIVE_INFINITY)
-    this.#compareRates(clock.monotonicMs(), taken, lag)
+    this.#compareRates(nowMs, taken, lag)
     this.#limitSilence()
+  }
+
+  /** The target has answered a batch. */
+  noteAnswer(): void {
+    const nowMs = this.#task.context.clock.monotonicMs()
+    this.#silenceMs = Math.max(this.#silenceMs, 2 * (nowMs - this.#answeredAtMs))
+    this.#answeredAtMs = nowMs
+    if (this.#batches > freeBatches) this.#limitSilence()
   }
 
   #limitSilence(): void {
     this.#cancelTimer()
-    this.#cancelTimer = this.#task.context.clock.after(silenceMsMax, () => {
+    this.#cancelTimer = this.#task.context.clock.after(this.#silenceMs, () => {
       this.#releaseAll()
       this.#limitSilence()
     })

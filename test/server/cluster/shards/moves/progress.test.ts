@@ -102,20 +102,27 @@ describe('with 700 ms for each batch of 8 changes', () => {
 
   const setting = (keys: string[]): string => (keys.length === 1 ? `SET ${keys[0]} v` : `MSET ${keys.join(' v ')} v`)
 
-  /** Each client writes its keys again 100 ms after its reply. Returns the first keys of the clients that were slowed down. */
-  async function moveBeside(keysOfClients: readonly string[][], commandOf = setting): Promise<string[]> {
+  /**
+   * After each reply a client waits for a seventh of a batch's time, and writes its keys again. Returns the first keys of
+   * the clients that were slowed down.
+   */
+  async function moveBeside(
+    keysOfClients: readonly string[][],
+    commandOf = setting,
+    batchTicks = syncTicks
+  ): Promise<string[]> {
     const shards = await filled()
     const { members, steps } = shards
     using waits = vi.spyOn(Throttle.prototype, 'wait')
-    shards.carry = oneAtATime(shards, syncTicks)
+    shards.carry = oneAtATime(shards, batchTicks)
     const clients = await Promise.all(keysOfClients.map(() => shards.connect('a')))
     for (const key of keysOfClients.flat()) if (key.includes('list')) await clients[0]?.(`RPUSH ${key} v`)
     const order = await shards.begin()
-    const lastTick = members.ticks + 500 * syncTicks
+    const lastTick = members.ticks + 500 * batchTicks
     const write = async (keys: string[], i: number): Promise<void> => {
       while (!steps.includes('a fenced') && members.ticks < lastTick) {
         await clients[i]?.(commandOf(keys))
-        await members.pass(4)
+        await members.pass(batchTicks / 7)
       }
     }
     await Promise.all(keysOfClients.map(write))
@@ -131,6 +138,10 @@ describe('with 700 ms for each batch of 8 changes', () => {
     [12, 1]
   ])('a move ends beside %i clients with %i keys, and slows down no client of other slots', async (clients, keys) => {
     expect(await moveBeside([['{a}'], ...Array(clients).fill(keysOf('{b}', keys))])).toEqual(['{b}0'])
+  })
+
+  test('a move ends beside 12 clients although each batch takes three times as long', async () => {
+    expect(await moveBeside(Array(12).fill(['{b}0']), setting, 3 * syncTicks)).toEqual(['{b}0'])
   })
 
   test('a move ends beside clients whose commands may block', async () => {
