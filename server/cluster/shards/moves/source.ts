@@ -149,7 +149,7 @@ export class MoveSource {
     const { position } = read
     const isLast = read.isCurrent && isScanned(position)
     const pauses = read.isCurrent && !isLast
-    // The throttle stays on until the fence, because the clients that it holds would otherwise all write just before that.
+    // The throttle stays on until the fence, because the clients that it delays would otherwise all write just before that.
     if (pauses || this.#fence !== undefined) this.#throttle.reset()
     else this.#throttle.note(read, position.sequence - (from ?? position).sequence, this.#lagOf(position))
     if (pauses) await task.sleep(Math.min(task.restMs, changesEveryMs))
@@ -219,6 +219,7 @@ export class MoveSource {
     for (let end = fragmentBytes; end < bytes.length; end += fragmentBytes) {
       const message = { fields: { name: moveNameOf(move), fragment }, bytes: bytes.subarray(fragment.offset, end) }
       await context.calls.call(move.targetId, callNames.fragment, message)
+      this.#throttle.noteAnswer()
       fragment = { ...fragment, offset: end }
     }
     const header: BatchHeader = {

@@ -22,7 +22,12 @@ import type { MoveTask } from './task.ts'
 const freeBatches = 16
 /** The rates are compared over this time. */
 const windowMs = 10_000
-const silenceMsMin = 1_000
+/**
+ * The target is silent if its answer is later by this time than the slowest of its last `gapsMax` answers. The delayed
+ * replies are then sent. With a fixed limit of 1 s, 50 clients would outrun a link that takes 2 s for 50 changes.
+ */
+const overdueMs = 1_000
+const gapsMax = 16
 
 /** The changes that clients may make. */
 class Allowance {
@@ -50,15 +55,12 @@ export class Throttle implements WriteThrottle, WriteObserver {
   readonly #moving = new Allowance()
   readonly #others = new Allowance()
   #slowsOthers = false
-  /** The number of batches since the move was last at the end of the log. */
+  /** The number of batches since the last `reset`. */
   #batches = 0
   /** The start of the present comparison of rates, the lag at that time, and the operations read since. */
   #window = { startMs: 0, lag: 0, taken: 0 }
-  /**
-   * While the target does not answer, the delayed replies are sent at this interval. It is twice the longest time between
-   * two answers. With a fixed second, 50 clients would outrun a link that takes 2 s for a batch of 50 changes.
-   */
-  #silenceMs = silenceMsMin
+  /** The times between the last answers of the target. */
+  #gapsMs: number[] = []
   #answeredAtMs = 0
   #cancelTimer: () => void = noop
 
@@ -74,7 +76,7 @@ export class Throttle implements WriteThrottle, WriteObserver {
     if (this.#task.isOver) return
     const nowMs = clock.monotonicMs()
     if (this.#batches === 0) {
-      this.#silenceMs = silenceMsMin
+      this.#gapsMs = []
       this.#answeredAtMs = nowMs
     }
     if (++this.#batches <= freeBatches) {
@@ -88,22 +90,22 @@ export class Throttle implements WriteThrottle, WriteObserver {
     this.#moving.grant(changes.moving / 2 + Number(this.#slowsOthers))
     this.#others.grant(this.#slowsOthers ? changes.others / 2 : Number.POSITIVE_INFINITY)
     this.#compareRates(nowMs, taken, lag)
-    this.#limitSilence()
+    this.#restartSilenceTimer()
   }
 
-  /** The target has answered a batch. */
+  /** The target has answered a batch or a fragment of one. */
   noteAnswer(): void {
     const nowMs = this.#task.context.clock.monotonicMs()
-    this.#silenceMs = Math.max(this.#silenceMs, 2 * (nowMs - this.#answeredAtMs))
+    this.#gapsMs = [...this.#gapsMs, nowMs - this.#answeredAtMs].slice(-gapsMax)
     this.#answeredAtMs = nowMs
-    if (this.#batches > freeBatches) this.#limitSilence()
+    if (this.#batches > freeBatches) this.#restartSilenceTimer()
   }
 
-  #limitSilence(): void {
+  #restartSilenceTimer(): void {
     this.#cancelTimer()
-    this.#cancelTimer = this.#task.context.clock.after(this.#silenceMs, () => {
+    this.#cancelTimer = this.#task.context.clock.after(Math.max(0, ...this.#gapsMs) + overdueMs, () => {
       this.#releaseAll()
-      this.#limitSilence()
+      this.#restartSilenceTimer()
     })
   }
 

@@ -154,21 +154,27 @@ describe('with 700 ms for each batch of 8 changes', () => {
     expect(await moveBeside([keysOf('{a}', 100)])).toEqual(['{a}0'])
   })
 
-  test('a client that is slowed down gets its reply although the target does not answer', async () => {
+  test.each([
+    ['always', 0],
+    ['except once, long ago', 4 * syncTicks]
+  ])('a slowed client gets its reply from a move whose target is silent, and was on time %s', async (_, lateTicks) => {
     const shards = await filled()
     using waits = vi.spyOn(Throttle.prototype, 'wait')
-    shards.carry = oneAtATime(shards, syncTicks)
+    const narrow = oneAtATime(shards, syncTicks)
+    shards.carry = (call) =>
+      isSecondBatch(call) ? shards.members.pass(lateTicks).then(() => narrow(call)) : narrow(call)
     const client = await shards.connect('a')
     await shards.begin()
     const write = () => client(setting(keysOf('{b}', 12)))
-    const isSlowed = () => waits.mock.results.some(({ value }) => value !== undefined)
-    for (let i = 0; i < 300 && !isSlowed(); i++) await write().then(() => shards.members.pass(4))
-    expect(isSlowed()).toBe(true)
+    const slowed = () => waits.mock.results.filter(({ value }) => value !== undefined).length
+    for (let i = 0; i < 300 && slowed() < 3; i++) await write().then(() => shards.members.pass(4))
+    expect(slowed()).toBe(3)
     shards.carry = oneAtATime(shards, 10 * syncTicks)
-    for (let i = 0; i < 3; i++) {
+    // The silence begins during the first write, when the batches in flight have been answered.
+    for (const batchTimesMax of [6, 3, 3]) {
       const { ticks } = shards.members
       await write()
-      expect(shards.members.ticks - ticks).toBeLessThan(3 * syncTicks)
+      expect(shards.members.ticks - ticks).toBeLessThan(batchTimesMax * syncTicks)
     }
   })
 
