@@ -36,9 +36,9 @@ export const importErrors = { notOwner: 'NOTOWNER', outdated: 'OUTDATED', notApp
 
 const shiftMs = 34e12
 /**
- * Later times are stored as they are. That of keys is in the year 2109, which keeps the range of shifted times small.
- * The times of fields must keep their order, because one command compares several with GT or LT, and must stay below
- * 2^46.
+ * Later times are stored as they are. The limit for keys is in the year 2109, which keeps the range of shifted times
+ * small. The times of fields must keep their order, because one command compares several with GT or LT, and must stay
+ * below 2^46.
  */
 const shiftedEndMs = { key: 2 ** 42, field: shiftMs } as const
 
