@@ -164,7 +164,7 @@ export class MoveSource {
     while (this.#inFlight.length >= (takesAll ? 1 : this.#window.size)) {
       const { progress, answered } = this.#inFlight.shift() as InFlight
       const { answer, ms } = await answered
-      this.#throttle.noteAnswer()
+      this.#throttle.noteAnswer('batch')
       await this.#take(answer)
       if (answer.state !== 'receiving' || answer.waitMs !== undefined || !isSameProgress(answer, progress)) {
         this.#forgetInFlight()
@@ -219,7 +219,7 @@ export class MoveSource {
     for (let end = fragmentBytes; end < bytes.length; end += fragmentBytes) {
       const message = { fields: { name: moveNameOf(move), fragment }, bytes: bytes.subarray(fragment.offset, end) }
       await context.calls.call(move.targetId, callNames.fragment, message)
-      this.#throttle.noteAnswer()
+      this.#throttle.noteAnswer('fragment')
       fragment = { ...fragment, offset: end }
     }
     const header: BatchHeader = {

@@ -23,11 +23,14 @@ const freeBatches = 16
 /** The rates are compared over this time. */
 const windowMs = 10_000
 /**
- * The target is silent if its answer is later by this time than the slowest of its last `gapsMax` answers. The delayed
- * replies are then sent. With a fixed limit of 1 s, 50 clients would outrun a link that takes 2 s for 50 changes.
+ * The target counts as silent once it takes this much longer than for its slowest answer in the last `gapsMax` batches.
+ * The delayed replies are then sent.
+ * With a fixed limit of 1 s, 50 clients would outrun a link that takes 2 s for 50 changes.
  */
 const overdueMs = 1_000
 const gapsMax = 16
+
+type Answered = 'batch' | 'fragment'
 
 /** The changes that clients may make. */
 class Allowance {
@@ -59,8 +62,9 @@ export class Throttle implements WriteThrottle, WriteObserver {
   #batches = 0
   /** The start of the present comparison of rates, the lag at that time, and the operations read since. */
   #window = { startMs: 0, lag: 0, taken: 0 }
-  /** The times between the last answers of the target. */
+  /** For each of the last batches, the longest time between two answers of the target. */
   #gapsMs: number[] = []
+  #answered: Answered = 'batch'
   #answeredAtMs = 0
   #cancelTimer: () => void = noop
 
@@ -93,10 +97,11 @@ export class Throttle implements WriteThrottle, WriteObserver {
     this.#restartSilenceTimer()
   }
 
-  /** The target has answered a batch or a fragment of one. */
-  noteAnswer(): void {
+  noteAnswer(answered: Answered): void {
     const nowMs = this.#task.context.clock.monotonicMs()
-    this.#gapsMs = [...this.#gapsMs, nowMs - this.#answeredAtMs].slice(-gapsMax)
+    const earlierMs = this.#answered === 'fragment' ? (this.#gapsMs.pop() ?? 0) : 0
+    this.#gapsMs = [...this.#gapsMs, Math.max(earlierMs, nowMs - this.#answeredAtMs)].slice(-gapsMax)
+    this.#answered = answered
     this.#answeredAtMs = nowMs
     if (this.#batches > freeBatches) this.#restartSilenceTimer()
   }

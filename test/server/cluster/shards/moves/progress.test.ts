@@ -155,9 +155,9 @@ describe('with 700 ms for each batch of 8 changes', () => {
   })
 
   test.each([
-    ['always', 0],
-    ['except once, long ago', 4 * syncTicks]
-  ])('a slowed client gets its reply from a move whose target is silent, and was on time %s', async (_, lateTicks) => {
+    ['after punctual answers', 0],
+    ['long after one late answer', 4 * syncTicks]
+  ])('a slowed client gets its reply when the target falls silent %s', async (_, lateTicks) => {
     const shards = await filled()
     using waits = vi.spyOn(Throttle.prototype, 'wait')
     const narrow = oneAtATime(shards, syncTicks)
