@@ -89,10 +89,15 @@ describe('simulation of production code', () => {
   )
 
   test('the last reads of a large cache have a time limit for each key', { tags: 'long' }, async () => {
-    const outcome = await simulateProduction({ seed: 2274973119, steps: 30_000, seedClass: 'cache', plan: [] })
-    expect(outcome.violation).toBeUndefined()
-    // The writes take about 10 seconds, and a single limit for all reads would be 30.
-    expect(outcome.totals.virtualMs).toBeGreaterThan(42_000)
+    // The writes take under 20 seconds, and a single limit for all reads would be 30. Not every seed writes enough keys.
+    const longMs = 55_000
+    let virtualMs = 0
+    for (let seed = 1; seed <= 20 && virtualMs <= longMs; seed++) {
+      const outcome = await simulateProduction({ seed, steps: 50_000, seedClass: 'cache', plan: [] })
+      expect(outcome.violation).toBeUndefined()
+      virtualMs = outcome.totals.virtualMs
+    }
+    expect(virtualMs).toBeGreaterThan(longMs)
   })
 
   test('a node that lacks megabytes catches up at the end, although its seed has the lowest rate', {
