@@ -75,16 +75,19 @@ async function inShortage(db) {
     } catch {}
   }
   const found = {}
-  takeAll()
-  found.withPool = await has(db.iterator(), 'b')
-  for (let i = 0; i < 1000 && found.withoutPool === undefined; i++) {
-    takeAll()
-    found.withoutPool = await db.put('filler', 'v'.repeat(60_000)).catch(causeOf)
-  }
-  // Nothing else keeps the process alive until the flush is repeated.
-  found.flush = await db.flush().catch(causeOf)
+  // The removal of replaced tables can empty the pool. So it has to end first, and a read then fills the pool.
+  await db.drain()
+  await db.values().all()
   takeAll()
   found.firstUse = await db.transaction(() => {}).catch(causeOf)
+  found.withPool = await has(db.iterator(), 'b')
+  // Background work can close a file after a put was refused. The flush then succeeds, and the loop goes on.
+  for (let i = 0; i < 1000 && found.flush === undefined; i++) {
+    takeAll()
+    found.withoutPool = await db.put('filler', 'v'.repeat(60_000)).catch(causeOf)
+    // Nothing else keeps the process alive until the flush is repeated.
+    if (found.withoutPool !== undefined) found.flush = await db.flush().catch(causeOf)
+  }
   for (const descriptor of taken) closeSync(descriptor)
   await db.resume()
   await db.del('filler')
