@@ -64,6 +64,7 @@ export class Throttle implements WriteThrottle, WriteObserver {
   #window = { startMs: 0, lag: 0, taken: 0 }
   /** For each of the last batches, the longest time between two answers of the target. */
   #gapsMs: number[] = []
+  /** What the target answered last. After a fragment, the next gap belongs to the same batch. */
   #answered: Answered = 'batch'
   #answeredAtMs = 0
   #cancelTimer: () => void = noop
