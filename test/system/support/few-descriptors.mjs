@@ -2,6 +2,7 @@
 // descriptors must be 64.
 //
 //   node few-descriptors.mjs <directory>
+import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { closeSync, openSync, readdirSync, readlinkSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -81,12 +82,16 @@ async function inShortage(db) {
   takeAll()
   found.firstUse = await db.transaction(() => {}).catch(causeOf)
   found.withPool = await has(db.iterator(), 'b')
-  // Background work can close a file after a put was refused. The flush then succeeds, and the loop goes on.
+  // Background work can close a file after a put was refused. The flush may then succeed, and the loop goes on.
   for (let i = 0; i < 1000 && found.flush === undefined; i++) {
     takeAll()
-    found.withoutPool = await db.put('filler', 'v'.repeat(60_000)).catch(causeOf)
-    // Nothing else keeps the process alive until the flush is repeated.
-    if (found.withoutPool !== undefined) found.flush = await db.flush().catch(causeOf)
+    const refusal = await db.put('filler', 'v'.repeat(60_000)).catch(causeOf)
+    if (refusal === undefined) continue
+    found.withoutPool ??= refusal
+    assert.equal(refusal, found.withoutPool)
+    // Nothing else keeps the process alive until the scheduler retries the flush.
+    found.flush = await db.flush().catch(causeOf)
+    if (found.flush === undefined) assert.equal(db.stats().memory.frozen, 0)
   }
   for (const descriptor of taken) closeSync(descriptor)
   await db.resume()
