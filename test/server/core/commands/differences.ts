@@ -22,8 +22,9 @@ export const differences: readonly Difference[] = [
   {
     name: 'order of keys',
     reason: 'keys are kept in the order of their bytes; a hash table has none',
+    // The order of Redis depends on a random seed, so a few keys may happen to be sorted.
     example: [
-      ['MSET', 'z', '1', 'y', '1', 'x', '1', 'w', '1', 'v', '1', 'u', '1', 't', '1', 's', '1'],
+      ['MSET', ...Array.from({ length: 100 }, (_, i) => [`key${i}`, '1']).flat()],
       ['KEYS', '*']
     ],
     allows: ([name], redis, varve) => (name === 'KEYS' || name === 'SCAN') && sortedLines(redis) === sortedLines(varve)
