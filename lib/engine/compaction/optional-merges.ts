@@ -109,6 +109,15 @@ function surplusOf(inputBytes: number, garbage: Garbage, terms: Terms, readWork 
 const rewriteSurplusOf = ({ fileBytes }: TableFile, garbage: Garbage, terms: Terms): number =>
   surplusOf(fileBytes, garbage, terms) - terms.price * (1 - overwrittenWeight) * garbage.overwrittenBytes
 
+/**
+ * What an early merge of level 0 adds to the bytes that are written. It postpones the due merge, which writes about as
+ * much. For example, a merge of three tables comes one flush early, so it adds only a quarter of its bytes.
+ */
+function extraBytesOf(merge: Compaction): number {
+  const tables = merge.inputs.find(({ level }) => level === 0)?.tables.length ?? 0
+  return (neededBytesOf(merge) * Math.max(1, limits.level0Trigger - tables)) / limits.level0Trigger
+}
+
 function reasonOf(table: TableFile, garbage: Garbage, { expiredMs }: Terms): Compaction['reason'] {
   if (table.snapshotSequenceLast > 0) return 'kept'
   if (hasExpired(table, expiredMs)) return 'expired'
@@ -365,7 +374,7 @@ export class OptionalMerges {
     let missingBytes = isUnpaid && level0Work > 0 ? bytesOf(level0) - level0Work : undefined
     for (const merge of [...(ofLevel0 === undefined ? [] : [ofLevel0]), ...ofRuns]) {
       const work = this.#savedWorkOf(merge)
-      const surplus = surplusOf(neededBytesOf(merge), noGarbage, terms, work)
+      const surplus = surplusOf(isTiered ? neededBytesOf(merge) : extraBytesOf(merge), noGarbage, terms, work)
       if (work > 0 && surplus >= 0 && this.#hasRoomFor(merge, undefined, choosing.room))
         return { ...merge, isOptional: true, isForReads: true }
       if (work > 0) missingBytes = Math.min(missingBytes ?? -surplus, -surplus)

@@ -221,6 +221,9 @@ test('a flush of expiring entries waits for a large batch on its thread without 
 
 test.each([
   { reads: 60_000, tables: 0 },
+  // Two tables are halfway to the due merge, so the reads have to pay for only half of their 6 MB.
+  { reads: 30_000, tables: 0 },
+  { reads: 15_000, tables: 2 },
   { reads: 1000, tables: 2 }
 ])('$reads reads in a quiet second leave $tables tables on level 0', async ({ reads, tables }) => {
   const { machine, db, sleep } = await running({ durability: 'os' })
