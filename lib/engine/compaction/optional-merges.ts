@@ -110,10 +110,12 @@ const rewriteSurplusOf = ({ fileBytes }: TableFile, garbage: Garbage, terms: Ter
   surplusOf(fileBytes, garbage, terms) - terms.price * (1 - overwrittenWeight) * garbage.overwrittenBytes
 
 /**
- * What an early merge of level 0 adds to the bytes that are written. It postpones the due merge, which writes about as
- * much. For example, a merge of three tables comes one flush early, so it adds only a quarter of its bytes.
+ * What an early merge of level 0 adds to the bytes that are written. Level 0 is merged anyway after four flushes. So a
+ * merge of three tables, which comes one flush early, adds only a quarter of its bytes. No merge counts for less.
  */
 function extraBytesOf(merge: Compaction): number {
+  // A cut only prepares the merges of its pieces, so it saves none.
+  if (merge.cutsAlways) return neededBytesOf(merge)
   const tables = merge.inputs.find(({ level }) => level === 0)?.tables.length ?? 0
   return (neededBytesOf(merge) * Math.max(1, limits.level0Trigger - tables)) / limits.level0Trigger
 }
