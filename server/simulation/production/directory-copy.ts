@@ -1,4 +1,4 @@
-// Copies the data directory of a stopped node, and puts such a copy back, without virtual time passing.
+// Copies the data directory of a node, and puts such a copy back, without virtual time passing.
 import native from '#native'
 import { isDatabaseFile } from '../../../lib/internal/member.ts'
 import { Disk } from '../../../lib/internal/tools.ts'
@@ -8,6 +8,8 @@ import { directory } from './node.ts'
 export type DirectoryCopy = ReadonlyMap<string, Buffer>
 
 async function withFiles<Result>(host: Host, work: (paths: string[], disk: Disk) => Promise<Result>): Promise<Result> {
+  // The queued jobs of a running node would otherwise add and remove files after these have been listed.
+  await host.finishJobs()
   const { executor, fs } = host.environment()
   const disk = new Disk(fs, executor)
   try {
