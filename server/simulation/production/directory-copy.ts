@@ -8,7 +8,7 @@ import { directory } from './node.ts'
 export type DirectoryCopy = ReadonlyMap<string, Buffer>
 
 async function withFiles<Result>(host: Host, work: (paths: string[], disk: Disk) => Promise<Result>): Promise<Result> {
-  // The queued jobs of a running node would otherwise add and remove files after these have been listed.
+  // Otherwise the queued jobs of a running node could add or remove files after the directory has been listed.
   await host.finishJobs()
   const { executor, fs } = host.environment()
   const disk = new Disk(fs, executor)
