@@ -21,7 +21,7 @@ const onNode = `#!/bin/bash
 varve() { node "${program}" "$@"; }
 chown() { :; }
 case "$1 $2" in
-  *'cluster status'*) echo '{"leader":"1"}' ;;
+  *'cluster status'*) echo '{"leader":"1","members":[{"name":"1"},{"name":"2"},{"name":"3"}]}' ;;
   i-1*config.yaml*) eval "$(node -p 'JSON.parse(process.argv[1]).commands[0]' "$2" | sed -E "s#/(etc|var/lib)/varve#$STATE#g")" ;;
 esac`
 
