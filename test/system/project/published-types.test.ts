@@ -168,7 +168,7 @@ const client = await Client.connect()`
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])
   expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek', 'toArray'])
   const ofTransactions =
-    'count del deleteRange get getMany has hash increment index iterator keys list page persist put query set sortedSet space stream touch type values'.split(
+    'count del deleteRange get getEntry getMany has hash increment index iterator keys list page persist put query set sortedSet space stream touch ttl type update values'.split(
       ' '
     )
   expect(members.get('tx')).toEqual(ofTransactions)
