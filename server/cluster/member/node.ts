@@ -206,7 +206,12 @@ class NodeParts {
     const changes = joins === this.#view?.clusterId ? this.#store?.participation?.changes : undefined
     const verdict = changes?.admit({ ...peer, version }, token, () => this.#reachability?.verdictOn(peer))
     const trouble = this.#transport?.lookupTroubleOf(peer.addresses.peer)
-    return encodeDiscovery({ ...this.#contacts?.discoveryResponse, verdict, lookup: trouble && lookupText(trouble) })
+    return encodeDiscovery({
+      ...this.#contacts?.discoveryResponse,
+      introduction: this.#introductions?.introductionFor(peer.id),
+      verdict,
+      lookup: trouble && lookupText(trouble)
+    })
   }
 
   async begin(plan: Plan | undefined): Promise<ClusterNode> {

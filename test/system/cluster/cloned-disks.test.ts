@@ -1,8 +1,9 @@
 // Tests the table of old and cloned disks in docs/cluster/members.md. The copies of the nodes 1 to 3 are 7 to 9.
 // rejoining.test.ts has the rows of one old disk, and joining.test.ts those of moves.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { readAcknowledgements } from '../../../server/cluster/member/membership/acknowledgement-file.ts'
 import { NodeMetadata } from '../../../server/cluster/member/node-metadata.ts'
+import { Transport } from '../../../server/cluster/transport/transport.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 
 const peersOf = (site: Site, ...numbers: number[]) =>
@@ -104,7 +105,8 @@ test('the disk of a founder from before its cluster grew does not go on as a clu
   expect(await site.get(1, 'paid')).toBe('paid')
 })
 
-test('a member that was removed after a restore stops no other, although its member list has the higher index', async () => {
+/** A stopped cluster whose nodes 1 and 2 were restored, and have then removed node 3. */
+async function restoredWithoutThird(): Promise<Site> {
   const site = await copied()
   await site.startAll(1, 2, 3)
   for (let count = 0; count < 30; count++) await site.put('lost', String(count))
@@ -117,10 +119,30 @@ test('a member that was removed after a restore stops no other, although its mem
   // A member saves the removal in the background, and a stop does not wait for that.
   for (const n of [1, 2]) await expect.poll(() => removedAt(site, n)).toHaveLength(1)
   await site.stop(1, 2)
+  return site
+}
+
+test('a member that was removed after a restore stops no other, although its member list has the higher index', async () => {
+  const site = await restoredWithoutThird()
   // A member without a leader asks all of its peers.
   await site.startAll(1, 3)
   await site.says(/^1: Node "3".*was removed from the cluster/)
   await site.start(2)
   await site.put('later', '1')
   expect([await retirementOf(site, 1), await retirementOf(site, 2)]).toEqual([undefined, undefined])
+})
+
+test('its member list is not taken either if it opens its database between the handshake and its answer', async () => {
+  const site = await restoredWithoutThird()
+  const { exchange } = Transport.prototype
+  // The handshake of a node whose database is not open has no introduction.
+  const spy = vi.spyOn(Transport.prototype, 'exchange').mockImplementation(async function (this: Transport, ...args) {
+    return { ...(await exchange.apply(this, args)), introduction: undefined }
+  })
+  onTestFinished(() => spy.mockRestore())
+  await site.start(3)
+  await site.start(1)
+  await site.says(/^1: (Node "3".*was removed from the cluster|The data directory is an old copy)/)
+  expect(await retirementOf(site, 1)).toBeUndefined()
+  expect(membersAt(site, 1)).toHaveLength(2)
 })

@@ -22,6 +22,11 @@ export interface DiscoveryResponse {
   readonly roster?: MemberList
   /** The members whose addresses in the member list are known to work. */
   readonly reached?: readonly NodeId[]
+  /**
+   * The introduction that belongs to this member list. The handshake has none if the node was still opening its database
+   * then. Up to version 0.7.0, only the handshake has one.
+   */
+  readonly introduction?: string | undefined
   readonly verdict?: Verdict | undefined
   /** What is wrong with the node's lookups of the sender's name. */
   readonly lookup?: string | undefined
@@ -29,7 +34,6 @@ export interface DiscoveryResponse {
 
 export interface Answered extends DiscoveryResponse {
   readonly peer: Identity
-  readonly introduction?: string | undefined
 }
 
 export const isDiscoveryRequest = (statement: Buffer): boolean => statement[0] === 0
@@ -52,11 +56,12 @@ export function decodeDiscoveryRequest(statement: Buffer): DiscoveryRequest {
 
 function decodeDiscoveryResponse(statement: Buffer): DiscoveryResponse {
   if (statement.length === 0) return {}
-  const { roster: memberList, reached, verdict, lookup } = decodeBody(statement) as DiscoveryResponse
+  const { roster: memberList, reached, introduction, verdict, lookup } = decodeBody(statement) as DiscoveryResponse
   if (!isMemberList(memberList) || !Array.isArray(reached)) return {}
   return {
     roster: memberList,
     reached,
+    introduction: typeof introduction === 'string' ? introduction : undefined,
     verdict: typeof verdict?.sentence === 'string' ? verdict : undefined,
     lookup: typeof lookup === 'string' ? lookup : undefined
   }
@@ -77,7 +82,8 @@ export async function discover(
       encodeDiscovery(request),
       features.memberChanges.clusterVersion
     )
-    return { ...decodeDiscoveryResponse(statement), peer, introduction }
+    const response = decodeDiscoveryResponse(statement)
+    return { ...response, peer, introduction: response.introduction ?? introduction }
   } catch (error) {
     if (error instanceof TransportFault) return error
     throw error
