@@ -1,9 +1,10 @@
 // Tests the table of old and cloned disks in docs/cluster/members.md. The copies of the nodes 1 to 3 are 7 to 9.
 // rejoining.test.ts has the rows of one old disk, and joining.test.ts those of moves.
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { readAcknowledgements } from '../../../server/cluster/member/membership/acknowledgement-file.ts'
+import { encodeDiscovery } from '../../../server/cluster/member/membership/discovery.ts'
 import { NodeMetadata } from '../../../server/cluster/member/node-metadata.ts'
-import { Transport } from '../../../server/cluster/transport/transport.ts'
+import { type ChangeAnswer, changeAnswers } from '../../server/cluster/support/answers.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 
 const peersOf = (site: Site, ...numbers: number[]) =>
@@ -132,17 +133,43 @@ test('a member that was removed after a restore stops no other, although its mem
   expect([await retirementOf(site, 1), await retirementOf(site, 2)]).toEqual([undefined, undefined])
 })
 
-test('its member list is not taken either if it opens its database between the handshake and its answer', async () => {
-  const site = await restoredWithoutThird()
-  const { exchange } = Transport.prototype
-  // The handshake of a node whose database is not open has no introduction.
-  const spy = vi.spyOn(Transport.prototype, 'exchange').mockImplementation(async function (this: Transport, ...args) {
-    return { ...(await exchange.apply(this, args)), introduction: undefined }
+test.each([
+  [
+    'its answer, because it has opened its database after the handshake',
+    (answer) => ({ ...answer, introduction: undefined })
+  ],
+  [
+    'its handshake, as up to version 0.7.0',
+    (answer) => {
+      const statement = encodeDiscovery({
+        ...JSON.parse(answer.statement.toString('utf8', 1)),
+        introduction: undefined
+      })
+      return { ...answer, statement }
+    }
+  ]
+] satisfies [string, ChangeAnswer][])(
+  'the list of a removed member is refused if its introduction is only in %s',
+  async (_, change) => {
+    const site = await restoredWithoutThird()
+    changeAnswers(change)
+    await site.start(3)
+    await site.start(1)
+    await site.says(/^1: (Node "3".*was removed from the cluster|The data directory is an old copy)/)
+    expect(await retirementOf(site, 1)).toBeUndefined()
+    expect(membersAt(site, 1)).toHaveLength(2)
+  }
+)
+
+test('a moved member does not take the address of a copy that is still opening its database', async () => {
+  const site = await copied()
+  await site.start(9, { name: '3', peers: peersOf(site, 7) })
+  let answers = 0
+  changeAnswers((answer) => {
+    if (answer.peer.name === '3') answers++
+    return { ...answer, statement: encodeDiscovery({}), introduction: undefined }
   })
-  onTestFinished(() => spy.mockRestore())
-  await site.start(3)
-  await site.start(1)
-  await site.says(/^1: (Node "3".*was removed from the cluster|The data directory is an old copy)/)
-  expect(await retirementOf(site, 1)).toBeUndefined()
-  expect(membersAt(site, 1)).toHaveLength(2)
+  await site.start(7, { name: '1', peers: peersOf(site, 9) })
+  await site.until(() => answers >= 2)
+  expect(membersAt(site, 7).map(([, port]) => port)).not.toContain(site.ports[9])
 })

@@ -6,6 +6,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { changeAnswers } from '../../server/cluster/support/answers.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
@@ -20,6 +21,21 @@ test('a member that was away follows a cluster whose other voters are all new to
   await site.start(3, { peers: [{ addresses: [`127.0.0.1:${site.ports[5]}`] }] })
   await site.voters(3, 4, 5)
   expect([await site.get(3, 'second'), await site.get(5, 'first')]).toEqual(['2', '1'])
+})
+
+test('a node joins although the first node that answers has become a member only after the handshake', async () => {
+  const site = await Site.ofThree()
+  const token = await site.invite(4)
+  let isFirst = true
+  changeAnswers((answer) => {
+    const clusterId = isFirst ? '' : answer.peer.clusterId
+    isFirst = false
+    return { ...answer, peer: { ...answer.peer, clusterId } }
+  })
+  const peers = [{ addresses: [`127.0.0.1:${site.ports[1]}`] }]
+  await Promise.race([site.start(4, { ...token, peers }), site.says(/another cluster/).catch(() => undefined)])
+  expect(site.said.join('\n')).not.toContain('another cluster')
+  await site.voters(1, 2, 3, 4)
 })
 
 test('a replica gets a snapshot and serves reads, but votes only after its promotion', async () => {

@@ -266,9 +266,10 @@ export class Contacts implements Peers {
     onWarning?.(`No other member reaches this node at ${identity.addresses.peer}. ${advice}`)
   }
 
-  #learn({ peer, roster: memberList, reached = [] }: Answered): void {
+  #learn({ peer, roster: memberList, reached = [], lacksDiscovery }: Answered): void {
     if (memberList === undefined) {
-      if (this.#unconfirmed.has(peer.id)) this.found(peer)
+      // Any other node is still opening its database, and has no introduction yet that would show a copy.
+      if (lacksDiscovery && this.#unconfirmed.has(peer.id)) this.found(peer)
       return
     }
     if (memberList.index > this.#memberList.index) this.onMemberList(memberList)

@@ -23,8 +23,8 @@ export interface DiscoveryResponse {
   /** The members whose addresses in the member list are known to work. */
   readonly reached?: readonly NodeId[]
   /**
-   * The introduction that belongs to this member list. The handshake has none if the node was still opening its database
-   * then. Up to version 0.7.0, only the handshake has one.
+   * The introduction that belongs to this member list. A handshake has none while the node is still opening its
+   * database. Up to version 0.7.0, only the handshake has one.
    */
   readonly introduction?: string | undefined
   readonly verdict?: Verdict | undefined
@@ -34,6 +34,8 @@ export interface DiscoveryResponse {
 
 export interface Answered extends DiscoveryResponse {
   readonly peer: Identity
+  /** The node runs version 1, so it was sent no request. */
+  readonly lacksDiscovery: boolean
 }
 
 export const isDiscoveryRequest = (statement: Buffer): boolean => statement[0] === 0
@@ -83,7 +85,12 @@ export async function discover(
       features.memberChanges.clusterVersion
     )
     const response = decodeDiscoveryResponse(statement)
-    return { ...response, peer, introduction: response.introduction ?? introduction }
+    return {
+      ...response,
+      peer,
+      introduction: response.introduction ?? introduction,
+      lacksDiscovery: statement.length === 0
+    }
   } catch (error) {
     if (error instanceof TransportFault) return error
     throw error

@@ -187,7 +187,10 @@ export class Join {
     for (; ; await this.#sleep()) {
       const request = joins === undefined ? {} : { joins, token }
       const all = await rounds.ask([...this.#addresses], request)
-      const answers = all.filter((one): one is Answered => 'peer' in one && one.roster !== undefined)
+      // A node that became a member after the handshake has sent its member list, but not the id of its cluster.
+      const answers = all.filter(
+        (one): one is Answered => 'peer' in one && one.roster !== undefined && one.peer.clusterId !== ''
+      )
       joins ??= answers[0]?.peer.clusterId
       let isFault = all.length === 0
       let reason = all.flatMap((one) =>
