@@ -135,11 +135,11 @@ test('a member that was removed after a restore stops no other, although its mem
 
 test.each([
   [
-    'its answer, because it has opened its database after the handshake',
+    'its answer, because it opened its database after the handshake',
     (answer) => ({ ...answer, introduction: undefined })
   ],
   [
-    'its handshake, as up to version 0.7.0',
+    'its handshake, as in 0.7.0 and earlier',
     (answer) => {
       const statement = encodeDiscovery({
         ...JSON.parse(answer.statement.toString('utf8', 1)),

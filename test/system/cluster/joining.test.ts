@@ -23,9 +23,11 @@ test('a member that was away follows a cluster whose other voters are all new to
   expect([await site.get(3, 'second'), await site.get(5, 'first')]).toEqual(['2', '1'])
 })
 
-test('a node joins although the first node that answers has become a member only after the handshake', async () => {
+test('a node joins although the first node that answers became a member only after the handshake', async () => {
   const site = await Site.ofThree()
   const token = await site.invite(4)
+  // Members that are connected to each other send no discovery requests.
+  await site.voters(1, 2, 3)
   let isFirst = true
   changeAnswers((answer) => {
     const clusterId = isFirst ? '' : answer.peer.clusterId

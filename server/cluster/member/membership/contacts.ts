@@ -268,7 +268,8 @@ export class Contacts implements Peers {
 
   #learn({ peer, roster: memberList, reached = [], lacksDiscovery }: Answered): void {
     if (memberList === undefined) {
-      // Any other node is still opening its database, and has no introduction yet that would show a copy.
+      // A node of cluster version 1 never sends a list. A newer one without a list is still opening its database, so it
+      // has no introduction that would reveal a copy.
       if (lacksDiscovery && this.#unconfirmed.has(peer.id)) this.found(peer)
       return
     }

@@ -18,7 +18,7 @@ export interface DiscoveryRequest {
 }
 
 export interface DiscoveryResponse {
-  /** The member list. It is missing if the node is not a member, or runs version 1. */
+  /** The member list. It is missing if the node is no member, is opening its database, or lacks discovery. */
   readonly roster?: MemberList
   /** The members whose addresses in the member list are known to work. */
   readonly reached?: readonly NodeId[]
@@ -34,7 +34,7 @@ export interface DiscoveryResponse {
 
 export interface Answered extends DiscoveryResponse {
   readonly peer: Identity
-  /** The node runs version 1, so it was sent no request. */
+  /** The node supports only cluster version 1, so it was sent no request. */
   readonly lacksDiscovery: boolean
 }
 

@@ -1,5 +1,6 @@
-// In the introduction of a handshake or a discovery response, a member states what it has and what it reaches. The other
-// side compares it with its own state before it takes a message, an address or a member list, which keeps copies out.
+// An introduction is the part of a handshake or discovery response in which a member states what it has and what it
+// reaches. The other side compares it with its own state before it takes a message, an address or a member list, which
+// keeps copies out.
 //
 // 1. An objection changes nothing, and the node dials again. So one that rests on a stale connection only delays it.
 // 2. The introduction of a node at a new address, or of a removed member, never stops this member.
