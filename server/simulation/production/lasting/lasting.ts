@@ -203,6 +203,7 @@ export class Lasting {
       const bytes = (0.8 * lackedBytes * done) / interruptions
       yield this.#checked('a part of the snapshot', () => catchUp.snapshotBytes >= bytes || hasCaughtUp(), withinMs)
       if (done === 2) yield* this.#changeLeader(node)
+      catchUp.noteKill()
       cluster.kill(node)
       yield this.#pass(restartMs)
       cluster.restart(node)

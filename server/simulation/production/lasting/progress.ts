@@ -91,6 +91,7 @@ export class CatchUp {
   readonly #before: { readonly log: number; readonly snapshots: number; readonly written: number }
   /** How many times the size of a snapshot may be sent. */
   snapshotsMax = 1.25
+  #lostBytesMax = 0
 
   /** `lackedBytes`: the writes that the member has missed if the log has to hold them, and otherwise the tables. */
   constructor(cluster: ProductionCluster, load: Load, node: ProductionNode, lackedBytes: number) {
@@ -113,13 +114,20 @@ export class CatchUp {
     return this.snapshotBytes + this.#cluster.bandwidth.bytesTo(this.#node.id).log - this.#before.log
   }
 
+  /** A receiver collects up to 2 MiB of a table before it writes them. The tables here are smaller, so a kill may cost one. */
+  noteKill(): void {
+    const tables = this.#cluster.nodes.flatMap(({ member }) => member?.version.levels.flat() ?? [])
+    this.#lostBytesMax += Math.max(0, ...tables.map(({ fileBytes }) => fileBytes))
+  }
+
   check(): void {
     const { sentBytes, neededBytes, snapshotBytes } = this
     const { id } = this.#node
     if (sentBytes > 2 * neededBytes + slackBytes)
       throw new Violation('catching up is economical', `Node ${id} needs ${neededBytes} bytes, and got ${sentBytes}.`)
     const { largestSnapshotBytes } = this.#cluster
-    if (snapshotBytes <= this.snapshotsMax * largestSnapshotBytes + slackBytes) return
+    const bytesMax = Math.max(this.snapshotsMax * largestSnapshotBytes, largestSnapshotBytes + this.#lostBytesMax)
+    if (snapshotBytes <= bytesMax + slackBytes) return
     throw new Violation(
       'catching up is economical',
       `Node ${id} got ${snapshotBytes} bytes of tables, and the largest snapshot has ${largestSnapshotBytes}.`
