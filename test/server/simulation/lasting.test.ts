@@ -32,7 +32,7 @@ describe(name, () => {
     ['the log is kept until a member on a narrow link has caught up', 234, 'joins'],
     ['a leader that is elected again sends no second snapshot', 2796136482, 'joins'],
     ['a snapshot outlasts a compaction that briefly takes the free space', 3806769098, 'joins'],
-    ['each of five kills costs a receiver at most the table that it has not written', 4004169315, 'interruptions'],
+    ['five kills cost a receiver at most five tables', 4004169315, 'interruptions'],
     ['a stalled leader does not return after a split vote', 3249299567, 'packets'],
     ['a member next to the lost leader leaves the election to a distant one', 36, 'distances']
   ] as const)('%s', { tags: 'long' }, async ([, seed, seedClass]) => {

@@ -114,7 +114,7 @@ export class CatchUp {
     return this.snapshotBytes + this.#cluster.bandwidth.bytesTo(this.#node.id).log - this.#before.log
   }
 
-  /** A receiver collects up to 2 MiB of a table before it writes them. The tables here are smaller, so a kill may cost one. */
+  /** A receiver writes a table in pieces of 2 MiB. The tables here are smaller, so a kill may cost a whole table. */
   noteKill(): void {
     const tables = this.#cluster.nodes.flatMap(({ member }) => member?.version.levels.flat() ?? [])
     this.#lostBytesMax += Math.max(0, ...tables.map(({ fileBytes }) => fileBytes))
