@@ -1,6 +1,7 @@
 // Causes each event of docs/cluster/alerts.md on real servers, waits for its alert in a real Prometheus, and
 // follows the advice of the page. The short form only checks that none is left out.
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { appendFileSync, readdirSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -30,14 +31,19 @@ import { monitoringFile, needsPrometheus, Prometheus, patiently } from './suppor
 const canTrace = isRoot && spawnSync('strace', ['true']).status === 0
 
 /** Makes the syncs of a server fail or wait, until the returned function is called. */
-async function disturbSyncs(place: Place, fault: string): Promise<() => void> {
+async function disturbSyncs(place: Place, fault: string): Promise<() => Promise<void>> {
   await using wire = await connect(place)
   const pid = /process_id:(\d+)/.exec(String(await wire.call('INFO', 'server')))?.[1] ?? ''
   const calls = 'fsync,fdatasync,io_submit,pwritev2'
   const args = ['-f', '-o', '/dev/null', '-e', `trace=${calls}`, '-e', `inject=${calls}:${fault}`, '-p', pid]
   const strace = tracked(spawn('strace', args))
+  const ended = once(strace, 'exit')
   await new Promise((attached) => strace.stderr.on('data', attached))
-  const stop = (): void => void strace.kill('SIGKILL')
+  // A signal to the server can get lost while strace dies, so this waits for its end.
+  const stop = async (): Promise<void> => {
+    strace.kill('SIGKILL')
+    await ended
+  }
   onTestFinished(stop)
   return stop
 }
@@ -272,7 +278,7 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', { tags: 'long' }, () =>
     const prometheus = await Prometheus.start([place.httpPort])
     const repairDisk = await disturbSyncs(place, 'error=EIO')
     await prometheus.raises(['VarveLogFailed'], () => expect(write(place, 1)).rejects.toThrow())
-    repairDisk()
+    await repairDisk()
     await place.server.end('SIGTERM')
     await succeeds('varve verify ./data', place)
   })
@@ -294,7 +300,7 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', { tags: 'long' }, () =>
     await prometheus.raises(['VarveDiskStalled'], () => write(place, 1))
     await succeeds('curl http://127.0.0.1:9080/readyz', place, 'stall: a sync of the log has waited')
     expect(place.server.output).toContain('"event":"disk-stalled"')
-    repairDisk()
+    await repairDisk()
     await prometheus.resolves(['VarveDiskStalled'])
     await succeeds('curl http://127.0.0.1:9080/readyz', place, 'ok')
     expect(place.server.output).toContain('"event":"disk-back"')
