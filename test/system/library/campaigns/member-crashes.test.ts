@@ -54,11 +54,14 @@ async function crashAt(n: number, order: number, powerCut: number | undefined, f
 }
 
 test.each([true, false])('a running member, permanent fault: %s', async (forever) => {
-  let isOver = false
-  for (let n = 1 + draws.below(step); !isOver; n += 1 + draws.below(step * 2 - 1)) {
-    for (const powerCut of cuts()) isOver = await crashAt(n, 0, powerCut, forever)
-    // With another order of jobs, the n-th call is a different one.
-    await crashAt(n, 1 + draws.below(2 ** 31), draws.below(2 ** 31), forever)
+  // Long steps may hit only one or two calls, so further passes follow.
+  for (let pass = 0; pass === 0 || (counts.failures <= 10 && pass < 20); pass++) {
+    let isOver = false
+    for (let n = 1 + draws.below(step); !isOver; n += 1 + draws.below(step * 2 - 1)) {
+      for (const powerCut of cuts()) isOver = await crashAt(n, 0, powerCut, forever)
+      // With another order of jobs, the n-th call is a different one.
+      await crashAt(n, 1 + draws.below(2 ** 31), draws.below(2 ** 31), forever)
+    }
   }
   expect(counts.failures).toBeGreaterThan(10)
   if (meetsRareEvents) expect(counts.valueFiles).toBeGreaterThan(0)
