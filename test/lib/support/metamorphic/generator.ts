@@ -1,7 +1,7 @@
 // Generates metamorphic programs. The same seed gives the same program. The generator does not use a database.
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { type Draws, GeneratedTransaction } from './generator-transaction.ts'
-import { ascending, counters, grouped, odd, type Range, scattered } from './keys.ts'
+import { ascending, counters, grouped, odd, type Range, scattered, spanOf, synced } from './keys.ts'
 import {
   type Change,
   type Condition,
@@ -182,15 +182,38 @@ export class Drawing {
   }
 }
 
+/** Whether the operation, or one of its changes or steps, deletes a range in which no key can be. */
+function deletesEmptyRange(part: unknown): boolean {
+  if (typeof part !== 'object' || part === null) return false
+  const { do: kind, range } = part as { do?: string; range: Range }
+  if (kind !== 'deleteRange' && kind !== 'clear') return Object.values(part).some(deletesEmptyRange)
+  const { start, end } = spanOf(range)
+  return start >= end
+}
+
 class Generator {
   readonly #draw: Drawing
   readonly #due: Operation[] = []
+  #hasEmptyRangeSincePut = false
 
   constructor(seed: number, shape: Shape) {
     this.#draw = new Drawing(seed, shape)
   }
 
+  // The delete of an empty range takes a sequence, but leaves nothing to flush. Whether a copy has that sequence depends
+  // on the size of the memtable (docs/internals/copies.md), so a put comes between them.
   next(): Operation {
+    let operation = this.#any()
+    if (this.#hasEmptyRangeSincePut && (operation.do === 'checkpoint' || operation.do === 'backup')) {
+      this.#due.unshift(operation)
+      operation = { do: 'put', space: 0, ...synced, wait: true }
+    }
+    this.#hasEmptyRangeSincePut =
+      operation.do !== 'put' && (this.#hasEmptyRangeSincePut || deletesEmptyRange(operation))
+    return operation
+  }
+
+  #any(): Operation {
     const draw = this.#draw
     const due = this.#due.shift()
     if (due !== undefined) return due
