@@ -245,6 +245,19 @@ describe('a log', () => {
     expect(known.lost).toEqual([{ file: wal, offset: 144 + 100 * recordBytes, sequenceFirst: 101, sequenceLast: 0 }])
   })
 
+  test.each([
+    ['index', (last: number) => ({ flushedIndex: last, flushedSequence: last })],
+    ['sequence', (last: number) => ({ flushedSequence: last })]
+  ])('that ends before the flushed %s: applies no entry again', (_, flushedAt) => {
+    const whole = native.memoryDump(fs, wal)
+    const cut = whole.subarray(0, 144 + 100 * recordBytes + 50)
+    const before = salvageWal(cut, { ...flushedAt(101), fromStart: true })
+    const reaching = salvageWal(cut, { ...flushedAt(100), fromStart: true })
+    native.memoryOverwrite(fs, wal, whole)
+    expect(before).toMatchObject({ lost: [], operations: 0, sequence: 101 })
+    expect(reaching).toMatchObject({ lost: [], operations: 100, sequence: 100 })
+  })
+
   test('whose end is only known from a sync mark', () => {
     const bytes = native.memoryDump(fs, wal)
     const lost = { file: wal, offset: 144 + keys * recordBytes, sequenceFirst: keys + 4, sequenceLast: 0 }

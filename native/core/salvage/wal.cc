@@ -159,6 +159,11 @@ class WalSalvager {
     return header.count == 0 || header.last_sequence() <= request_.flushed.sequence;
   }
 
+  bool IsBeforeFlushed(const LogPosition& position) const {
+    if (request_.flushed.index != 0) return position.index < request_.flushed.index;
+    return position.sequence < request_.flushed.sequence;
+  }
+
   void ReportLoss(const std::string& file, uint64_t offset, Sequence first, Sequence last) {
     result_->lost.push_back({file, offset, first, last});
   }
@@ -206,6 +211,9 @@ class WalSalvager {
       offset = entry->second.end;
       ++entry;
     }
+    // A log that ends before the tables do has lost nothing that they lack. But its entries would
+    // hide the later writes in the tables if they were applied again.
+    if (IsBeforeFlushed(before)) is_complete_ = false;
     const uint64_t last = std::max(before.index, request_.flushed.index);
     const bool may_lack_more = !request_.is_end_known && !ends_with_sync_mark_;
     if ((synced_index_ > last || may_lack_more) && request_.last_index == ~uint64_t{0}) {

@@ -26,7 +26,7 @@ struct WalSalvage {
   bool is_end_known = true;
   uint64_t last_index = ~uint64_t{0};  // later entries are left out
   // Also applies the entries up to `flushed`, because the tables with them may be lost. Has no
-  // effect if an entry after the first recovered one is missing.
+  // effect if an entry after the first recovered one is missing, even if it is in the tables.
   bool from_start = false;
   std::shared_ptr<Memtable> memtable;
 };

@@ -274,6 +274,38 @@ test('entries of a lost table are restored from the log', async () => {
   damaged.release()
 })
 
+test('a log that ends before the tables do does not bring back older writes', async () => {
+  const machine = new Machine(1)
+  // Without a history, the compaction would empty the log.
+  const db = await machine.run(machine.open({ ...options, historyBytes: 1 << 20 }))
+  await machine.run(db.put('deleted', 'old'))
+  await machine.run(db.put('overwritten', 'old'))
+  await machine.run(db.del('written'))
+  // The log is cut inside this record.
+  await machine.run(db.put('padding', 'p'.repeat(4000)))
+  await machine.run(db.del('deleted'))
+  await machine.run(db.put('overwritten', 'new'))
+  await machine.run(db.put('written', 'new'))
+  // The compaction drops the deletions, so nothing in the tables hides the older writes any more.
+  await machine.run(db.compact())
+  await machine.run(db.put('a', 'lost'))
+  await machine.run(db.flush())
+  await machine.run(closeAsItIs(db))
+  const left = new Map(await filesOf(machine))
+  machine.release()
+  const tables = [...left.keys()].filter((name) => parseName(name).kind === 'table')
+  left.delete(tables.sort().at(-1) ?? '')
+  for (const [name, bytes] of left) if (parseName(name).kind === 'wal') left.set(name, bytes.subarray(0, 3000))
+  const damaged = machineWith(left)
+  const { files: reported } = await repaired(damaged)
+  const bound = { space: 1, key: Buffer.from('a') }
+  expect(reported.flatMap(({ lost }) => lost)).toMatchObject([{ kind: 'keys', first: bound, last: bound }])
+  const again = await damaged.run(damaged.open(options))
+  expect(await damaged.run(again.getMany(['deleted', 'overwritten', 'written']))).toEqual([undefined, 'new', 'new'])
+  await damaged.run(again.close())
+  damaged.release()
+})
+
 test('a newer format is refused, and no file is changed', async () => {
   const [name = ''] = [...files.keys()].filter((one) => parseName(one).kind === 'manifest')
   const newer = machineKey.encryptionKey ? '{"format":"encrypted","version":99}' : '{"format":99}'
