@@ -11,6 +11,7 @@ import { sleep, WakeSignal } from '../base/clock.ts'
 import { noop } from '../base/empty.ts'
 import { toVarveError } from '../base/errors.ts'
 import { mixed } from '../base/hash.ts'
+import { RemovalWait } from '../base/removal-wait.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
 import type { Work } from '../disk/crash-guard.ts'
 import type { SizedEntry, TextRange } from './entries.ts'
@@ -33,7 +34,6 @@ const scanShare = 1 / 8
 const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
 const defaultKeysMin = 4_096
 const rangesMax = 1_000
-const delayMsMax = 1_000
 const backoff = { firstMs: 100, mostMs: 5_000 } as const
 
 export interface Registry {
@@ -64,7 +64,7 @@ export class Evictor {
   readonly #removals: Work
   readonly #writes = new RecentWrites()
   readonly #closing = new WakeSignal()
-  readonly #caughtUp = new WakeSignal()
+  readonly #writersWait: RemovalWait
   #bound: EvictionBound
   #ceiling = 0
   /** During the initial scan: the estimate from before `restart`, and the bytes that were put since. */
@@ -84,7 +84,6 @@ export class Evictor {
   /** A promise that resolves when no thread reads for the evictor. */
   #reading: Promise<void> = Promise.resolve()
   #pause: Promise<unknown> | undefined
-  #writersWait: Promise<void> | undefined
 
   /** REQUIRES: the caller calls `restart` next, which creates the sample. */
   constructor(context: EvictionContext, registry: Registry, options: EvictorOptions) {
@@ -92,6 +91,7 @@ export class Evictor {
     this.#registry = registry
     this.#bound = this.options = options
     this.#removals = context.crashGuard.of('Eviction', options.spaces.join('\0'))
+    this.#writersWait = new RemovalWait(options.clock ?? keepAliveTimers)
     let draws = 0
     const { clock = timers, random = () => (mixed(++draws) >>> 0) / 2 ** 32 } = options
     this.usage = new Usage(clock, random, () => native.visibleSequence(context.engine))
@@ -149,11 +149,7 @@ export class Evictor {
 
   /** Resolves when the evictor is no longer behind, or after a second. */
   whenCaughtUp(): Promise<void> {
-    if (!this.isBehind) return Promise.resolve()
-    this.#writersWait ??= sleep(this.options.clock ?? keepAliveTimers, delayMsMax, this.#caughtUp).then(() => {
-      this.#writersWait = undefined
-    })
-    return this.#writersWait
+    return this.isBehind ? this.#writersWait.join() : Promise.resolve()
   }
 
   /** Returns a test that passes only if a victim is unchanged. It is valid until the next write is applied. */
@@ -203,7 +199,7 @@ export class Evictor {
     this.#hand.close()
     this.#context.scheduler.spaceLimits.delete(this.#files)
     this.#closing.wake()
-    this.#caughtUp.wake()
+    this.#writersWait.end()
     this.#registry.remove(this, this.#reading)
   }
 
@@ -338,7 +334,7 @@ export class Evictor {
   }
 
   #wakeWriters(): void {
-    if (this.#writersWait !== undefined && !this.isBehind) this.#caughtUp.wake()
+    if (this.#writersWait.hasWriters && !this.isBehind) this.#writersWait.end()
   }
 
   get #mustEvict(): boolean {

@@ -8,7 +8,8 @@
 // A process may end long before its first pass does. So that pass begins at an arbitrary owner, and the slack is small at
 // first. Many short processes then remove as much as one long process does.
 
-import { type Cancel, sleep, WakeSignal } from '../../base/clock.ts'
+import type { Cancel } from '../../base/clock.ts'
+import { RemovalWait } from '../../base/removal-wait.ts'
 import { isOwnerKey, ownerKey } from './subkeys.ts'
 
 export interface DatabaseSize {
@@ -48,13 +49,12 @@ const rareShares = { withCache: 0, other: 1 / 32 } as const
 const visitBytes = { most: 64 * 2 ** 10, quiet: 16 * 2 ** 10 } as const
 /** As a share of the bytes of a pass, and of all written bytes. */
 const slackShare = 1 / 4
-const delayMsMax = 1_000
 
 export class OrphanPace {
   readonly #host: PaceHost
   /** Makes a step, and resolves to false if it was put off. The very first step has to begin at `start`. */
   readonly #step: (start?: Uint8Array) => Promise<boolean>
-  readonly #caughtUp = new WakeSignal()
+  readonly #writersWait: RemovalWait
   /** The `writtenBytes` at which the next step is due. After a failure it is Infinity, until a step succeeds. */
   #dueBytes = passBytesMin
   #slackBytes = passBytesMin
@@ -62,11 +62,11 @@ export class OrphanPace {
   #lastPass = newPass(0)
   #hasBegun = false
   #running: Promise<void> | undefined
-  #writersWait: Promise<void> | undefined
 
   constructor(host: PaceHost, step: (start?: Uint8Array) => Promise<boolean>) {
     this.#host = host
     this.#step = step
+    this.#writersWait = new RemovalWait(host)
   }
 
   /** Has to follow writes. Starts the steps that they have made due, and returns what the writers have to wait for. */
@@ -75,11 +75,7 @@ export class OrphanPace {
     const start = this.#hasBegun ? undefined : this.#begin()
     // The steps begin in a microtask, because the caller may be within a write.
     this.#running ??= Promise.resolve().then(() => this.#catchUp(start))
-    if (!this.#isBehind) return undefined
-    this.#writersWait ??= sleep(this.#host, delayMsMax, this.#caughtUp).then(() => {
-      this.#writersWait = undefined
-    })
-    return this.#writersWait
+    return this.#isBehind ? this.#writersWait.join() : undefined
   }
 
   /** Asks no steps for the writes so far. */
@@ -130,13 +126,13 @@ export class OrphanPace {
 
   async #catchUp(start: Uint8Array | undefined): Promise<void> {
     try {
-      while (this.#lagBytes >= 0 && (await this.#step(start))) if (!this.#isBehind) this.#caughtUp.wake()
+      while (this.#lagBytes >= 0 && (await this.#step(start))) if (!this.#isBehind) this.#writersWait.end()
     } catch {
       // The timer of the pass repeats the step, and reports an error that lasts.
       this.#dueBytes = Number.POSITIVE_INFINITY
     }
     this.#running = undefined
-    this.#caughtUp.wake()
+    this.#writersWait.end()
   }
 }
 
