@@ -3,13 +3,14 @@
 import native from '#native'
 import type { Database } from '../../../lib/index.ts'
 import { features } from '../../../lib/internal/base.ts'
-import { checkCollections, Disk } from '../../../lib/internal/tools.ts'
+import { checkCollections } from '../../../lib/internal/tools.ts'
 import { type Cell, execute } from '../models.ts'
 import { fold, hashText } from '../random.ts'
 import { Violation } from '../violation.ts'
 import type { ProductionCluster } from './cluster.ts'
 import { isReceipt, receiptIn } from './commands.ts'
-import { directory, type ProductionNode } from './node.ts'
+import { copyDirectory } from './directory-copy.ts'
+import type { ProductionNode } from './node.ts'
 
 /** Whether all nodes follow one leader in its term, have applied its whole log, and have no damaged table. */
 export function hasConverged({ leader, nodes }: ProductionCluster): boolean {
@@ -83,17 +84,11 @@ export async function verifyCollectionsOf({ id, member, host }: ProductionNode):
   return count
 }
 
-/** Returns a hash of all files on the disk of a host, except LOCK, which contains a process id. */
+/** Returns a hash of the files of a node's database. */
 export async function digestOf({ host }: ProductionNode): Promise<number> {
-  // Queued jobs may still remove files, such as the tables that a repair has just replaced.
-  await host.finishJobs()
-  const { executor, fs } = host.environment()
-  const names = await host.drain(new Disk(fs, executor).list(directory))
-  native.release(executor)
   let digest = 0
-  for (const name of names.filter((one) => one !== 'LOCK' && one !== 'incoming').sort()) {
-    digest = fold(fold(digest, hashText(name)), native.crc32c(native.memoryDump(fs, `${directory}/${name}`)))
-  }
+  for (const [path, bytes] of await copyDirectory(host))
+    digest = fold(fold(digest, hashText(path)), native.crc32c(bytes))
   return digest
 }
 

@@ -106,7 +106,7 @@ test('the disk of a founder from before its cluster grew does not go on as a clu
   expect(await site.get(1, 'paid')).toBe('paid')
 })
 
-/** A stopped cluster whose nodes 1 and 2 were restored, and have then removed node 3. */
+/** A stopped cluster in which nodes 1 and 2 were restored from copies, and node 3 was then removed. */
 async function restoredWithoutThird(): Promise<Site> {
   const site = await copied()
   await site.startAll(1, 2, 3)
