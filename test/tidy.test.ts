@@ -160,6 +160,8 @@ describe('bans', () => {
     ['lib/engine/tree/lsm-tree.ts', 'setTimeout(() => {}, 5)'],
     ['server/core/connection/client-connection.ts', `import { Command } from 'commander'`],
     ['server/core/execute/errors.ts', 'canAccessRange(caller.access, {})'],
+    ['lib/indexes/local/reader.ts', 'writer.inOrder(read)'],
+    ['lib/database/point-reads.ts', 'writer.drain()'],
     ['lib/index.ts', '// @ts-ignore'],
     ['lib/index.ts', '// TODO later'],
     ['test/a.test.ts', `test.only('a', () => {})`],

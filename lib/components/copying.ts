@@ -24,14 +24,9 @@ export function copySourceOf(components: Components): CopySource {
   }
 }
 
-/** `Writer.drain` that also waits for the earlier writes that have not reached the writer. */
-export function drainAll({ spaces, writer }: Components): Promise<unknown> | undefined {
-  return spaces.blocked.beforeFlush()?.then(() => writer.drain()) ?? writer.drain()
-}
-
 /** Like `Admin.flush`, but waits only for writes that were made before the call. */
 export async function flushVisible(components: Components): Promise<void> {
-  await drainAll(components)
+  await components.order.beforeFlush()
   await components.writer.whenFree(() => components.rotate())
   const [newest] = components.tree.frozen
   await components.spaceCompressions.store()

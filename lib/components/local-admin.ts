@@ -11,7 +11,7 @@ import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { CompressionName } from '../options/options.ts'
 import { runCompaction } from './compacting.ts'
 import type { Components } from './components.ts'
-import { drainAll, runCopy } from './copying.ts'
+import { runCopy } from './copying.ts'
 import type { Admin, CompactedSpan } from './open-mode.ts'
 import type { Stats } from './stats.ts'
 
@@ -24,7 +24,7 @@ export class LocalAdmin implements Admin {
 
   async flush(): Promise<void> {
     this.#components.checkOwner()
-    await drainAll(this.#components)
+    await this.#components.order.beforeFlush()
     await this.#components.writer.whenFree(() => this.#components.rotate())
     await this.#components.scheduler.drainFlushes()
   }
@@ -80,7 +80,7 @@ export class LocalAdmin implements Admin {
     this.#components.checkOwner()
     const { archiver, writer } = this.#components
     if (archiver === undefined) throw invalid(`${call} needs a database that was opened with the option archive.`)
-    await drainAll(this.#components)
+    await this.#components.order.beforeFlush()
     const result = await use(archiver)
     if (writer.failure !== undefined) throw writer.failure
     return result

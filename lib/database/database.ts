@@ -141,7 +141,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
-    this.components.spaces.blocked.force()
+    this.components.order.beforeSnapshot()
     return new StoredSource(this.components, options)
   }
 
@@ -272,7 +272,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * compaction keeps all entries that the snapshot can see.
    */
   snapshot(): Snapshot {
-    this.components.spaces.blocked.force()
+    this.components.order.beforeSnapshot()
     return this.components.snapshot(this.snapshot)
   }
 

@@ -47,7 +47,7 @@ export class EntryLoad {
 
   async run(entries: Iterable<unknown> | AsyncIterable<unknown>): Promise<number> {
     this.#check()
-    this.#components.spaces.blocked.force()
+    this.#components.order.beforeSnapshot()
     if (
       typeof entries !== 'object' ||
       entries === null ||

@@ -22,10 +22,9 @@ import { diskNeeded, isHead, ManyRead, Reader, type RespOutput, type Tier, tiers
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import { checkTarget, copyInto, fitting } from '../engine/read/target.ts'
 import { weightOf } from '../engine/read/turn.ts'
-import type { Target } from '../engine/write/claims.ts'
 import { never } from '../engine/write/expiry.ts'
 import { firstProvisionalId } from '../engine/write/spaces/space-records.ts'
-import { checkNotDropped, type KnownSpace, mayBeDelayed } from '../engine/write/spaces/spaces.ts'
+import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { limits } from '../options/options.ts'
 import type { Entry, ReadIntoOptions, ReadOptions } from './space-options.ts'
 
@@ -74,7 +73,7 @@ export class PointReads {
     checkNotDropped(this.#space)
   }
 
-  get<Found>(key: unknown, options: AnyReadOptions | undefined, isDue = false): Promise<Found | undefined> {
+  get<Found>(key: unknown, options: AnyReadOptions | undefined): Promise<Found | undefined> {
     try {
       this.#components.checkOpen()
       checkNotDropped(this.#space)
@@ -83,12 +82,8 @@ export class PointReads {
       const snapshot = options?.snapshot
       const sequence = snapshot === undefined ? -1 : snapshot.check()
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-      if (mayBeDelayed(this.#space) && snapshot === undefined && !isDue) {
-        const delayed = this.#delayGet<Found>(keyed, key, options)
-        if (delayed !== undefined) return delayed
-      }
       this.#space.usage?.touch(encodedKeyHash(keyed))
-      if (this.#components.writer.drain() !== undefined)
+      if (!this.#components.order.isApplied(this.#space))
         return this.#getInOrder(snapshot, keyed, valueEncoding, sequence, nowMs)
       return this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs)
     } catch (error) {
@@ -96,15 +91,7 @@ export class PointReads {
     }
   }
 
-  // The next two methods keep closures out of `get`, which would otherwise allocate their variables in every call.
-  #delayGet<Found>(
-    keyed: string | Uint8Array,
-    key: unknown,
-    options: AnyReadOptions | undefined
-  ): Promise<Found | undefined> | undefined {
-    return this.#delay([keyed], (isDue) => this.get<Found>(key, options, isDue))
-  }
-
+  // This keeps a closure out of `get`, which would otherwise allocate its variables in every call.
   #getInOrder<Found>(
     snapshot: Snapshot | undefined,
     key: string | Uint8Array,
@@ -113,12 +100,16 @@ export class PointReads {
     nowMs: number
   ): Promise<Found | undefined> {
     const read = (): Promise<Found | undefined> => this.#getSettled(snapshot, key, encoding, sequence, nowMs)
-    return this.#components.writer.inOrder(read, snapshot, [key])
+    return this.#components.order.read(this.#space, [key], snapshot, read)
   }
 
-  /** @see BlockedWrites.beforeRead */
-  #delay<Result>(keys: Target['keys'], read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
-    return this.#components.spaces.blocked.beforeRead({ space: this.#space, keys }, read)
+  #inOrder<Result>(
+    key: string | Uint8Array,
+    snapshot: Snapshot | undefined,
+    read: () => Promise<Result>
+  ): Promise<Result> {
+    const { order } = this.#components
+    return order.isApplied(this.#space) ? read() : order.read(this.#space, [key], snapshot, read)
   }
 
   /** The reader for a snapshot. It differs from the usual one only after all tables were replaced. */
@@ -182,8 +173,7 @@ export class PointReads {
     const snapshot = options?.snapshot
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-    if (snapshot === undefined) this.#components.spaces.blocked.force(this.#space, keyed)
-    this.#components.writer.drainSync()
+    this.#components.order.beforeSyncRead(this.#space, keyed, snapshot)
     this.#space.usage?.touch(encodedKeyHash(keyed))
     const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
     if (value !== isHead) return value as Found | undefined
@@ -192,24 +182,15 @@ export class PointReads {
     return entry && toEntry<Found>(keyed, entry as StoredEntry, valueEncoding).value
   }
 
-  getInto(
-    key: unknown,
-    target: Uint8Array,
-    options: AnyIntoOptions | undefined,
-    isDue = false
-  ): Promise<number | undefined> {
+  getInto(key: unknown, target: Uint8Array, options: AnyIntoOptions | undefined): Promise<number | undefined> {
     try {
       this.checkReadable()
       const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
       checkTarget(target)
       const snapshot = options?.snapshot
       const { sequence, nowMs } = pointOf(options)
-      if (mayBeDelayed(this.#space) && snapshot === undefined && !isDue) {
-        const delayed = this.#delay([keyed], (isDue) => this.getInto(key, target, options, isDue))
-        if (delayed !== undefined) return delayed
-      }
       this.#space.usage?.touch(encodedKeyHash(keyed))
-      const { writer, turn } = this.#components
+      const { turn } = this.#components
       const read = (): Promise<number | undefined> => {
         checkTarget(target)
         const reader = this.#readerAt(snapshot)
@@ -219,7 +200,7 @@ export class PointReads {
         const value = this.#getSlowly(size, snapshot, keyed, valueEncodingOf('buffer'))
         return value.then((bytes) => copyInto(keyed, bytes as Buffer | undefined, target))
       }
-      return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot, [keyed])
+      return this.#inOrder(keyed, snapshot, read)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -230,8 +211,7 @@ export class PointReads {
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     checkTarget(target)
     const { sequence, nowMs } = pointOf(options)
-    if (sequence < 0) this.#components.spaces.blocked.force(this.#space, keyed)
-    this.#components.writer.drainSync()
+    this.#components.order.beforeSyncRead(this.#space, keyed, options?.snapshot)
     this.#space.usage?.touch(encodedKeyHash(keyed))
     const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
     if (typeof size !== 'symbol') return fitting(keyed, size, target)
@@ -296,64 +276,41 @@ export class PointReads {
   /**
    * Reads many keys in slices, between which the event loop continues. Returns the answers in the order of the keys.
    */
-  async #eachSlice<Found>(
+  #eachSlice<Found>(
     method: string,
     keys: readonly unknown[],
     options: AnyReadOptions | undefined,
-    read: SliceRead<Found>,
-    isDue = false
+    read: SliceRead<Found>
   ): Promise<Found[]> {
     this.checkReadable()
     if (!Array.isArray(keys)) throw invalid(`${method} takes an array of keys, not ${describeType(keys)}.`)
     const { keyEncoding } = encodingsOf(options, this.#encodings)
     const { length } = keys
-    const isLong = length > limits.slicedOperations
     // The caller may change the array after the call, so it is copied here. The keys of a long array are encoded later.
-    const slices = isLong ? slicesOf(keys) : [encodeKeys(keyEncoding, keys)]
+    const few = length > limits.slicedOperations ? undefined : encodeKeys(keyEncoding, keys)
+    const slices = few === undefined ? slicesOf(keys) : [few]
+    const snapshot = options?.snapshot
     const at = pointOf(options)
-    if (mayBeDelayed(this.#space) && at === latest && !isDue) {
-      const kept = keys.slice()
-      const again = (isDue: boolean): Promise<Found[]> => this.#eachSlice(method, kept, options, read, isDue)
-      const delayed = this.#delay(isLong ? undefined : (slices[0] as (string | Uint8Array)[]), again)
-      if (delayed !== undefined) return delayed
+    const { order, turn, settings } = this.#components
+    const readAll = async (): Promise<Found[]> => {
+      const copied = few === undefined ? turn.spend(slices.length) : undefined
+      if (copied !== undefined) await copied
+      const found = reserve<Found>(length)
+      let end = 0
+      for (let i = 0; i < slices.length; i++) {
+        // The owner may close the database at any time.
+        if (settings.attach) this.checkReadable()
+        if (settings.shared) snapshot?.check()
+        const slice = slices[i] as unknown[]
+        slices[i] = []
+        for (const one of await read(this.#readerAt(snapshot), few ?? encodeKeys(keyEncoding, slice), at))
+          found[end++] = one
+        const pause = turn.spend(slice.length)
+        if (pause !== undefined) await pause
+      }
+      return found
     }
-    const { turn, writer } = this.#components
-    const waiting = writer.drain()
-    if (waiting !== undefined) {
-      if (!isLong) return this.#sliceInOrder(slices[0] as (string | Uint8Array)[], options?.snapshot, at, read)
-      await waiting
-    }
-    const copied = isLong ? turn.spend(slices.length) : undefined
-    if (copied !== undefined) await copied
-    const found = reserve<Found>(length)
-    let end = 0
-    for (let i = 0; i < slices.length; i++) {
-      // The owner may close the database at any time.
-      if (this.#components.settings.attach) this.checkReadable()
-      if (this.#components.settings.shared) options?.snapshot?.check()
-      const slice = slices[i] as unknown[]
-      slices[i] = []
-      const encoded = isLong ? encodeKeys(keyEncoding, slice) : (slice as (string | Uint8Array)[])
-      for (const one of await read(this.#readerAt(options?.snapshot), encoded, at)) found[end++] = one
-      const pause = turn.spend(slice.length)
-      if (pause !== undefined) await pause
-    }
-    return found
-  }
-
-  async #sliceInOrder<Found>(
-    slice: readonly (Uint8Array | string)[],
-    snapshot: Snapshot | undefined,
-    at: typeof latest,
-    read: SliceRead<Found>
-  ): Promise<Found[]> {
-    const { writer, turn, settings } = this.#components
-    const readSlice = (): Promise<Found[]> => {
-      if (settings.attach) this.checkReadable()
-      return read(this.#readerAt(snapshot), slice, at)
-    }
-    const found = await writer.inOrder(readSlice, snapshot, slice)
-    return turn.answer(found, slice.length)
+    return order.isApplied(this.#space) ? readAll() : order.read(this.#space, few, snapshot, readAll)
   }
 
   /**
@@ -364,29 +321,24 @@ export class PointReads {
    */
   getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
     this.checkReadable()
-    this.#components.spaces.blocked.force(this.#space)
-    if (this.#components.writer.drain() !== undefined) return undefined
+    if (!this.#components.order.tryBeforeSyncRead(this.#space)) return undefined
     return this.#reader.getRespEncoded(keys, respOutput)
   }
 
-  async has(key: unknown, options: AnyReadOptions | undefined, isDue = false): Promise<boolean> {
+  async has(key: unknown, options: AnyReadOptions | undefined): Promise<boolean> {
     this.checkReadable()
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
-    if (mayBeDelayed(this.#space) && options?.snapshot === undefined && !isDue) {
-      const delayed = this.#delay([keyed], (isDue) => this.has(key, options, isDue))
-      if (delayed !== undefined) return delayed
-    }
     const { sequence, nowMs } = pointOf(options)
-    const { writer, turn } = this.#components
+    const { turn } = this.#components
     const read = (): Promise<boolean> => {
       const reader = this.#readerAt(options?.snapshot)
       const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
       return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : turn.answer(answer)
     }
-    return writer.drain() === undefined ? read() : writer.inOrder(read, options?.snapshot, [keyed])
+    return this.#inOrder(keyed, options?.snapshot, read)
   }
 
-  hasMany(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<boolean[]> {
+  async hasMany(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<boolean[]> {
     return this.#eachSlice('hasMany', keys, options, async (reader, slice, { sequence, nowMs }) => {
       const found = slice.map((key) => reader.has(key, sequence, nowMs, tiers.noWait))
       if (!found.includes(diskNeeded)) return found as boolean[]
@@ -406,15 +358,10 @@ export class PointReads {
   async storedEntry(
     key: string | Uint8Array,
     snapshot: Snapshot | undefined,
-    wanted: boolean | 'head',
-    isDue = false
+    wanted: boolean | 'head'
   ): Promise<StoredEntry | undefined> {
-    const { writer, time, turn } = this.#components
+    const { time, turn } = this.#components
     this.checkReadable()
-    if (snapshot === undefined && mayBeDelayed(this.#space) && !isDue) {
-      const delayed = this.#delay([key], (isDue) => this.storedEntry(key, snapshot, wanted, isDue))
-      if (delayed !== undefined) return delayed
-    }
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const read = (wantsValue = wanted === true): Promise<StoredEntry | undefined> => {
       const { id } = this.#space
@@ -429,7 +376,7 @@ export class PointReads {
       if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
-    return writer.drain() === undefined ? read() : writer.inOrder(() => read(), snapshot, [key])
+    return this.#inOrder(key, snapshot, () => read())
   }
 }
 

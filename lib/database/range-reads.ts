@@ -50,13 +50,10 @@ export class RangeReads {
   }
 
   count(options: CountOptions<unknown, KeyEncoding>): Promise<number> {
-    const { writer, turn, time } = this.#components
+    const { order, turn, time } = this.#components
     this.#checkReadable()
     const bounds = boundsOf(options, encodingsOf(options, this.#encodings).keyEncoding)
     const { sequence, nowMs } = pointOf(options)
-    const blocked = sequence < 0 ? this.#components.spaces.blocked : undefined
-    const delayed = blocked?.afterHeldWrites({ space: this.#space, keys: undefined }, () => this.count(options))
-    if (delayed !== undefined) return delayed
     const read = (): Promise<number> => {
       const atMs = nowMs === 0 ? time.now() : nowMs
       const engine = options.snapshot?.engine ?? this.#components.engine
@@ -71,7 +68,7 @@ export class RangeReads {
         withHeads: options.collections === true
       })
     }
-    const counting = writer.drain() === undefined ? read() : writer.inOrder(read, options.snapshot)
+    const counting = order.readRange(this.#space, options.snapshot, read)
     return unlessAborted('The count', options.signal, counting)
   }
 
@@ -115,8 +112,8 @@ export class RangeReads {
     this.#checkReadable()
     const { snapshot } = options
     snapshot?.check()
-    if (snapshot === undefined && components.spaces.blocked.isGated)
-      components.spaces.blocked.forceIn(this.#space, boundsOf(options, encodings.keyEncoding))
+    if (snapshot === undefined)
+      components.order.beforeIterator(this.#space, () => boundsOf(options, encodings.keyEncoding))
     const at = snapshot ?? components.now()
     // The view of a snapshot's own engine never changes.
     const own = snapshot?.engine

@@ -69,6 +69,23 @@ export const bans: readonly Ban[] = [
     look: 'code'
   },
   {
+    what: 'a read that asks only some of the queues of earlier writes',
+    pattern: /\bblocked\??\.(beforeRead|force|forceIn)\(|\bwriter\.inOrder\(/g,
+    files: /^lib\//,
+    except: /^lib\/engine\/write\//,
+    instead: 'WriteOrder of lib/engine/write/write-order.ts',
+    look: 'code'
+  },
+  {
+    what: 'a public call that drains only the writer',
+    pattern: /\bwriter\.drain(Sync)?\(/g,
+    files: /^lib\/database\//,
+    // These drain it for an estimate, or for calls that have their place in the order already.
+    except: /^lib\/database\/(range-reads|limited-clear|served-indexes)\.ts$/,
+    instead: 'WriteOrder of lib/engine/write/write-order.ts',
+    look: 'code'
+  },
+  {
     what: 'commander outside the command line',
     pattern: /['"]commander['"]/g,
     files: /^(lib|server)\//,

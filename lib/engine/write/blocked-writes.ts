@@ -14,10 +14,9 @@
 //
 // For example, while `clear({ limit: 50_000 })` deletes in one space, a get in that space waits, but a put into another does not.
 //
-// Before all of this, a transaction may hold a call (transactions/write-gate.ts). Its gate is private to this class, so a call
-// enters the order here: a batch by `write`, a read-modify-write by `inOrder`, a read by `beforeRead`, and a call that cannot wait by
-// `force`. A call that orders itself among the blocked writes uses `beforeWrite` or `afterHeldWrites`, which ask only the gate.
-// The Writer and its queue come after that. docs/internals/waits.md lists all waits.
+// Before all of this, a transaction may hold a call (transactions/write-gate.ts). Its gate is private to this class, so a batch
+// enters by `write`, and a read-modify-write by `inOrder`. A call that orders itself among the blocked writes uses `beforeWrite` or
+// `afterHeldWrites`, which ask only the gate. The Writer and its queue come after that. Reads enter by write-order.ts.
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'

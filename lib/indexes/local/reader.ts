@@ -87,7 +87,12 @@ export class LocalReader implements QueryReader {
   readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
   /** Waits until the indexes are built, and opens a reader of the given snapshot, or else of the latest state. */
-  static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReaderOptions): Promise<LocalReader> {
+  static async open(
+    scope: Scope,
+    indexes: readonly LiveIndex[],
+    options: ReaderOptions,
+    isDue = false
+  ): Promise<LocalReader> {
     const { indexed, transaction } = scope
     const { store, space } = indexed
     if (transaction !== undefined && options.snapshot !== undefined)
@@ -96,12 +101,12 @@ export class LocalReader implements QueryReader {
     let own: Partial<FrozenWrites> | undefined
     if (transaction !== undefined)
       own = coverHashes(indexes) ? await transaction.freeze() : { pending: transaction.attempt.pendingOf(space).copy() }
-    const { blocked } = space.owner
-    const again = (): Promise<LocalReader> => LocalReader.open(scope, indexes, options)
-    const delayed =
-      given === undefined && blocked.isGated ? blocked.afterHeldWrites({ space, keys: undefined }, again) : undefined
-    if (delayed !== undefined) return delayed
-    if (given === undefined && space.blocked !== undefined) await space.blocked.last
+    if (given === undefined && !isDue) {
+      const delayed = store.context.order.beforeQuery(space, (isDue) =>
+        LocalReader.open(scope, indexes, options, isDue)
+      )
+      if (delayed !== undefined) return delayed
+    }
     for (;;) {
       for (const live of indexes) if (!live.isComplete) await live.whenBuilt()
       // A snapshot of an attached thread shows only the writes that the owner has answered.

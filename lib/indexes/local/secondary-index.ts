@@ -18,7 +18,6 @@ import {
 } from '../../bytes/encodings.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
-import { mayBeDelayed } from '../../engine/write/spaces/spaces.ts'
 import { isNull, warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
 import { needsDigits } from '../model/exact-terms.ts'
@@ -86,8 +85,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const live = this.#live
     const { store } = live
     live.check()
-    if (!live.isComplete || !live.isOrphanFree || mayBeDelayed(live.space)) return diskNeeded
-    if (store.context.writer.drain() !== undefined) return diskNeeded
+    if (!live.isComplete || !live.isOrphanFree || !store.context.order.isApplied(live.space)) return diskNeeded
     const term = this.#termOf(key)
     if (term === undefined) return diskNeeded
     const primary = isKeyedByTerm(live) ? this.#holderOf(term) : store.firstValue(live.record.id, term)

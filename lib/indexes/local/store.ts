@@ -23,11 +23,13 @@ import type { Turn } from '../../engine/read/turn.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type SourceContext, StoredSource } from '../../engine/write/workspace/stored-source.ts'
+import type { WriteOrder } from '../../engine/write/write-order.ts'
 import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
 
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
   readonly turn: Turn
+  readonly order: WriteOrder
   readonly pins: Pins
   readonly crashGuard: CrashGuard
   /** The running background work, for which closing waits. */

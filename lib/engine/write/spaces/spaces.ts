@@ -516,9 +516,6 @@ export function checkNotDropped(space: KnownSpace): void {
   )
 }
 
-/** Whether a read has to ask `BlockedWrites.beforeRead`. */
-export const mayBeDelayed = ({ blocked, owner }: KnownSpace): boolean => blocked !== undefined || owner.blocked.isGated
-
 /** Whether a write needs nothing of `Spaces.write`. */
 export const isPlain = ({ state, derived, blocked, owner }: KnownSpace): boolean =>
   state === 'stored' && derived === undefined && blocked === undefined && !owner.blocked.isGated
