@@ -329,13 +329,14 @@ export class PointReads {
     this.checkReadable()
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     const { sequence, nowMs } = pointOf(options)
+    const snapshot = options?.snapshot
     const { turn } = this.#components
     const read = (): Promise<boolean> => {
-      const reader = this.#readerAt(options?.snapshot)
+      const reader = this.#readerAt(snapshot)
       const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
       return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : turn.answer(answer)
     }
-    return this.#inOrder(keyed, options?.snapshot, read)
+    return this.#inOrder(keyed, snapshot, read)
   }
 
   async hasMany(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<boolean[]> {

@@ -54,9 +54,10 @@ export class RangeReads {
     this.#checkReadable()
     const bounds = boundsOf(options, encodingsOf(options, this.#encodings).keyEncoding)
     const { sequence, nowMs } = pointOf(options)
+    const { snapshot, signal, collections } = options
     const read = (): Promise<number> => {
       const atMs = nowMs === 0 ? time.now() : nowMs
-      const engine = options.snapshot?.engine ?? this.#components.engine
+      const engine = snapshot?.engine ?? this.#components.engine
       return countEntries({
         engine,
         space: this.#space.id,
@@ -64,12 +65,12 @@ export class RangeReads {
         sequence,
         nowMs: atMs,
         turn,
-        signal: options.signal,
-        withHeads: options.collections === true
+        signal,
+        withHeads: collections === true
       })
     }
-    const counting = order.readRange(this.#space, options.snapshot, read)
-    return unlessAborted('The count', options.signal, counting)
+    const counting = order.readRange(this.#space, snapshot, read)
+    return unlessAborted('The count', signal, counting)
   }
 
   estimateCount(range: RangeOptions<unknown> & CollectionsOption): number {

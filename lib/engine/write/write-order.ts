@@ -9,7 +9,8 @@
 // build of a unique index, and then `get('a')`. A get that only drained the Writer would miss the put, which is still in the
 // second queue. `read` waits for it there, and then in the third.
 //
-// Writes enter by `Spaces.write` and `Decisions`, which pass the same queues. docs/internals/waits.md lists all waits.
+// Writes enter by `Spaces.write` and `Decisions`, which pass the same queues. Collections (collections/calls/calls.ts) and
+// transactions order their reads together with their writes. docs/internals/waits.md lists all waits.
 
 import type { Bounds } from '../read/bounds.ts'
 import type { BlockedWrites } from './blocked-writes.ts'
@@ -28,14 +29,18 @@ export class WriteOrder {
     this.#checkOpen = checkOpen
   }
 
-  /** Whether all earlier writes of the space are applied. If so, a caller may read at once, and saves the closure for `read`. */
+  /**
+   * Drains the Writer if no write of the space can be held or blocked. True means that the caller may read at once, which saves
+   * the closure for `read`.
+   */
   isApplied(space: KnownSpace): boolean {
     return space.blocked === undefined && !this.#blocked.isGated && this.#writer.drain() === undefined
   }
 
   /**
    * Calls `read` after the earlier writes of the keys, and before the later ones. Without keys it may read any key of the space.
-   * A snapshot contains no held or blocked write, so a read of it waits only in the write queue.
+   * In an attached thread or a shared process, such a read may also see later writes. Writes that are still held or blocked are
+   * not in a snapshot, so a read of one waits only in the write queue.
    */
   read<Result>(
     space: KnownSpace,
@@ -77,8 +82,8 @@ export class WriteOrder {
   }
 
   /**
-   * Precedes a call that fixes its place in the order at once, such as a snapshot or a load. It submits the held writes. The
-   * write queue may keep its records, because the call follows the Writer's last sequence.
+   * Precedes a call that fixes its place in the order at once, such as a snapshot or a load. It submits the held writes, and
+   * does not wait for blocked ones. The write queue may keep its records, because the call follows the Writer's last sequence.
    */
   beforeSnapshot(): void {
     this.#blocked.force()
@@ -98,8 +103,8 @@ export class WriteOrder {
   }
 
   /**
-   * Precedes a flush or a copy. Resolves when the earlier writes are applied, except those that wait for the build of a unique
-   * index. Returns undefined if they are applied already.
+   * Precedes a flush or a copy. Resolves when the earlier writes are applied; undefined if they are already. During the
+   * build of a unique index it does not wait for blocked writes.
    */
   beforeFlush(): Promise<unknown> | undefined {
     return this.#blocked.beforeFlush()?.then(() => this.#writer.drain()) ?? this.#writer.drain()
