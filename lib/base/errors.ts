@@ -210,3 +210,12 @@ export const isCorruption = (error: unknown): error is VarveError =>
 
 /** The message of anything that was thrown. @internal */
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+
+/**
+ * Prepares an error that is stored for longer than its call. Until its stack is first read, an error keeps the receiver and the
+ * closure of each frame alive. For example, one that was made within a script would keep all writes of that script in the heap.
+ */
+export function withoutFrames<Thrown>(error: Thrown): Thrown {
+  if (error instanceof Error) void error.stack
+  return error
+}

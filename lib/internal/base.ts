@@ -10,7 +10,7 @@ export { copy, copyAll } from '../base/copy.ts'
 export { allowedFormat, type DataFormat, dataFormatOf, laterFormat } from '../base/data-format.ts'
 export { digitCountOf, writeDigits } from '../base/digits.ts'
 export { noBytes, noop } from '../base/empty.ts'
-export { invalid, lockAdvice, messageOf, shareClass, VarveError } from '../base/errors.ts'
+export { invalid, lockAdvice, messageOf, shareClass, VarveError, withoutFrames } from '../base/errors.ts'
 export { type EvictionPolicy, evictionPolicies } from '../base/eviction-policies.ts'
 export {
   type Feature,

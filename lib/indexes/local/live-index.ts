@@ -2,7 +2,7 @@
 // maintains it from then on.
 
 import { noop } from '../../base/empty.ts'
-import { toVarveError, VarveError } from '../../base/errors.ts'
+import { toVarveError, VarveError, withoutFrames } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
 import { isDiskFault, isIoError, isTransientIoError, Retry, withRetries } from '../../disk/retries.ts'
@@ -236,7 +236,7 @@ export class LiveIndex implements StoredIndex {
       if (isIoError(error)) this.isComplete = false
       if (recovery?.mayRecover(error) === true) this.#recovery = recovery
       else if (this.#isInterruption(error)) this.isInterrupted = true
-      else this.failure ??= toVarveError(error)
+      else this.failure ??= withoutFrames(toVarveError(error))
     })
   }
 

@@ -2,6 +2,7 @@
 // leader may decide only once the first entry of its term is applied: before that, it does not know all entries committed
 // in earlier terms. Calls that any leader can answer wait in store/leader-queue.ts instead, and are sent to that leader.
 
+import { withoutFrames } from '../../../lib/internal/base.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { StoreError } from '../../core/store/store.ts'
@@ -104,9 +105,10 @@ export class Leadership {
   /** Returns the error for calls that only the leader can answer. */
   notLeader(): StoreError {
     const address = this.#context.addressOf(this.#leader)
-    if (address === undefined || this.#notLeader?.leader !== address)
-      this.#notLeader = new StoreError('NOT_LEADER', `Another member leads: ${address ?? this.#leader}.`, address)
-    return this.#notLeader
+    if (address !== undefined && this.#notLeader?.leader === address) return this.#notLeader
+    const error = new StoreError('NOT_LEADER', `Another member leads: ${address ?? this.#leader}.`, address)
+    if (address !== undefined) this.#notLeader = withoutFrames(error)
+    return error
   }
 
   #answerWaiting(): void {

@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 import { setImmediate } from 'node:timers/promises'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
+import { withoutFrames } from '../../../lib/internal/base.ts'
 import { ok, type Reply } from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { HostRequest, Invocation, Version } from './host.ts'
@@ -85,7 +86,7 @@ export class LuaThread {
 
   /** Ends the thread. The running task and all later ones throw `reason`. */
   stop(reason: unknown = new Error('The thread for scripts has ended.')): void {
-    this.#stopReason ??= reason
+    this.#stopReason ??= withoutFrames(reason)
     this.#mailbox.close()
     void this.#worker.terminate()
   }

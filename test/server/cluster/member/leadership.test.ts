@@ -1,6 +1,7 @@
 // Tests leadership as a member sees it, and the result of calls that only the leader answers.
 import { expect, test } from 'vitest'
 import { Leadership } from '../../../../server/cluster/member/leadership.ts'
+import { keepsCaller } from '../../../support/garbage.ts'
 
 function leadership() {
   const state = { nowMs: 0 }
@@ -50,4 +51,11 @@ test('a call is rejected after two seconds, and all calls when the member closes
   expect(await first).toBe('NO_LEADER')
   all.close(Object.assign(new Error('it is over'), { code: 'OVER' }))
   expect(await second).toBe('OVER')
+})
+
+test('the error that refused calls share does not keep the first of them', async () => {
+  const leadership = new Leadership({ id: 1, nowMs: () => 0, addressOf: () => 'leader:9000' })
+  leadership.roleChanged({ leader: 2, role: 'follower' })
+  expect(await keepsCaller(() => leadership.notLeader())).toBe(false)
+  expect(leadership.notLeader()).toBe(leadership.notLeader())
 })

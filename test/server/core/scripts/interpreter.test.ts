@@ -9,6 +9,7 @@ import { Interpreter } from '../../../../server/core/lua/interpreter.ts'
 import { scriptLimitsOf } from '../../../../server/core/lua/limits.ts'
 import { loadModule } from '../../../../server/core/lua/sandbox.ts'
 import { finish, LuaThread } from '../../../../server/core/lua/thread.ts'
+import { keepsCaller } from '../../../support/garbage.ts'
 
 const modules = { short: await loadModule('short'), long: await loadModule('long') }
 const compiler = new Interpreter(modules.long)
@@ -163,6 +164,15 @@ test('the thread passes words of any size, and runs the next script after an aba
       expect(shown(step.done ? step.value : await finish(steps))).toBe(shown(valueReply(word)))
     }
   }
+})
+
+test('the thread of an abandoned script does not keep its request, whose writes may fill the heap', async () => {
+  const thread = new LuaThread()
+  onTestFinished(() => thread.stop())
+  const steps = thread.run('ada', invocationOf('while true do end'))
+  steps.next()
+  expect(await keepsCaller(() => steps.return(ok))).toBe(false)
+  expect(thread.isStopped).toBe(true)
 })
 
 test('the host sees exactly the calls of a long script, although the thread guesses their replies', async () => {

@@ -1,10 +1,8 @@
 // Tests the cache of recent log entries, which is limited in bytes and in entries.
-import { setImmediate as turn } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { RecentEntries } from '../../../../../server/cluster/member/log/recent-entries.ts'
 import type { Entry } from '../../../../../server/cluster/raft/types.ts'
+import { collectGarbage } from '../../../../support/garbage.ts'
 
 const entry = (index: number, size = 10): Entry => ({
   kind: 'normal',
@@ -44,8 +42,6 @@ test('the memory of a removed entry is free at once', async () => {
     recent.append([one])
     return new WeakRef(one)
   })
-  await turn()
-  setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
+  await collectGarbage()
   expect(added.flatMap((one) => one.deref()?.index ?? [])).toEqual(indexes(recent, 2))
 })
