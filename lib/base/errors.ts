@@ -214,8 +214,13 @@ export const messageOf = (error: unknown): string => (error instanceof Error ? e
 /**
  * Prepares an error that is stored for longer than its call. Until its stack is first read, an error keeps the receiver and the
  * closure of each frame alive. For example, one that was made within a script would keep all writes of that script in the heap.
+ * @internal
  */
 export function withoutFrames<Thrown>(error: Thrown): Thrown {
-  if (error instanceof Error) void error.stack
+  const seen = new Set<Error>()
+  for (let one: unknown = error; one instanceof Error && !seen.has(one); one = one.cause) {
+    seen.add(one)
+    void one.stack
+  }
   return error
 }

@@ -25,7 +25,7 @@
 
 import type native from '#native'
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { VarveError } from '../../base/errors.ts'
+import { VarveError, withoutFrames } from '../../base/errors.ts'
 import type { Emit, HealthState } from '../../base/events.ts'
 import { type Disk, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { afterwards, finish, ignoringError, startTask, type Task } from '../../disk/tasks.ts'
@@ -410,7 +410,7 @@ export class Health {
   }
 
   #stopPuts(cause: VarveError | undefined, neededBytes: number): void {
-    const error = this.#errorOf(cause)
+    const error = withoutFrames(this.#errorOf(withoutFrames(cause)))
     this.#stop = { error, cause, neededBytes, spaceBytesMax: this.#freeBytes === undefined ? 0 : this.spaceBytes }
     this.#checks = 0
     this.counts.stops++

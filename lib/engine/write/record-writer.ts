@@ -11,7 +11,7 @@
 // the plain put resolves without waiting for the disk, and the other after the next sync of the log.
 
 import native from '#native'
-import { nativeCode, poisoned, toVarveError } from '../../base/errors.ts'
+import { nativeCode, poisoned, toVarveError, withoutFrames } from '../../base/errors.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
 import { isFull, isPermanent } from '../../disk/fs.ts'
@@ -259,7 +259,7 @@ export class RecordWriter {
   /** Refuses all further writes. Returns the error to report to callers. */
   poison(cause: Error): Error {
     if (this.failure !== undefined) return this.failure
-    const error = poisoned(cause)
+    const error = withoutFrames(poisoned(cause))
     this.failure = error
     this.#context.scheduler.stopDelayingWriters()
     this.#context.health.poison(error)

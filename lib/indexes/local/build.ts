@@ -3,7 +3,7 @@
 // A large index is built by a bulk load. A write to the space meanwhile makes the collected entries outdated, and a
 // duplicate has to be recorded. In both cases the build begins again with ordinary writes.
 
-import { VarveError } from '../../base/errors.ts'
+import { VarveError, withoutFrames } from '../../base/errors.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import { mayBypassLog, TableLoad } from '../../engine/load/table-load.ts'
 import { buildStateIn } from '../model/catalog.ts'
@@ -64,7 +64,7 @@ export class Build {
     const onRefusal = (error: Error): void => {
       const { isUnique, declaration } = this.#index.definition
       if (!isUnique && declaration === undefined) throw error
-      this.refusal ??= error
+      this.refusal ??= withoutFrames(error)
     }
     const work = workOn(this.#runner.store.context.crashGuard, 'build', this.#index.record)
     return { counter, work, total: this.#total, onRefusal }

@@ -256,7 +256,7 @@ export class LiveIndex implements StoredIndex {
   }
 
   #suspend(fault: Error): void {
-    this.diskFault = fault
+    this.diskFault = withoutFrames(fault)
     this.#retry ??= new Retry(this.store.context, () => this.continueBuild())
     this.#retry.schedule()
   }
