@@ -110,7 +110,8 @@ test('every acknowledged write is there after a kill -9', async () => {
 })
 
 test('the check detects writes that are missing, partial or were never made', async () => {
-  const plan = { ...planOf(1), writers: 1, window: 1 }
+  // The seed is fixed, because no check can detect the loss of a write that changes nothing, such as a `del` of a missing key.
+  const plan = { ...planOf(1), seed: 1, writers: 1, window: 1 }
   const writes = writesOf({ ...plan, writer: 0 })
   const heard = (last: number) => () => ({ count: last, last, durable: 0 })
   await using db = await openMemory(native.memoryFileSystem())
