@@ -212,15 +212,20 @@ export const isCorruption = (error: unknown): error is VarveError =>
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 
 /**
- * Prepares an error that is stored for longer than its call. Until its stack is first read, an error keeps the receiver and the
- * closure of each frame alive. For example, one that was made within a script would keep all writes of that script in the heap.
+ * Prepares an error, with its causes, to be stored for longer than its call. Until its stack is first read, an error keeps the
+ * receiver and the closure of each frame alive. For example, one that was made within a script would keep all writes of that
+ * script in the heap.
  * @internal
  */
 export function withoutFrames<Thrown>(error: Thrown): Thrown {
   const seen = new Set<Error>()
-  for (let one: unknown = error; one instanceof Error && !seen.has(one); one = one.cause) {
-    seen.add(one)
-    void one.stack
+  try {
+    for (let one: unknown = error; one instanceof Error && !seen.has(one); one = one.cause) {
+      seen.add(one)
+      void one.stack
+    }
+  } catch {
+    // A getter or the program's `Error.prepareStackTrace` has thrown. The caller must still store the error.
   }
   return error
 }

@@ -306,7 +306,7 @@ export class Health {
       yield this.#context.resumeAfterFullDisk()
       const needed = Math.max(this.#requiredBytes(slack), this.#stop.neededBytes)
       if (free === undefined || free >= needed) this.#resumePuts()
-      else this.#stop.error = this.#errorOf(this.#stop.cause)
+      else this.#stop.error = withoutFrames(this.#errorOf(this.#stop.cause))
     } catch {
       // There is still no space. Other errors are reported by the next use of the log or manifest.
     } finally {

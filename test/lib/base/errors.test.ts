@@ -16,3 +16,14 @@ test('it accepts a circle of causes, and what is no error', () => {
   error.cause = error
   expect([withoutFrames(error), withoutFrames('text')]).toEqual([error, 'text'])
 })
+
+test('it returns an error whose stack or cause cannot be read', () => {
+  for (const property of ['stack', 'cause']) {
+    const error = Object.defineProperty(new Error('outer'), property, {
+      get() {
+        throw new Error(`no ${property}`)
+      }
+    })
+    expect(withoutFrames(error) === error).toBe(true)
+  }
+})
