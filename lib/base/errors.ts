@@ -194,13 +194,15 @@ export const asRewritten = (error: unknown, directory: string): unknown =>
 export const lockAdvice =
   ' Processes can share a database if all open it with the option shared, and threads with attach. The option lockTimeoutMs waits for a process that is closing.'
 
+const isCausedByRemoval = (error: unknown): boolean =>
+  nativeCode(error) === 'NOT_FOUND' || (error instanceof VarveError && isCausedByRemoval(error.cause))
+
 /** The error for all writes after the database was poisoned, with advice for the user. */
 export function poisoned(cause: Error): VarveError {
   if (cause instanceof VarveError && cause.code === 'VARVE_POISONED') return cause
-  const advice =
-    nativeCode(cause) === 'NOT_FOUND'
-      ? 'Files of the database were removed: put them back, or restore a backup, then open the database again.'
-      : 'Open the database again to continue.'
+  const advice = isCausedByRemoval(cause)
+    ? 'Files of the database were removed: put them back, or restore a backup, then open the database again.'
+    : 'Open the database again to continue.'
   return new VarveError('VARVE_POISONED', `Writing stopped: ${cause.message}. ${advice}`, { cause })
 }
 

@@ -1,6 +1,6 @@
-// An error that is stored must not keep the objects of the call in which it was made.
+// The errors that an open database stores: what they keep in the heap, and what they advise.
 import { expect, test } from 'vitest'
-import { withoutFrames } from '../../../lib/base/errors.ts'
+import { poisoned, toVarveError, VarveError, withoutFrames } from '../../../lib/base/errors.ts'
 import { keepsCaller } from '../../support/garbage.ts'
 
 test('withoutFrames frees the frames of an error and of its causes, and keeps the text of its stack', async () => {
@@ -26,4 +26,14 @@ test('it returns an error whose stack or cause cannot be read', () => {
     })
     expect(withoutFrames(error) === error).toBe(true)
   }
+})
+
+test.each([
+  ['NOT_FOUND', 'restore a backup, then open the database again.'],
+  ['IO_ERROR', 'Open the database again to continue.']
+])('the advice of a poisoned database follows the native code %s, also within another error', (code, advice) => {
+  const native = Object.assign(new Error('rename failed'), { code })
+  const converted = toVarveError(native)
+  const wrapped = new VarveError('VARVE_IO_ERROR', 'CURRENT could not be replaced', { cause: converted })
+  for (const cause of [native, converted, wrapped]) expect(poisoned(cause).message).toContain(advice)
 })
