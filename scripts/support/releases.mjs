@@ -76,6 +76,14 @@ export const releases = [
     clusterVersion: 7,
     tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
     steps: ['vendor', 'addon', 'modules']
+  },
+  {
+    version: '0.8.0',
+    commit: '74eb58fdeb1af50d7305e5f4c7a9f83984e5a96e',
+    format: 5,
+    clusterVersion: 7,
+    tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
+    steps: ['vendor', 'addon', 'modules']
   }
 ]
 

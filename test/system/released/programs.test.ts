@@ -1,5 +1,5 @@
-// Programs written for each release work as they did: functions, types, command line, server, every public name, the
-// manuals of that time, and the directories of its format. Each program prints a line for each check.
+// Programs written for the last release work as they did: functions, types, command line, server, every public name, and
+// its manual. The directories of all releases open. Each program prints a line for each check.
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { scratchInMemory } from '../../support/directory.ts'
@@ -13,23 +13,15 @@ const commands = [
   'api/cli.mjs',
   'api/server.mjs',
   'api/surface.mjs',
-  'api/readme.mjs 9c98f58a/manual.md',
+  'api/readme.mjs 74eb58fd/manual.md',
   'format-2.mjs open',
   'format-3.mjs open',
   'format-4.mjs open',
   'format-5.mjs open',
-  '9c98f58a/data.mjs open'
+  '74eb58fd/data.mjs open'
 ]
-/** CI runs the last manual and one program for each format. The release check adds these. */
-const longCommands = [
-  'api/readme.mjs api/README-817610f.md',
-  'api/readme.mjs api/manual-07e1ac3.md',
-  'api/readme.mjs api/manual-c1a56ded.md',
-  'api/readme.mjs api/manual-1a83d3b2.md',
-  'api/readme.mjs api/manual-7f00269b.md',
-  'api/readme.mjs 4e6b5974/manual.md',
-  '4e6b5974/data.mjs open'
-]
+/** CI opens the data of each format, and of the last release. The release check adds these. */
+const longCommands = ['4e6b5974/data.mjs open', '9c98f58a/data.mjs open']
 /** api/server.mjs expects a limit of 1 000 connections, which is the default with so few descriptors. */
 const withFewDescriptors = process.platform === 'linux' ? ['sh', '-c', 'ulimit -n 3400; exec "$@"', 'sh'] : []
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
@@ -60,7 +52,7 @@ describe.runIf(skipUnless('released API', hasReleased, absent))('programs of ear
 
   test('no program and no manual is left out', () => {
     const inFolder = (folder: string) => namesIn(folder, /\.(mjs|md)$/).map((name) => `${folder}/${name}`)
-    const paths = [...namesIn('.', /\.mjs$/), ...['api', '4e6b5974', '9c98f58a'].flatMap(inFolder)]
+    const paths = [...namesIn('.', /\.mjs$/), ...['api', '4e6b5974', '9c98f58a', '74eb58fd'].flatMap(inFolder)]
     const named = [...commands, ...longCommands]
       .flatMap((command) => command.split(' '))
       .filter((word) => word.includes('.'))

@@ -6,8 +6,8 @@ import { clusterScratch } from '../../server/support/stalls.ts'
 import { scratch } from '../../support/directory.ts'
 import { program, runNode } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
-import { built } from './support/builds.ts'
-import { lead } from './support/members.ts'
+import { built } from '../released/support/builds.ts'
+import { lead } from '../released/support/members.ts'
 
 type Post = { title: string | string[] }
 type Posts = Pick<Client<string, Post>, 'put' | 'del' | 'count' | 'query' | 'index'>
