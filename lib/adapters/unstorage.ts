@@ -4,6 +4,7 @@
 import { isAnyArrayBuffer } from 'node:util/types'
 import type { Driver, TransactionOptions } from 'unstorage'
 import { toWellFormed } from '../bytes/codec.ts'
+import { lenientUtf8 } from '../bytes/encodings.ts'
 import type { ExpiryOptions, Space } from '../index.ts'
 import { expiryAfter } from './expiry.ts'
 import { boundOf, Source, type SourceOptions } from './source.ts'
@@ -13,6 +14,9 @@ export interface VarveDriverOptions extends SourceOptions {
   /** The seconds after which an item expires, unless its call has a `ttl` of its own. Default: 0, which means never. */
   readonly ttl?: number
 }
+
+/** As in the other drivers, a raw item can be read as text. */
+const asText = { valueEncoding: lenientUtf8 }
 
 /**
  * Creates a driver for unstorage.
@@ -39,11 +43,14 @@ export function varveDriver(options: VarveDriverOptions): Driver<VarveDriverOpti
     flags: { ttl: true },
     getInstance: () => source.space(),
     hasItem: async (key) => (await source.space()).has(toWellFormed(key)),
-    getItem: async (key) => (await (await source.space()).get(toWellFormed(key))) ?? null,
+    getItem: async (key) => (await (await source.space()).get(toWellFormed(key), asText)) ?? null,
     getItemRaw: async (key) =>
       (await (await source.space()).get(toWellFormed(key), { valueEncoding: 'buffer' })) ?? null,
     async getItems(items) {
-      const values = await (await source.space()).getMany(items.map(({ key }) => toWellFormed(key)))
+      const values = await (await source.space()).getMany(
+        items.map(({ key }) => toWellFormed(key)),
+        asText
+      )
       return items.map(({ key }, i) => ({ key, value: values[i] ?? null }))
     },
     async getMeta(key) {

@@ -62,6 +62,10 @@ export class VarveError extends Error {
   readonly offset: number | undefined
   /** Only if a change feed cannot decode a change: its sequence. */
   declare readonly sequence?: number
+  /** Only if a pop, a move or a consumer cannot decode all that it has taken: the elements that it could decode. */
+  declare readonly decoded?: unknown[]
+  /** The other elements that this call has taken, with Buffers in place of their values. */
+  declare readonly undecoded?: unknown[]
   /** Only if the target of `getInto` is too short: the size of the value. */
   declare readonly valueBytes?: number
   /** Only with VARVE_ENCRYPTION_KEY: whether it concerns the key of the database or that of a bucket. */

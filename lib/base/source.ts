@@ -24,7 +24,9 @@ export const putFlags = {
   /** It belongs to a removal, so a full disk accepts it like a delete. */
   shrinking: 4,
   /** With `shrinking`: it adds data after a removal, so its workspace checks it against a part of the reserve. */
-  fromReserve: 8
+  fromReserve: 8,
+  /** With `typed`: the key holds a value. A delete is logged first, which tells change feeds that the value is gone. */
+  overValue: 16
 } as const
 
 /** The keys from `gte` on and below `lt`. A missing bound means no limit. */

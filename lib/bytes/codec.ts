@@ -8,6 +8,10 @@ import { invalid, VarveError } from '../base/errors.ts'
 import { isAscii, textOf } from '../base/key-text.ts'
 import type {} from './buffer.ts'
 import { parseJson } from './json.ts'
+import { storable } from './storable.ts'
+import { isWellFormed, mayBeDamaged, notUtf8Text, utf8Of } from './text.ts'
+
+export { isWellFormed }
 
 /**
  * Describes how keys or values are converted. All Encodings have the same object shape, which keeps the code that reads
@@ -18,6 +22,8 @@ export interface Encoding {
   readonly kind: 'utf8' | 'json' | 'buffer' | 'view' | 'codec'
   /** Whether the bytes are utf8 text: true for utf8 and json. */
   readonly isText: boolean
+  /** Only for text: what the error calls bytes that are not UTF-8. Without it, they are decoded to U+FFFD. */
+  readonly part: 'key' | 'value' | 'field' | 'member' | undefined
   /** Only for codecs. Nothing may write into the returned bytes. */
   readonly encode: (value: unknown) => string | Uint8Array
   /** Only for codecs. The given bytes never change, so the decoded value may refer to them. */
@@ -66,11 +72,7 @@ export function encodeValue(encoding: Encoding, value: unknown): string | Uint8A
     if (typeof value === 'string') return value
     throw wrongValue('a string', encoding, value)
   }
-  if (encoding.kind === 'json') {
-    const text = JSON.stringify(value) as string | undefined
-    if (text === undefined) throw invalid(`A value must be something JSON can hold, not ${describeType(value)}.`)
-    return text
-  }
+  if (encoding.kind === 'json') return JSON.stringify(storable(value, 'json', invalid))
   if (encoding.kind === 'codec') return encoding.encode(value)
   if (value instanceof Uint8Array) return value
   throw wrongValue('a Uint8Array or Buffer', encoding, value)
@@ -127,20 +129,19 @@ export function spaceEnd(prefix: Buffer): Buffer {
   return end
 }
 
-export function isWellFormed(text: string): boolean {
-  return (text as string & { isWellFormed(): boolean }).isWellFormed()
-}
-
 /** Replaces lone surrogates by U+FFFD, as `Buffer.from` does. */
 export function toWellFormed(text: string): string {
   return (text as string & { toWellFormed(): string }).toWellFormed()
 }
 
-/** Decodes text from a slab. `ascii`: all bytes are below 128, which allows the faster latin1 decoder. */
-export function decodeText(slab: Buffer, start: number, end: number, ascii: boolean): string {
-  return ascii ? slab.latin1Slice(start, end) : slab.utf8Slice(start, end)
+/** Decodes a part of a slab with a text encoding. `ascii`: all bytes are below 128, which allows the faster latin1 decoder. */
+export function decodeText(encoding: Encoding, slab: Buffer, start: number, end: number, ascii: boolean): unknown {
+  if (ascii) return fromText(encoding, slab.latin1Slice(start, end))
+  const text = slab.utf8Slice(start, end)
+  return mayBeDamaged(text) ? decodeBytes(encoding, slab.subarray(start, end)) : fromText(encoding, text)
 }
 
+/** REQUIRES: the text has exactly the stored bytes. */
 export function fromText(encoding: Encoding, text: string): unknown {
   return encoding.kind === 'json' ? fromJson(text) : text
 }
@@ -158,8 +159,15 @@ export function decodeBytes(encoding: Encoding, bytes: Buffer): unknown {
   if (encoding.kind === 'buffer') return bytes
   if (encoding.kind === 'view') return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (encoding.kind === 'codec') return encoding.decode(bytes)
-  return fromText(encoding, bytes.utf8Slice(0, bytes.length))
+  const text = utf8Of(bytes)
+  if (text !== undefined) return fromText(encoding, text)
+  if (encoding.part === undefined) return fromText(encoding, bytes.toString())
+  throw new VarveError('VARVE_ENCODING_MISMATCH', notUtf8Text(encoding.part, encoding.name, bytes))
 }
+
+/** `decodeBytes` that gives U+FFFD for bytes that are not UTF-8. */
+export const decodeLeniently = (encoding: Encoding, bytes: Buffer): unknown =>
+  encoding.isText ? fromText(encoding, bytes.utf8Slice(0, bytes.length)) : decodeBytes(encoding, bytes)
 
 /** The error for stored bytes that this encoding did not write. `what` is the beginning of the sentence. */
 export function mismatch(what: string, cause?: unknown): VarveError {

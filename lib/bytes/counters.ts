@@ -62,16 +62,6 @@ function parseDecimal(bytes: Buffer): number | undefined {
   return /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined
 }
 
-let hasWarnedOfDigit = false
-
-function warnOfDigit(key: string | Uint8Array, digit: number): void {
-  if (hasWarnedOfDigit) return
-  hasWarnedOfDigit = true
-  process.emitWarning(
-    `varve: increment has read a counter at the key ${shownKey(key)} as the decimal text ${digit}, which 'msgpack' reads as ${48 + digit}. Store the right number with put or set, or use valueEncoding 'utf8' for this counter.`
-  )
-}
-
 /** Returns the sum and its stored form. `before` is undefined for a new counter, and `field` is that of a hash. */
 export function addToCounter(
   before: Buffer | undefined,
@@ -92,7 +82,14 @@ export function addToCounter(
   if (!Number.isSafeInteger(sum)) throw refusal(`would be ${sum}, which is not a safe integer`)
   if (codec === undefined) return { sum, value: String(sum) }
   if (decoded === undefined) {
-    if (codec.isMsgpack && before?.length === 1) warnOfDigit(key, number)
+    // One digit is also a number of MessagePack, as other programs and versions up to 0.3.0 write it.
+    const digit = codec.isMsgpack ? [number, sum].find((one) => one >= 0 && one <= 9) : undefined
+    if (digit !== undefined) {
+      const cure = `Store the right number with ${field === undefined ? 'put' : 'set'}, or use valueEncoding 'utf8' for this counter`
+      throw refusal(
+        `${digit === number ? 'is' : 'would be'} the decimal text ${digit}, which 'msgpack' reads as ${48 + digit}. ${cure}`
+      )
+    }
     // A codec of four bytes would take the text 1000 for another number.
     if (codec.decode(Buffer.from(String(sum))) === undefined) return { sum, value: String(sum) }
   }

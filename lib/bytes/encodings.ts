@@ -130,9 +130,9 @@ const never = (): never => {
   throw invalid('This encoding has no functions.')
 }
 
-function plain(name: Exclude<Encoding['kind'], 'codec'>): Encoding {
+function plain(name: Exclude<Encoding['kind'], 'codec'>, part?: Encoding['part']): Encoding {
   const isText = name === 'utf8' || name === 'json'
-  return { name, kind: name, isText, encode: never, decode: never, encodePrefix: never }
+  return { name, kind: name, isText, part, encode: never, decode: never, encodePrefix: never }
 }
 
 function coded(
@@ -141,28 +141,39 @@ function coded(
   decode: Encoding['decode'],
   encodePrefix: Encoding['encodePrefix'] = encode
 ): Encoding {
-  return { name, kind: 'codec', isText: false, encode, decode, encodePrefix }
+  return { name, kind: 'codec', isText: false, part: undefined, encode, decode, encodePrefix }
 }
 
-const utf8 = plain('utf8')
+/**
+ * 'utf8' that decodes other bytes to U+FFFD, as Level and the drivers of unstorage do. It has the fast paths of 'utf8'.
+ * Another copy of varve takes it as an ordinary codec.
+ * @internal
+ */
+export const lenientUtf8: Codec<string> = { name: 'utf8', encode: (text) => text, decode: (bytes) => bytes.toString() }
+
+const utf8Key = plain('utf8', 'key')
+const utf8Value = plain('utf8', 'value')
+const lenient = plain('utf8')
 const buffer = plain('buffer')
 const view = plain('view')
 const keys = new Map<unknown, Encoding>([
-  ['utf8', utf8],
+  ['utf8', utf8Key],
+  [lenientUtf8, lenient],
   ['buffer', buffer],
   ['view', view],
   ['ordered', coded('ordered', encodeOrdered, decodeOrdered, encodeOrderedPrefix)]
 ])
 const values = new Map<unknown, Encoding>([
-  ['utf8', utf8],
-  ['json', plain('json')],
+  ['utf8', utf8Value],
+  [lenientUtf8, lenient],
+  ['json', plain('json', 'value')],
   ['buffer', buffer],
   ['view', view]
 ])
 const codecs = new WeakMap<object, Encoding>()
 
 /** @internal */
-export const defaultEncodings: Encodings = { keyEncoding: utf8, valueEncoding: utf8 }
+export const defaultEncodings: Encodings = { keyEncoding: utf8Key, valueEncoding: utf8Value }
 
 /** @internal */
 export function keyEncodingOf(asked: unknown): Encoding {

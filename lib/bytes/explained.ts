@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { inspect, types } from 'node:util'
 import { VarveError } from '../base/errors.ts'
-import { decodeBytes, type Encoding, fromText } from './codec.ts'
+import { decodeBytes, decodeText, type Encoding, fromText } from './codec.ts'
 import { decodeOrdered } from './ordered.ts'
 
 /** A function may throw the same object again and again. */
@@ -57,6 +57,22 @@ export function withKey(error: unknown, key: string | Uint8Array): unknown {
 export function decodeValueAt(key: string | Uint8Array, encoding: Encoding, bytes: Buffer): unknown {
   try {
     return decodeBytes(encoding, bytes)
+  } catch (error) {
+    throw withKey(error, key)
+  }
+}
+
+/** `decodeText` for the value at a key. */
+export function decodeTextAt(
+  key: string | Uint8Array,
+  encoding: Encoding,
+  slab: Buffer,
+  start: number,
+  end: number,
+  ascii: boolean
+): unknown {
+  try {
+    return decodeText(encoding, slab, start, end, ascii)
   } catch (error) {
     throw withKey(error, key)
   }

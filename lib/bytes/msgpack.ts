@@ -5,7 +5,8 @@
 
 import { createRequire } from 'node:module'
 import { invalid, VarveError } from '../base/errors.ts'
-import { describeType, mismatch } from './codec.ts'
+import { mismatch } from './codec.ts'
+import { storable } from './storable.ts'
 
 interface Packr {
   pack(value: unknown): Buffer
@@ -26,14 +27,9 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
   const { Packr } = requireMsgpackr(require)
   // copyBuffers: bytes inside a value get their own memory. Otherwise they would be views of the slab that holds the
   // value.
-  const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true, copyBuffers: true, int64AsType: 'auto' })
+  const packr = new Packr({ useRecords: false, copyBuffers: true, int64AsType: 'auto' })
   return {
-    encode(value) {
-      if (value === undefined || typeof value === 'function' || typeof value === 'symbol') {
-        throw invalid(`A value must be something MessagePack can hold, not ${describeType(value)}.`)
-      }
-      return packr.pack(value)
-    },
+    encode: (value) => packr.pack(storable(value, 'msgpack', invalid)),
     decode(bytes) {
       try {
         return packr.unpack(bytes)

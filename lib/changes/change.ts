@@ -16,6 +16,7 @@ export type Change<Key = string, Value = string> = {
 } & (
   | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly expiresAt: number | undefined }
   | { readonly type: 'del' | 'expire'; readonly key: Key }
+  | CollectionChange<Key>
   | {
       readonly type: 'deleteRange'
       /** The bounds are bytes, because they need not be valid keys of the encoding. */
@@ -23,7 +24,7 @@ export type Change<Key = string, Value = string> = {
     }
 )
 
-/** A write to the hash, list, set or sorted set at a key. Only a feed with the option `collections` has these changes. */
+/** A write to the collection or paged bitmap at a key. If it replaces a value, a 'del' comes before it. */
 export interface CollectionChange<Key = string> {
   readonly type: 'collection'
   readonly key: Key
@@ -31,17 +32,6 @@ export interface CollectionChange<Key = string> {
   readonly sequence: number
   readonly timeMs: number
 }
-
-/**
- * The change for a reader that knows only values: the key has none, although it may have had one before.
- * @internal
- */
-export const asDelete = <Key>({ key, sequence, timeMs }: CollectionChange<Key>): Change<Key, never> => ({
-  type: 'del',
-  key,
-  sequence,
-  timeMs
-})
 
 /**
  * Returns the part of an operation that lies within the bounds; undefined if there is none. `isShared`: other readers
@@ -53,7 +43,7 @@ export function changeOf(
   { start, end }: Bounds,
   encodings: Encodings,
   isShared = false
-): Change<unknown, unknown> | CollectionChange<unknown> | undefined {
+): Change<unknown, unknown> | undefined {
   if (isMoved === true) return undefined
   if (operation.type === 'deleteRange') {
     const { range } = operation

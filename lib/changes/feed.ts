@@ -14,7 +14,7 @@ import {
 import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
 import { sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
 import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
-import { asDelete, type Change, changeOf } from './change.ts'
+import { type Change, changeOf } from './change.ts'
 import { type FeedContext, FeedReader } from './feed-reader.ts'
 import type { ChangeSource, Position } from './source.ts'
 
@@ -32,6 +32,8 @@ export interface ChangesOptions<Key, AskedKey extends KeyEncoding = never, Asked
    * false with `readOnly`. There, true refreshes the database whenever its writer has written.
    */
   readonly follow?: boolean
+  /** false: leaves out the changes of the type 'collection'. Default: true. */
+  readonly collections?: boolean
   /** Aborting this signal ends the feed with VARVE_ABORTED. */
   readonly signal?: AbortSignal
 }
@@ -67,9 +69,8 @@ const changesPerPause = 64
 
 /**
  * The changes of a space in the order in which they were written. A `for await` loop closes the feed at its end.
- * `Other` is `CollectionChange` for a feed with the option `collections`.
  */
-export class ChangeFeed<Key = string, Value = string, Other = never> {
+export class ChangeFeed<Key = string, Value = string> {
   readonly #context: FeedContext
   readonly #encodings: Encodings
   readonly #signal: AbortSignal | undefined
@@ -85,7 +86,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   /** @internal */
   constructor(
     { context, space, encodings, follows }: FeedSource,
-    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> & { readonly collections?: boolean }
+    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding>
   ) {
     checkOptions('changes', options, optionNames)
     const { source } = context.dispatcher
@@ -93,7 +94,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     this.#context = context
     this.#encodings = encodingsOf(options, encodings)
     this.#signal = signal
-    this.#showsCollections = options.collections === true
+    this.#showsCollections = options.collections !== false
     const bounds = boundsOf(options, this.#encodings.keyEncoding)
     const now = source.now()
     const since = beginningOf(options.since, source, now)
@@ -121,7 +122,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
    * Resolves to the next change, or to undefined after the end of the feed. If it rejects because the change cannot be
    * decoded, the next call passes that change. Any other error ends the feed.
    */
-  async next(): Promise<Change<Key, Value> | Other | undefined> {
+  async next(): Promise<Change<Key, Value> | undefined> {
     const { value } = await this.#changes.next()
     if (value !== undefined && 'error' in value) throw value.error
     return value
@@ -145,9 +146,9 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   #take(): Change<Key, Value> | Failure | undefined {
     const reader = this.#reader
     for (let logged = reader.take(); logged !== undefined; logged = reader.take()) {
+      if (!this.#showsCollections && logged.operation.type === 'put' && logged.operation.isTyped) continue
       try {
         const change = changeOf(logged, reader.bounds, this.#encodings, reader.isShared)
-        if (change?.type === 'collection' && !this.#showsCollections) return asDelete(change) as Change<Key, Value>
         if (change !== undefined) return change as Change<Key, Value>
       } catch (error) {
         this.#held = { sequence: logged.sequence - 1, lineage: reader.position.lineage }
@@ -188,7 +189,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     this.#release()
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value> | Other, undefined> {
+  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
     return closingIterator(this)
   }
 

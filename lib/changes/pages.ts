@@ -6,7 +6,7 @@ import { timers } from '../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import type { Bounds } from '../engine/read/bounds.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
-import { type Change, type CollectionChange, changeOf } from './change.ts'
+import { type Change, changeOf } from './change.ts'
 import { Cursor, type Logged } from './cursor.ts'
 import type { History } from './history.ts'
 
@@ -28,7 +28,7 @@ interface Marker {
   readonly timeMs: number
 }
 
-export type PageChange = Change<Buffer, Buffer> | CollectionChange<Buffer> | Marker
+export type PageChange = Change<Buffer, Buffer> | Marker
 
 export interface ChangePage {
   readonly changes: readonly PageChange[]

@@ -2,7 +2,7 @@
 // go straight into a batch. A workspace holds those that may be read before the batch is stored.
 import native from '#native'
 import { bytesOf, textOf } from '../base/key-text.ts'
-import { CacheMiss, type Range, type Source, type Steps } from '../base/source.ts'
+import { CacheMiss, putFlags, type Range, type Source, type Steps } from '../base/source.ts'
 import { Batch } from '../bytes/batch.ts'
 import type { CollectionsContext } from '../collections/calls/context.ts'
 import { finish } from '../collections/calls/running.ts'
@@ -29,8 +29,9 @@ class FlushingStore extends LocalStore {
 
   override putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
     const batch = this.#writer.batchFor(this.#space)
-    if (expiresAt !== undefined && expiresAt <= this.nowMs) batch.del(this.#space.id, key)
-    else batch.put(this.#space.id, key, value, expiresAt, flags)
+    const hasExpired = expiresAt !== undefined && expiresAt <= this.nowMs
+    if (hasExpired || (flags & putFlags.overValue) !== 0) batch.del(this.#space.id, key)
+    if (!hasExpired) batch.put(this.#space.id, key, value, expiresAt, flags)
     if (this.#writer.readsHeads) super.putHead(key, value, expiresAt, flags)
   }
 

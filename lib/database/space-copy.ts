@@ -4,7 +4,7 @@
 
 import { checkSignal } from '../base/abort.ts'
 import { invalid } from '../base/errors.ts'
-import { checkOptions, warnOfOption } from '../base/known-options.ts'
+import { checkOptions } from '../base/known-options.ts'
 import type { Entry, PageRange, Steps } from '../base/source.ts'
 import type { Encoding } from '../bytes/codec.ts'
 import { type Encodings, encodingsOf } from '../bytes/encodings.ts'
@@ -13,7 +13,7 @@ import { LocalStore, sourceOf } from '../collections/calls/store.ts'
 import { type AnyCollection, collectionOf, unsavedCopyOf } from '../collections/structures/any.ts'
 import { Bitmap, copyOf } from '../collections/structures/bitmaps/bitmap.ts'
 import { isPaged } from '../collections/structures/head.ts'
-import { fetched } from '../collections/structures/store.ts'
+import { fetched, overValueAt } from '../collections/structures/store.ts'
 import type { Components } from '../components/components.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { StoredSource } from '../engine/write/workspace/stored-source.ts'
@@ -36,7 +36,7 @@ export async function loadSpace(from: Place, to: Place, options: Pick<LoadOption
   checkOptions('The load of a space', options, ['signal'])
   if (from.components.directory === to.components.directory && from.space.name === to.space.name)
     throw invalid('A space cannot be loaded into itself.')
-  warnOfEncodings(from.encodings, to.encodings)
+  checkEncodings(from.encodings, to.encodings)
   const bytes = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, to.components.settings)
   const load = new EntryLoad(to.components, to.space, bytes, options)
   const copy = new SpaceCopy(from, to, options.signal)
@@ -50,13 +50,14 @@ export async function loadSpace(from: Place, to: Place, options: Pick<LoadOption
   }
 }
 
-function warnOfEncodings(from: Encodings, to: Encodings): void {
-  const formatOf = ({ kind, name }: Encoding): string => (kind === 'view' ? 'buffer' : name)
+/** The copy has the stored bytes, so both spaces must read them alike, unless one of them takes bytes as they are. */
+function checkEncodings(from: Encodings, to: Encodings): void {
+  const isBytes = ({ kind }: Encoding): boolean => kind === 'buffer' || kind === 'view'
   for (const option of ['keyEncoding', 'valueEncoding'] as const) {
-    if (formatOf(from[option]) === formatOf(to[option])) continue
-    const difference = `that the ${option} is '${from[option].name}' in the source and '${to[option].name}' in the target`
-    const cure = 'It copies the stored bytes. To convert them, call load(source.iterator())'
-    warnOfOption('load', difference, () => `${difference}. ${cure}`)
+    if (from[option].name === to[option].name || isBytes(from[option]) || isBytes(to[option])) continue
+    throw invalid(
+      `load copies the stored bytes of a space, but the ${option} is '${from[option].name}' in the source and '${to[option].name}' in the target. Give both the same ${option}. To convert the values, without expiries and collections, call load(source.iterator()).`
+    )
   }
 }
 
@@ -135,7 +136,9 @@ class SpaceCopy {
     const store = this.#store
     if (isPaged(head)) return yield* (yield* copyOf(new Bitmap(store, key, head), target, key)).save()
     const original = (yield* fetched(store, () => collectionOf(store, key, head))) as AnyCollection
-    yield* (yield* unsavedCopyOf(original, target, key)).saveInSlices()
+    const copy = yield* unsavedCopyOf(original, target, key)
+    copy.overValue = yield* fetched(target, () => overValueAt(target, key))
+    yield* copy.saveInSlices()
   }
 
   /** Returns a promise only if the steps have to wait. */

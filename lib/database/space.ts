@@ -12,7 +12,6 @@ import {
   type ValueOf
 } from '../bytes/encodings.ts'
 import type { Input, RangeKey } from '../bytes/input.ts'
-import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
 import { spaceBackend } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
@@ -360,10 +359,6 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     }
   }
 
-  /** Returns a feed that reports a write to a hash, a list, a set or a sorted set with the type 'collection'. */
-  changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: ChangesOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & { readonly collections: boolean }
-  ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, CollectionChange<KeyOf<AskedKey, Key>>>
   /**
    * Returns a feed of the changes of the space, in the order in which they were written. It yields a change when that
    * is on disk.
@@ -378,7 +373,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   changes(
     options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
     ...further: []
-  ): ChangeFeed<unknown, unknown, unknown> {
+  ): ChangeFeed<unknown, unknown> {
     readFurther('changes', further)
     const { settings, recovered } = this.components
     this.#points.checkReadable()

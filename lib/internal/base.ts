@@ -89,3 +89,5 @@ export {
 export type { Spans } from '../base/spans.ts'
 export { type ToArray, toArray } from '../base/to-array.ts'
 export { isUrl, urlFault } from '../base/urls.ts'
+export { storable } from '../bytes/storable.ts'
+export { notUtf8Text, utf8Of } from '../bytes/text.ts'

@@ -31,6 +31,7 @@ export type Change<Key = string, Value = string> = {
 } & (
   | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly expiresAt: number | undefined }
   | { readonly type: 'del' | 'expire'; readonly key: Key }
+  | CollectionChange<Key>
   | {
       readonly type: 'deleteRange'
       readonly range: { readonly gte: Buffer; readonly lt?: Buffer }
@@ -39,7 +40,7 @@ export type Change<Key = string, Value = string> = {
     }
 )
 
-/** A write to the hash, list, set or sorted set at a key. Only a feed with the option `collections` has these changes. */
+/** A write to the collection or paged bitmap at a key. If it replaces a value, a 'del' comes before it. */
 export interface CollectionChange<Key = string> {
   readonly type: 'collection'
   readonly key: Key
@@ -60,6 +61,8 @@ export interface ChangesOptions<Key, K extends KeyEncoding = never, V extends Va
   readonly valueEncoding?: V
   /** false: the feed ends after the last write before the call, instead of waiting for further ones. */
   readonly follow?: boolean
+  /** false: leaves out the changes of the type 'collection'. Default: true. */
+  readonly collections?: boolean
   /** Aborting this signal ends the feed with ABORTED. */
   readonly signal?: AbortSignal
   /** The feed fails if no server answers for this long. Default: the client's `timeoutMs`. */
@@ -77,13 +80,13 @@ const isOfShards = (since: unknown): boolean => typeof since === 'string' && sin
 
 /**
  * The changes of a range in the order in which they were written. A `for await` loop closes the feed at its end.
- * `Other` is `CollectionChange` for a feed with the option `collections`.
  */
-export class ChangeFeed<Key = string, Value = string, Other = never> {
+export class ChangeFeed<Key = string, Value = string> {
   readonly #router: Router
   readonly #settings: Settings
   readonly #signal: AbortSignal | undefined
   readonly #request: FeedRequest
+  readonly #showsCollections: boolean
   readonly #changes: AsyncGenerator<Change<Key, Value> | Failure, undefined>
   readonly #ending = new AbortController()
   #merged: MergedFeed | undefined
@@ -91,11 +94,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   #error: ClientError | undefined
 
   /** @internal */
-  constructor(
-    router: Router,
-    settings: Settings,
-    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> & { readonly collections?: boolean }
-  ) {
+  constructor(router: Router, settings: Settings, options: ChangesOptions<unknown, KeyEncoding, ValueEncoding>) {
     if (typeof options !== 'object' || options === null) throw invalid('changes takes an object of options.')
     for (const name of Object.keys(options))
       if (!ofClient.changes.names.includes(name)) throw invalid(`changes has no option ${name}.`)
@@ -109,13 +108,14 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     const range = rangeOf(options, keyEncoding)
     this.#request = {
       range: ['RANGE', ...(range === undefined ? ['\0', '\0'] : boundsOf(range))],
-      newerWords: options.collections === true ? ['WITHTOKENS', 'WITHCOLLECTIONS'] : ['WITHTOKENS'],
+      newerWords: ['WITHTOKENS', 'WITHCOLLECTIONS'],
       follows: follow,
       signal: this.#ending.signal
     }
     this.#router = router
     this.#settings = { ...settings, keyEncoding, valueEncoding, timeoutMs: time('timeoutMs', timeoutMs) }
     this.#signal = signal
+    this.#showsCollections = options.collections !== false
     if (router.shards !== undefined && this.#point?.line === unnamed)
       throw invalid("Each shard has its own sequences, so since must be 'start', 'now' or the token of a feed.")
     this.#merged = router.isClosed ? undefined : this.#mergedFrom(this.#point ?? String(since))
@@ -148,10 +148,14 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
    * Resolves to the next change, or to undefined after the end of the feed. If it rejects because the change cannot be
    * decoded, the next call passes that change. Any other error ends the feed.
    */
-  async next(): Promise<Change<Key, Value> | Other | undefined> {
+  async next(): Promise<Change<Key, Value> | undefined> {
     const { value } = await this.#changes.next()
     if (value !== undefined && 'error' in value) throw value.error
     return value
+  }
+
+  #shows([type]: readonly ReplyValue[]): boolean {
+    return this.#showsCollections || type !== 'collection'
   }
 
   #mergedFrom(since: string | ResumePoint): MergedFeed | undefined {
@@ -170,7 +174,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
       for await (const { fields, covers, pass } of this.#merged?.read() ?? []) {
         const item = itemOf(fields, this.#settings, true) as Change<Key, Value> | Failure
         if (!('error' in item)) pass()
-        yield covers === undefined ? item : Object.assign(item, { covers })
+        if (this.#shows(fields)) yield covers === undefined ? item : Object.assign(item, { covers })
         signal.throwIfAborted()
         pass()
       }
@@ -211,7 +215,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
           }
           const item = itemOf(fields, this.#settings) as Change<Key, Value> | Failure
           if (!('error' in item)) this.#point = point
-          yield item
+          if (this.#shows(fields)) yield item
           signal.throwIfAborted()
           this.#point = point
         }
@@ -278,7 +282,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     this.#ending.abort()
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value> | Other, undefined> {
+  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
     return closingIterator(this)
   }
 
@@ -287,13 +291,13 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   }
 }
 
-type AnyChange = Change<unknown, unknown> | CollectionChange<unknown>
+type AnyChange = Change<unknown, unknown>
 
 function itemOf(fields: readonly ReplyValue[], settings: Settings, isSharded = false): AnyChange | Failure {
   try {
     return changeOf(fields, settings)
   } catch (error) {
-    if (!(error instanceof ClientError && error.code === 'INVALID_ARGUMENT')) throw error
+    if (!(error instanceof ClientError && error.code === 'ENCODING_MISMATCH')) throw error
     const sequence = numberOf(fields[1])
     const key = JSON.stringify(bytesOrNone(fields[3])?.toString('utf8', 0, namedKeyBytesMax))
     const text = `The change of the key ${key} at sequence ${sequence} cannot be decoded. ${error.message} To pass it, call next() again${isSharded ? '' : `, or begin a feed with since: ${sequence}`}.`

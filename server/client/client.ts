@@ -59,13 +59,13 @@ import {
   type ValueIn,
   writeOptions
 } from './call-options.ts'
-import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
+import { ChangeFeed, type ChangesOptions } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
 import { type DecideOptions, type Deciding, decide, incrementExpiring, type Made } from './decide.ts'
 import {
   decodeKey,
-  decodeValue,
+  decodeValueAt,
   encodeKey,
   encodeValue,
   type Input,
@@ -231,7 +231,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     if (options !== undefined) readLookup(ofClient.get, options)
     const keyed = this.#key(key, options)
     try {
-      return this.#value(bytesOrNone(await this.send(['GET', keyed], true, options)), options)
+      return this.#value(keyed, bytesOrNone(await this.send(['GET', keyed], true, options)), options)
     } catch (error) {
       throw forStrings(error, [keyed])
     }
@@ -245,13 +245,13 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     if (options !== undefined) readLookup(ofClient.get, options)
     if (keys.length === 0) return []
     try {
-      return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value, options))
+      return (await this.#entries(keys, options)).entries.map((entry, i) => this.#value(keys[i], entry?.value, options))
     } catch (error) {
       if (!(error instanceof ClientError && deniesCommand(error.reply, error.message))) throw error
     }
     // For a user who may not run ENTRIES. MGET cannot tell a collection from a missing key.
     const reply = await this.send(['MGET', ...keys.map((key) => this.#key(key, options))], true, options)
-    return listOf(reply).map((value) => this.#value(bytesOrNone(value), options))
+    return listOf(reply).map((value, i) => this.#value(keys[i], bytesOrNone(value), options))
   }
 
   /** Returns whether a key exists. */
@@ -286,7 +286,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options?: CallOptions & CallEncodings<K, V>
   ): Promise<(Entry<ValueIn<V, Value>> | undefined)[]> {
     if (options !== undefined) readLookup(ofClient.get, options)
-    return this.#shown(await this.#entries(keys, options), options)
+    return this.#shown(keys, await this.#entries(keys, options), options)
   }
 
   /**
@@ -409,7 +409,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       { ...this.#deciding, timeoutMs },
       keyed,
       (seen) => {
-        const { operations = [], result } = checkedDecision(make(this.#shown(seen), seen.nowMs), invalid)
+        const { operations = [], result } = checkedDecision(make(this.#shown(keys, seen), seen.nowMs), invalid)
         return { words: wordsOfBatch(operations, this.#settings, this.#knownCatalog), result }
       },
       options
@@ -453,7 +453,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     const given = expiryOf(options)
     const keepsExpiry = options.ttl === undefined && options.expiresAt === undefined
     const make = ({ entries: [entry] }: Entries): Made<unknown> => {
-      const result = checkedUpdate(change(this.#value<never>(entry?.value, options)), invalid)
+      const result = checkedUpdate(change(this.#value<never>(keyed, entry?.value, options)), invalid)
       if (result === undefined) return { words: [], result }
       const expiry =
         keepsExpiry && entry?.expiresAt !== undefined ? ({ word: 'PXAT', ms: entry.expiresAt } as const) : given
@@ -521,7 +521,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     readSelection(ofClient.iterator, options, further)
     return rangeIterator(
       () => this.#range(options, true),
-      ([key, value]) => [this.#keyOf(key, options), this.#value(value, options)]
+      ([key, value]) => [this.#keyOf(key, options), this.#value(key, value, options)]
     )
   }
 
@@ -545,7 +545,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     readSelection(ofClient.iterator, options, further)
     return rangeIterator(
       () => this.#range(options, true),
-      ([, value]) => this.#value(value, options)
+      ([key, value]) => this.#value(key, value, options)
     )
   }
 
@@ -745,14 +745,6 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     return new Handle(this.#place(key), 'hash').read('type', [], options)
   }
 
-  /** Follows the changes of a range, and reports a write to a collection of any type as 'collection'. */
-  changes<K extends KeyEncoding = never, V extends ValueEncoding = never>(
-    options: ChangesOptions<[K] extends [never] ? Key : Input<KeyOf<K>>, K, V> & { readonly collections: boolean }
-  ): ChangeFeed<
-    [K] extends [never] ? Key : KeyOf<K>,
-    [V] extends [never] ? Value : ValueOf<V>,
-    CollectionChange<[K] extends [never] ? Key : KeyOf<K>>
-  >
   /** Follows the changes of a range, through lost connections and changes of the leader. */
   changes(options?: ChangesOptions<Key>): ChangeFeed<Key, Value>
   /** Follows the changes of a range, with other encodings than those of the client. */
@@ -762,7 +754,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   changes(
     options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
     ...further: []
-  ): ChangeFeed<unknown, unknown, unknown> {
+  ): ChangeFeed<unknown, unknown> {
     readSelection(ofClient.changes, options, further)
     return new ChangeFeed(this.#router, this.#router.settings, options)
   }
@@ -886,8 +878,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     return entriesOf(await this.#onStrings(keyed, this.send(['ENTRIES', ...keyed], true, options)))
   }
 
-  #shown<Found>({ entries }: Entries, options?: CallEncodings): (Entry<Found> | undefined)[] {
-    return entries.map((entry) => entry && { ...entry, value: this.#value(entry.value, options) })
+  #shown<Found>(keys: readonly unknown[], { entries }: Entries, options?: CallEncodings): (Entry<Found> | undefined)[] {
+    return entries.map((entry, i) => entry && { ...entry, value: this.#value(keys[i], entry.value, options) })
   }
 
   async #one<ItsKey, ItsValue>(
@@ -895,7 +887,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     reverse: boolean
   ): Promise<[ItsKey, ItsValue] | undefined> {
     for await (const [key, value] of this.#range({ ...withInherited(options), reverse, limit: 1 }, true))
-      return [this.#keyOf(key, options), this.#value(value, options)]
+      return [this.#keyOf(key, options), this.#value(key, value, options)]
     return undefined
   }
 
@@ -933,7 +925,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     return decodeKey(this.#encodings(options).keyEncoding, bytes) as Found
   }
 
-  #value<Found>(bytes: Buffer | undefined, options: CallEncodings | undefined): Found {
-    return (bytes && decodeValue(this.#encodings(options).valueEncoding, bytes)) as Found
+  #value<Found>(key: unknown, bytes: Buffer | undefined, options: CallEncodings | undefined): Found {
+    return (bytes && decodeValueAt(key as string | Uint8Array, this.#encodings(options).valueEncoding, bytes)) as Found
   }
 }

@@ -221,9 +221,10 @@ export function coderOf(
   const encoding = (options as Record<string, ValueEncoding>)[name] ?? otherwise
   const encodings = encodingNames.valueEncoding
   if (!encodings.includes(encoding)) throw invalid(`${name} must be one of '${encodings.join("', '")}'.`)
+  const part = name.slice(0, -'Encoding'.length)
   return {
     encode: (value) => atKey(key, () => Buffer.from(encodeValue(encoding, value))),
-    decode: (bytes) => atKey(key, () => decodeValue(encoding, bytes))
+    decode: (bytes) => atKey(key, () => decodeValue(encoding, bytes, part))
   }
 }
 

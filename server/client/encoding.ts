@@ -1,5 +1,6 @@
 // Encodes keys and values to bytes and decodes them. It repeats some encodings of the library because the client must
 // not load the addon.
+import { notUtf8Text, storable, utf8Of } from '../../lib/internal/base.ts'
 import { keyBytesMax } from '../core/store/store.ts'
 import { ClientError, invalid } from './errors.ts'
 
@@ -42,21 +43,42 @@ export function encodeValue(encoding: ValueEncoding, value: unknown): string | U
 
 /** @internal */
 export function decodeKey(encoding: KeyEncoding, bytes: Buffer): unknown {
-  return encoding === 'utf8' ? bytes.utf8Slice(0, bytes.length) : own(bytes)
+  return encoding === 'utf8' ? textOf('key', encoding, bytes) : own(bytes)
 }
 
-/** @internal */
-export function decodeValue(encoding: ValueEncoding, bytes: Buffer): unknown {
+/** `part` is what an error calls the bytes. @internal */
+export function decodeValue(encoding: ValueEncoding, bytes: Buffer, part = 'value'): unknown {
   if (encoding === 'buffer') return own(bytes)
-  const read = bytes.utf8Slice(0, bytes.length)
+  const read = textOf(part, encoding, bytes)
   if (encoding === 'utf8') return read
   try {
     return JSON.parse(read)
   } catch (cause) {
-    throw new ClientError('INVALID_ARGUMENT', "The value is no JSON: read it with valueEncoding 'utf8' or 'buffer'.", {
-      cause
-    })
+    throw new ClientError(
+      'ENCODING_MISMATCH',
+      `The ${part} is no JSON: read it with ${part}Encoding 'utf8' or 'buffer'.`,
+      {
+        cause
+      }
+    )
   }
+}
+
+/** `decodeValue` whose error names the key. @internal */
+export function decodeValueAt(key: string | Uint8Array, encoding: ValueEncoding, bytes: Buffer): unknown {
+  try {
+    return decodeValue(encoding, bytes)
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    const shown = Buffer.from(key).toString('utf8', 0, 200)
+    throw new ClientError(error.code, `${error.message} The key of the entry is '${shown}'.`, { cause: error.cause })
+  }
+}
+
+function textOf(part: string, encoding: string, bytes: Buffer): string {
+  const read = utf8Of(bytes)
+  if (read === undefined) throw new ClientError('ENCODING_MISMATCH', notUtf8Text(part, encoding, bytes))
+  return read
 }
 
 /**
@@ -90,11 +112,7 @@ function wrongType(what: string, wanted: string, value: unknown): ClientError {
   return invalid(`${what} must be ${wanted}, not ${typeName(value)}.${advice}`)
 }
 
-function json(value: unknown): string {
-  const said = JSON.stringify(value) as string | undefined
-  if (said === undefined) throw invalid(`A value must be something JSON can hold, not ${typeName(value)}.`)
-  return said
-}
+const json = (value: unknown): string => JSON.stringify(storable(value, 'json', invalid))
 
 const typeName = (value: unknown): string =>
   value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value

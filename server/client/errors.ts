@@ -15,6 +15,7 @@ export const clientErrorCodes = {
   DENIED: 'The server does not know the user or the password, or does not let this user do this.',
   REFUSED: 'The server answered with an error.',
   WRONG_TYPE: 'The key holds another type than the call is for; nothing was written.',
+  ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   DUPLICATE_KEY: 'Two entries would have the same key in a unique index; nothing was written.',
   NO_GROUP: 'The stream or its consumer group does not exist; nothing was written.',
   NOT_LEADER: 'The server is not the leader, so it takes no writes; nothing was written.',
@@ -33,6 +34,10 @@ export class ClientError extends Error {
   readonly reply: string | undefined
   /** Only if a change feed cannot decode a change: its sequence. */
   declare readonly sequence?: number
+  /** Only if a pop, a move or a consumer cannot decode all that it has taken: the elements that it could decode. */
+  declare readonly decoded?: unknown[]
+  /** The other elements that this call has taken, with Buffers in place of their values. */
+  declare readonly undecoded?: unknown[]
   /** Only with DUPLICATE_KEY: the name of the unique index. */
   declare readonly index?: string
 

@@ -109,7 +109,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/adapters': ['lib', ...lib('base bytes options')],
 
   // The entry files, which have what the server needs beyond the public API.
-  'lib/internal/base.ts': lib('base'),
+  'lib/internal/base.ts': lib('base bytes'),
   'lib/internal/workspace.ts': lib('engine/write'),
   'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
   'lib/internal/client.ts': lib('collections/api indexes'),

@@ -119,6 +119,8 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   // they would do nothing: if there are no options, hooks or listeners, and the data needs no encoding.
   readonly #keyFormat = plainFormatOf(this.keyEncoding())
   readonly #valueFormat = plainFormatOf(this.valueEncoding())
+  readonly #plainRead =
+    this.#valueFormat === 'utf8' ? readOptionsOf({ valueEncoding: 'utf8' } as CallOptions) : undefined
 
   get #isUnobserved(): boolean {
     const { noop } = this.hooks.prewrite as { readonly noop?: boolean }
@@ -286,13 +288,15 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
 
   /** @internal */
   _get(key: Data, options?: CallOptions): Promise<Data | undefined> {
-    return this.#run((db) => db.get(storable(key), options && readOptionsOf(options)), options).catch(rethrow)
+    return this.#run((db) => db.get(storable(key), options ? readOptionsOf(options) : this.#plainRead), options).catch(
+      rethrow
+    )
   }
 
   /** @internal */
   _getSync(key: Data, options?: CallOptions): Data | undefined {
     try {
-      return this.database.getSync(storable(key), options && readOptionsOf(options))
+      return this.database.getSync(storable(key), options ? readOptionsOf(options) : this.#plainRead)
     } catch (error) {
       rethrow(error)
     }
@@ -325,12 +329,12 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
     options: CallOptions,
     read: (database: Database<Data, Data>, at: ReadOptions) => Promise<Result>
   ): Promise<Result> {
-    const { keyEncoding, valueEncoding, snapshot: given } = options
+    const { snapshot: given, ...formats } = options
     return this.#run(async (db) => {
       given?.ref()
       const snapshot = given?.inner ?? db.snapshot()
       try {
-        return await read(db, { keyEncoding, valueEncoding, snapshot })
+        return await read(db, { ...readOptionsOf(formats), snapshot })
       } finally {
         if (given) given.unref()
         else snapshot.close()

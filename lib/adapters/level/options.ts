@@ -3,6 +3,7 @@
 
 import { type AbstractDatabaseOptions, AbstractSnapshot } from 'abstract-level'
 import { toWellFormed } from '../../bytes/codec.ts'
+import { lenientUtf8 } from '../../bytes/encodings.ts'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
 import { isUnset } from '../../options/key-warnings.ts'
 import { optionNames } from '../../options/options.ts'
@@ -133,9 +134,12 @@ export interface LevelOperation extends Formats, ExpiryOptions {
 /** @internal */
 export type ReadOptions = Formats & { readonly snapshot?: Snapshot }
 
+/** Level decodes bytes that are not UTF-8 to U+FFFD, where varve rejects. */
+const readAs = (format: Format): unknown => (format === 'utf8' ? lenientUtf8 : format)
+
 /** @internal */
 export function readOptionsOf({ keyEncoding, valueEncoding, snapshot }: CallOptions): ReadOptions {
-  return { keyEncoding, valueEncoding, snapshot: snapshot?.inner } as ReadOptions
+  return { keyEncoding, valueEncoding: readAs(valueEncoding), snapshot: snapshot?.inner } as ReadOptions
 }
 
 /** @internal */
@@ -156,8 +160,8 @@ export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot
     values,
     fillCache,
     signal,
-    keyEncoding,
-    valueEncoding,
+    keyEncoding: readAs(keyEncoding),
+    valueEncoding: readAs(valueEncoding),
     snapshot
   }
   return known as ReturnType<typeof scanOptionsOf>

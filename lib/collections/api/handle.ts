@@ -19,6 +19,7 @@ import type {
   Reads,
   Writes
 } from './backend.ts'
+import { Undecoded } from './undecoded.ts'
 
 /** Iterates over a collection in pages. A loop closes it, also at `break`; otherwise call `return`. */
 export interface CollectionIterator<Element> extends AsyncIterableIterator<Element>, ToArray<Element> {
@@ -33,6 +34,7 @@ export interface RandomOptions extends CollectionReadOptions {
 
 /** More elements than this are encoded and decoded in slices. */
 const sliceElements = 500
+const sliceFailures = 20
 /** Nothing else bounds the memory of such a result. */
 const repeatedMax = 1_000_000
 const noFlags: Flags = {}
@@ -177,6 +179,53 @@ export class Handle {
       if (pause) await pause
     }
     return all
+  }
+
+  /** `decodeAll` for elements that the call has taken. If one cannot be decoded, the error has them all. */
+  async decodeTaken<Element>(
+    decode: Decode<Element>,
+    elements: Elements,
+    asBytes: Decode<unknown> = this.#bytesAt,
+    advice = this.#adviceOn('taken its elements')
+  ): Promise<Element[]> {
+    const decoded: Element[] = []
+    let undecoded: Undecoded | undefined
+    for (let at = 0, count = 1; at < elements.length; at += this.#width, count++) {
+      try {
+        decoded.push(decode(elements, at))
+      } catch (error) {
+        undecoded ??= new Undecoded()
+        undecoded.add(asBytes.call(this, elements, at), error)
+      }
+      // An error takes far longer than an element.
+      const isSliceOver = count % (undecoded === undefined ? sliceElements : sliceFailures) === 0
+      const pause = isSliceOver && this.place.backend.spend(sliceElements)
+      if (pause) await pause
+    }
+    if (undecoded !== undefined) throw undecoded.errorWith(decoded, advice)
+    return decoded
+  }
+
+  /** `decodeTaken` for at most one element. */
+  firstTaken<Element>(decode: Decode<Element>, elements: Elements, done = 'taken its element'): Element | undefined {
+    try {
+      return firstOf(decode, elements)
+    } catch (error) {
+      const undecoded = new Undecoded()
+      undecoded.add(this.#bytesAt(elements, 0), error)
+      throw undecoded.errorWith([], this.#adviceOn(done))
+    }
+  }
+
+  #bytesAt(elements: Elements, at: number): unknown {
+    const bytes = Buffer.from(elements[at] as Buffer)
+    return this.#width === 1 ? bytes : [bytes, elements[at + 1]]
+  }
+
+  #adviceOn(done: string): string {
+    const isTransaction = this.place.backend.wait === undefined
+    const unless = isTransaction ? ", if the transaction's function catches this error and so commits" : ''
+    return `The call has ${done} all the same${unless}.`
   }
 
   /** `encode` returns the item with this number of an element. */

@@ -79,24 +79,24 @@ export class List<Value = string> {
 
   /** Removes the last value and resolves to it, or to undefined if the list is empty. */
   async pop(options?: CollectionWaitOptions): Promise<Value | undefined> {
-    return firstOf(this.#value, await this.#handle.pop(1, options, atEnd))
+    return this.#handle.firstTaken(this.#value, await this.#handle.pop(1, options, atEnd))
   }
 
   /** Removes up to `count` values at the end. Resolves to them, the last one first. */
   async popMany(count: number, options?: CollectionWaitOptions): Promise<Value[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#value, await handle.pop(handle.count(count), options, atEnd))
+    return handle.decodeTaken(this.#value, await handle.pop(handle.count(count), options, atEnd))
   }
 
   /** Removes the first value and resolves to it, or to undefined if the list is empty. */
   async shift(options?: CollectionWaitOptions): Promise<Value | undefined> {
-    return firstOf(this.#value, await this.#handle.pop(1, options, atStart))
+    return this.#handle.firstTaken(this.#value, await this.#handle.pop(1, options, atStart))
   }
 
   /** Removes up to `count` values at the start, and resolves to them. */
   async shiftMany(count: number, options?: CollectionWaitOptions): Promise<Value[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#value, await handle.pop(handle.count(count), options, atStart))
+    return handle.decodeTaken(this.#value, await handle.pop(handle.count(count), options, atStart))
   }
 
   /** Moves the first value to the end of another list, or of this one. Resolves to it; undefined if there is none. */
@@ -106,7 +106,7 @@ export class List<Value = string> {
     const isLast = handle.oneOf('from', options?.from, ends) === 'end'
     const isToLast = handle.oneOf('to', options?.to, ends) !== 'start'
     const moved = await handle.wait('move', [], options, { isLast, isToLast }, ['from', 'to'], keys)
-    return moved && this.#values.decode(moved)
+    return moved && handle.firstTaken(this.#value, [moved], 'moved the element to its target')
   }
 
   /** Resolves to the value at an index, or to undefined if there is none. */

@@ -1,7 +1,7 @@
 // MemberSet: the public class of a set, in the library and in the client.
 import type { Input } from '../../bytes/input.ts'
 import type { BoundKey, Coder, CollectionReadOptions, CollectionWriteOptions } from './backend.ts'
-import { type CollectionIterator, type Decode, firstOf, Handle, itemBy, type RandomOptions } from './handle.ts'
+import { type CollectionIterator, type Decode, Handle, itemBy, type RandomOptions } from './handle.ts'
 
 /** One or several other sets of the same space, transaction or client. */
 export type OtherSets<Member> = MemberSet<Member> | readonly MemberSet<Member>[]
@@ -69,12 +69,12 @@ export class MemberSet<Member = string> {
 
   /** Removes a random member and resolves to it, or to undefined if the set is empty. */
   async pop(options?: CollectionWriteOptions): Promise<Member | undefined> {
-    return firstOf(this.#member, await this.#handle.write('pop', [1], options))
+    return this.#handle.firstTaken(this.#member, await this.#handle.write('pop', [1], options))
   }
 
   /** Removes up to `count` random members, and resolves to them. */
   async popMany(count: number, options?: CollectionWriteOptions): Promise<Member[]> {
-    return this.#handle.decodeAll(this.#member, await this.#handle.write('pop', [this.#handle.count(count)], options))
+    return this.#handle.decodeTaken(this.#member, await this.#handle.write('pop', [this.#handle.count(count)], options))
   }
 
   /** Resolves to a random member, or to undefined if the set is empty. */

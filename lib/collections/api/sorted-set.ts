@@ -169,24 +169,24 @@ export class SortedSet<Member = string> {
 
   /** Removes the member with the lowest score and resolves to it, or to undefined if the set is empty. */
   async popMin(options?: CollectionWaitOptions): Promise<ScoredMember<Member> | undefined> {
-    return firstOf(this.#scored, await this.#handle.pop(1, options, lowest))
+    return this.#handle.firstTaken(this.#scored, await this.#handle.pop(1, options, lowest))
   }
 
   /** Removes the member with the highest score and resolves to it, or to undefined if the set is empty. */
   async popMax(options?: CollectionWaitOptions): Promise<ScoredMember<Member> | undefined> {
-    return firstOf(this.#scored, await this.#handle.pop(1, options, highest))
+    return this.#handle.firstTaken(this.#scored, await this.#handle.pop(1, options, highest))
   }
 
   /** Removes up to `count` members with the lowest scores, and resolves to them. */
   async popMinMany(count: number, options?: CollectionWaitOptions): Promise<ScoredMember<Member>[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#scored, await handle.pop(handle.count(count), options, lowest))
+    return handle.decodeTaken(this.#scored, await handle.pop(handle.count(count), options, lowest))
   }
 
   /** Removes up to `count` members with the highest scores. Resolves to them, the highest first. */
   async popMaxMany(count: number, options?: CollectionWaitOptions): Promise<ScoredMember<Member>[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#scored, await handle.pop(handle.count(count), options, highest))
+    return handle.decodeTaken(this.#scored, await handle.pop(handle.count(count), options, highest))
   }
 
   /** Resolves to the number of members that `score` or `member` selects, without reading them. */

@@ -180,10 +180,16 @@ function membersOf(place: BoundKey, what: 'field' | 'member', asked: unknown): C
   return coderOf(place, what, asked === 'ordered' ? keyEncodingOf(asked) : valueEncodingOf(asked))
 }
 
-function coderOf(place: BoundKey, what: string, given: Encoding, hasCounters = false): Coder<unknown> {
+function coderOf(
+  place: BoundKey,
+  what: 'field' | 'member' | 'value',
+  given: Encoding,
+  hasCounters = false
+): Coder<unknown> {
   // Other elements are found by their bytes, which must be the same in all versions.
   const encoding = hasCounters ? given : (given.shortest ?? given)
   const { kind, name, isText } = encoding
+  const decoding = isText && what !== 'value' ? { ...encoding, part: what } : encoding
   const encode = (value: unknown): Buffer => {
     if (kind === 'utf8' ? typeof value !== 'string' : !isText && kind !== 'codec' && !(value instanceof Uint8Array)) {
       const wanted = kind === 'utf8' ? 'a string' : 'a Uint8Array or Buffer'
@@ -202,7 +208,7 @@ function coderOf(place: BoundKey, what: string, given: Encoding, hasCounters = f
       }
     },
     // The caller gets a copy, because the bytes may be a view into a page of the collection.
-    decode: (bytes) => decodeValueAt(place.key, encoding, isText ? bytes : Buffer.from(bytes)),
+    decode: (bytes) => decodeValueAt(place.key, decoding, isText ? bytes : Buffer.from(bytes)),
     counterCodec: () => counterCodecOf(encoding)
   }
 }

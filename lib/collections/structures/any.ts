@@ -9,7 +9,7 @@ import { type CollectionType, hasFieldExpiry, idOf, isPaged, knownTypeOf, typeOf
 import { StoredList } from './list.ts'
 import { StoredSet } from './set.ts'
 import { StoredSortedSet } from './sorted-set.ts'
-import { announce, type CollectionStore, fetched } from './store.ts'
+import { announce, type CollectionStore, fetched, overValueAt } from './store.ts'
 import { StoredStream } from './streams/stream.ts'
 import { ownerValue, putOwner } from './subkeys.ts'
 
@@ -65,6 +65,7 @@ export function deleteSubkeysAt(store: CollectionStore, key: Uint8Array): boolea
 export function* saveOver(collection: Collection<unknown>): Steps<boolean> {
   const { store, key } = collection
   const existed = yield* fetched(store, () => deleteSubkeysAt(store, key))
+  if (existed) collection.overValue = yield* fetched(store, () => overValueAt(store, key))
   yield* collection.saveInSlices()
   if (existed && !collection.exists) store.delHead(key)
   return existed
@@ -79,7 +80,7 @@ export function putMoved(store: CollectionStore, key: Uint8Array, { value, expir
   if (id !== undefined) putOwner(store, id, key, 0)
   const timer = trailerOf({ value, isTyped: true })?.timer
   if (timer !== undefined) store.putSubkey(timer, ownerValue(store.spaceName, key), 0)
-  store.putHead(key, value, expiresAt, putFlags.typed)
+  store.putHead(key, value, expiresAt, putFlags.typed | overValueAt(store, key))
 }
 
 /** Copies a collection with its expiry time, in place of whatever the key holds. Returns whether the key existed. */

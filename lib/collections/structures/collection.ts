@@ -71,6 +71,8 @@ export abstract class Collection<Element> {
   declare isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
+  /** The result of `overValueAt`, if the collection was opened without the entry of its key. */
+  overValue = 0
   #isCleared = false
   #members: Members | undefined
   #expected = 0
@@ -214,6 +216,7 @@ export abstract class Collection<Element> {
     if (!exists && id !== undefined && this.#hasOwner) store.delSubkey(ownerKey(id))
     if (exists) this.putHead(this.head())
     else if (this.isStored) store.delHead(key)
+    this.overValue = 0
     this.isStored = exists
     this.#hasOwner = exists && id !== undefined
     this.isChanged = this.#hasGrown = false
@@ -385,7 +388,7 @@ export abstract class Collection<Element> {
   }
 
   protected putHead(head: Buffer): void {
-    this.store.putHead(this.key, head, this.expiresAt, this.flags | putFlags.typed)
+    this.store.putHead(this.key, head, this.expiresAt, this.flags | putFlags.typed | this.overValue)
   }
 
   /** Makes postponed changes ordinary ones. */

@@ -247,7 +247,7 @@ export class StoredHash extends Table<HashField> {
       timer: this.#setTimer(expiring, firstMs)
     }
     const joined = joinHead(head, size, times.head(), trailer)
-    this.store.putHead(this.key, joined, entryExpiryOf(trailer), this.flags | putFlags.typed)
+    this.store.putHead(this.key, joined, entryExpiryOf(trailer), this.flags | putFlags.typed | this.overValue)
     expiring.trailer = trailer
   }
 

@@ -10,6 +10,7 @@ import {
   type Page,
   type PageLimits,
   type PageRange,
+  putFlags,
   type Range,
   type Steps
 } from '../../base/source.ts'
@@ -198,4 +199,10 @@ export function* visitEach<Element>(
 export function* drain<Element>(reader: Reader<Element>, visit: (element: Element) => unknown): Steps<void> {
   for (let elements = yield* reader(); elements !== undefined; elements = yield* reader())
     for (const element of elements) if (visit(element) === false) return
+}
+
+/** The flag `overValue` if the key holds a value, for the put of a head that replaces whatever is there. */
+export function overValueAt(store: CollectionStore, key: Uint8Array): number {
+  const entry = store.get(key, false)
+  return entry === undefined || entry.isTyped === true ? 0 : putFlags.overValue
 }

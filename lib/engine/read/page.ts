@@ -2,7 +2,7 @@
 // page overwrites. The values lie in slabs that never change.
 
 import { SlabBuffer } from '../../base/slab-buffer.ts'
-import { decodeBytes, decodeText, type Encoding, fromText } from '../../bytes/codec.ts'
+import { decodeBytes, decodeText, type Encoding } from '../../bytes/codec.ts'
 import { withKey } from '../../bytes/explained.ts'
 import { newSlab, Slabs } from './slabs.ts'
 
@@ -113,12 +113,12 @@ function roomForKeys(bytes: number): Buffer {
 }
 
 function decodeKey(encoding: Encoding, keys: Buffer, start: number, end: number): unknown {
-  if (encoding.kind === 'utf8') return keys.utf8Slice(start, end)
+  if (encoding.kind === 'utf8') return decodeText(encoding, keys, start, end, false)
   return decodeBytes(encoding, new SlabBuffer(keys.buffer, keys.byteOffset + start, end - start))
 }
 
 function decodeValue(encoding: Encoding, slab: Buffer, start: number, end: number, ascii: boolean): unknown {
-  if (encoding.isText) return fromText(encoding, decodeText(slab, start, end, ascii))
+  if (encoding.isText) return decodeText(encoding, slab, start, end, ascii)
   if (encoding.kind === 'view') return new Uint8Array(slab.buffer, slab.byteOffset + start, end - start)
   return encoding.decode(new SlabBuffer(slab.buffer, slab.byteOffset + start, end - start))
 }

@@ -4,8 +4,9 @@
 import native from '#native'
 import { SlabBuffer } from '../../base/slab-buffer.ts'
 import type { Spans } from '../../base/spans.ts'
-import { decodeText, type Encoding } from '../../bytes/codec.ts'
-import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
+import type { Encoding } from '../../bytes/codec.ts'
+import { decodeTextAt, decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
+import { mayBeDamaged } from '../../bytes/text.ts'
 import { callNative } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
@@ -142,11 +143,13 @@ export class Reader {
     if (encoding.isText) {
       const answer = callNative(() => this.#getText(key, sequence, nowMs, tier))
       this.#weight = typeof answer === 'string' ? 1 + weightOf(answer.length) : 1
-      return typeof answer === 'string' ? fromTextAt(key, encoding, answer) : answer
+      if (typeof answer !== 'string') return answer
+      // Only the bytes tell a stored U+FFFD from one that the addon has put in place of others.
+      if (!mayBeDamaged(answer)) return fromTextAt(key, encoding, answer)
     }
     const answer = callNative(() => this.#getBytes(key, encoding.kind === 'view', sequence, nowMs, tier))
     this.#weight = typeof answer === 'object' ? 1 + weightOf(answer.length) : 1
-    return encoding.kind === 'codec' && answer instanceof Uint8Array
+    return (encoding.kind === 'codec' || encoding.isText) && answer instanceof Uint8Array
       ? decodeValueAt(key, encoding, answer as Buffer)
       : answer
   }
@@ -347,7 +350,7 @@ export class Reader {
           offset = 0
         }
         const end = offset + size
-        if (encoding.isText) values[i] = fromTextAt(keys[i] as Key, encoding, decodeText(slab, offset, end, isAscii))
+        if (encoding.isText) values[i] = decodeTextAt(keys[i] as Key, encoding, slab, offset, end, isAscii)
         else if (kind === 'view') values[i] = new Uint8Array(buffer, offset, size)
         else {
           const bytes = new SlabBuffer(buffer, offset, size)
@@ -376,7 +379,8 @@ export class Reader {
 
   #takeLong({ keys, encoding, sequence, nowMs, values }: ManyRead, i: number, tier: number): unknown {
     const own = values[i] as Buffer | string | undefined
-    if (own === undefined) return this.get(keys[i] as Key, encoding, sequence, nowMs, tier)
+    if (own === undefined || (typeof own === 'string' && mayBeDamaged(own)))
+      return this.get(keys[i] as Key, encoding, sequence, nowMs, tier)
     if (typeof own === 'string') return fromTextAt(keys[i] as Key, encoding, own)
     return encoding.kind === 'buffer' ? own : decodeValueAt(keys[i] as Key, encoding, own)
   }

@@ -4,8 +4,9 @@
 import { bytesOf, isAscii } from '../../base/key-text.ts'
 import type { Steps } from '../../base/source.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
-import type { Encodings } from '../../bytes/encodings.ts'
+import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
+import { utf8Of } from '../../bytes/text.ts'
 import type { Definition } from '../model/definition.ts'
 import { type Document, type HashDocument, jsonOf } from '../model/document.ts'
 import { fetched, type QueryReader, type Stored } from '../query/reader.ts'
@@ -77,27 +78,32 @@ export class ReadEntry implements Document {
 }
 
 const scannedFields = 64
+const fieldNames: Encoding = { ...valueEncodingOf('utf8'), part: 'field' }
 
 export function* decodeHash(reader: QueryReader, document: HashDocument, encodings: Encodings): Steps<Decoded> {
   const fields: Record<string, unknown> = {}
   let cursor = 0
   do {
     const scanned = yield* fetched(reader, () => document.hash().scan(cursor, scannedFields))
-    hashValueOf(scanned.elements, encodings.valueEncoding, fields)
+    hashValueOf(bytesOf(document.key), scanned.elements, encodings.valueEncoding, fields)
     cursor = scanned.cursor
     if (reader.spend(1 + scanned.elements.length)) yield
   } while (cursor !== 0)
   return [decodeBytes(encodings.keyEncoding, bytesOf(document.key)), fields]
 }
 
-/** Adds fields to an object. With the encoding 'json', text that is not JSON stays a string, as HSET may store any. */
+/**
+ * Adds fields to an object. HSET may store anything beside text, such as a vector. So with a text encoding, bytes that
+ * are not UTF-8 stay a Buffer, and with 'json', text that is not JSON stays a string.
+ */
 function hashValueOf(
+  key: Buffer,
   pairs: Iterable<readonly [name: Buffer, value: Buffer]>,
   encoding: Encoding,
   fields: Record<string, unknown> = {}
 ): Record<string, unknown> {
   for (const [bytes, stored] of pairs) {
-    const name = bytes.toString()
+    const name = decodeValueAt(key, fieldNames, bytes) as string
     const value = decodeField(stored, encoding)
     if (name !== '__proto__') fields[name] = value
     else Object.defineProperty(fields, name, { value, enumerable: true, writable: true, configurable: true })
@@ -109,7 +115,7 @@ function decodeField(stored: Buffer, encoding: Encoding): unknown {
   try {
     return decodeBytes(encoding, encoding.isText ? stored : Buffer.from(stored))
   } catch (error) {
-    if (encoding.kind === 'json') return stored.toString()
+    if (encoding.isText) return utf8Of(stored) ?? Buffer.from(stored)
     throw error
   }
 }

@@ -12,6 +12,7 @@ import {
   encodingsOf,
   type KeyEncoding,
   type KeyOf,
+  lenientUtf8,
   type ValueEncoding,
   type ValueOf,
   valueEncodingOf
@@ -37,7 +38,7 @@ import { LocalReader, type Scope, theRead } from './reader.ts'
 type LookupOptions = Pick<IndexReadOptions, 'snapshot' | 'signal'>
 
 const asBuffer = valueEncodingOf('buffer')
-const asText = valueEncodingOf('utf8')
+const asText = valueEncodingOf(lenientUtf8)
 
 /** The reads of a secondary index. They wait until it is built. `Wanted` is the type of its keys. */
 export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
@@ -73,7 +74,9 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     try {
       const value = options === undefined && this.#scope.transaction === undefined ? this.#getNow(key) : diskNeeded
       if (value !== diskNeeded) return this.#live.store.context.turn.answer(value as Found | undefined, 2)
-      const first = { ...options, eq: key as IndexKey, limit: 1 }
+      // It returns no key, so one that is not UTF-8 must not make it fail.
+      const { kind } = encodingsOf(options, this.#scope.encodings).keyEncoding
+      const first = { ...options, ...(kind === 'utf8' && { keyEncoding: lenientUtf8 }), eq: key as IndexKey, limit: 1 }
       return new IndexIterator<unknown, Found>(this.#scope, this.#live, first, true).all().then(([entry]) => entry?.[1])
     } catch (error) {
       return Promise.reject(error)

@@ -8,7 +8,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
-import { decodeBytes, isWellFormed } from '../../bytes/codec.ts'
+import { decodeLeniently, isWellFormed } from '../../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../../bytes/explained.ts'
 import { compiledOf } from '../schema/attributes.ts'
@@ -314,12 +314,13 @@ const isOfRead = (error: unknown): boolean =>
 const listOf = (keys: IndexKeys): readonly unknown[] => (Array.isArray(keys) ? keys : [keys])
 
 // A function may change its value, and a codec may keep its bytes, so each call decodes a value of its own.
+// Bytes that are not UTF-8 must not stop a build or a delete. Reading their entry reports them.
 const keysOfFunction = (keysOf: KeysOf, { keyEncoding, valueEncoding }: Encodings): KeySource => ({
   keysOf: ({ key, bytes }) =>
     listOf(
       keysOf(
-        decodeBytes(valueEncoding, valueEncoding.isText ? bytes : Buffer.from(bytes)),
-        decodeBytes(keyEncoding, bytesOf(key))
+        decodeLeniently(valueEncoding, valueEncoding.isText ? bytes : Buffer.from(bytes)),
+        decodeLeniently(keyEncoding, bytesOf(key))
       )
     ),
   expiryOf: ({ expiresAt }) => expiresAt

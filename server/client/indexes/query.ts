@@ -1,5 +1,6 @@
 // RemoteQuery: one call of `query`, `page`, `count` or `explain`. It reads as many pages as it needs, and applies
 // `filter` to them. Each page is a snapshot of its own.
+import { isUtf8 } from 'node:buffer'
 import { passes, withInherited } from '../../../lib/internal/base.ts'
 import {
   cursorBefore,
@@ -15,7 +16,7 @@ import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { numberOf } from '../answers.ts'
 import { type Encodings, encodingsOf } from '../call-options.ts'
-import { decodeKey, decodeValue, type ValueEncoding } from '../encoding.ts'
+import { decodeKey, decodeValue, decodeValueAt, type ValueEncoding } from '../encoding.ts'
 import { invalid } from '../errors.ts'
 import type { Catalog } from './catalog.ts'
 import { explanationOf, type Found, type FoundPage, foundPageOf } from './replies.ts'
@@ -100,7 +101,7 @@ export class RemoteQuery {
     const entry: Pair = [
       decodeKey(keyEncoding, key),
       Buffer.isBuffer(value)
-        ? decodeValue(valueEncoding, value)
+        ? decodeValueAt(key, valueEncoding, value)
         : Object.fromEntries(value.map(([name, bytes]) => [name, decodeField(valueEncoding, bytes)]))
     ]
     if (distance !== undefined) entry.push(distance)
@@ -155,12 +156,12 @@ export class RemoteQuery {
   }
 }
 
-/** As in the library, text that is not JSON stays a string, because HSET may store any. */
+/** As in the library, text that is not JSON stays a string, and other bytes a Buffer, because HSET may store any. */
 function decodeField(encoding: ValueEncoding, bytes: Buffer): unknown {
   try {
     return decodeValue(encoding, bytes)
   } catch {
-    return bytes.toString()
+    return isUtf8(bytes) ? bytes.toString() : Buffer.from(bytes)
   }
 }
 

@@ -53,7 +53,12 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
   ): Promise<ValueIn<V, Value> | undefined> {
     if (options !== undefined) checkNames(`A read of the index '${this.name}'`, options, readNames)
     this.#checkPresent()
-    const query = { where: { [this.name]: { eq: key as IndexKey } }, limit: 1, ...options }
+    const query = {
+      where: { [this.name]: { eq: key as IndexKey } },
+      limit: 1,
+      ...options,
+      keyEncoding: 'buffer' as const
+    }
     const [entry] = await new RemoteQuery(this.#catalog, query).entries()
     return entry?.[1] as ValueIn<V, Value> | undefined
   }

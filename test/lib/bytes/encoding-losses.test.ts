@@ -1,10 +1,10 @@
-// What the encodings do not keep, as docs/library/encodings.md lists it.
+// What the encodings do not keep as it is, as docs/library/encodings.md lists it.
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import native from '#native'
 import { openMemory } from '../support/databases.ts'
 
 const refused = Symbol('refused')
-const unreadable = Symbol('unreadable')
 const cycle: unknown[] = []
 cycle.push(cycle)
 
@@ -12,27 +12,52 @@ class Lake {
   depth = 12
 }
 
+class Tagged extends Lake {
+  readonly [Symbol.toStringTag] = 'Lake'
+}
+class Day extends Date {
+  override toJSON = (): string => 'a day'
+}
+const foreign = (code: string): unknown => runInNewContext(`(${code})`)
+const nested = (depth: number, inner: unknown): unknown => Array.from({ length: depth }).reduce((a) => ({ a }), inner)
+const shared = { depth: 12 }
+
 // biome-ignore format: a table
 const rows: [name: string, put: unknown, json: unknown, msgpack: unknown][] = [
-  ['a Map', new Map<unknown, number>([['a', 1], [2, 3]]), {}, { a: 1, 2: 3 }],
-  ['a Map with an object as key', new Map([[{}, 1]]), {}, unreadable],
-  ['a Set', new Set([1]), {}, [1]],
-  ['a small bigint', 10n, refused, 10],
+  ...[
+    'new Map([[1, 2]])', 'new Set', 'new WeakMap', 'new WeakRef({})', '/a/g', 'Promise.resolve(1)', '{ then() {}, __proto__: { constructor: 1 } }',
+    'Object.assign(new Error("why"), { code: 1 })', '[1].values()', 'new Map().keys()', '(function* () {})()', '(async function* () {})()',
+    '[() => {}]', 'new (class { #a = 1; get a() { return this.#a } })', '[Symbol()]', '{ toJSON: () => new Set }', 'new (class { #a = [1]; [Symbol.iterator]() { return this.#a.values() } })'
+  ].flatMap((code) => [foreign(code), new Function(`return (${code})`)()].map((value): (typeof rows)[0] => [code, { value }, refused, refused])),
+  ['objects of the web', [new Headers({ a: 'b' })], refused, refused],
+  ['a small bigint', 10n, refused, refused],
   ['a bigint of 64 bits', 2n ** 53n + 1n, refused, 2n ** 53n + 1n],
   ['a larger bigint', 2n ** 64n, refused, refused],
   ['a Date', new Date(5), '1970-01-01T00:00:00.005Z', new Date(5)],
-  ['NaN and Infinity', [Number.NaN, 1 / 0], [null, null], [Number.NaN, 1 / 0]],
+  ['a Date of another realm', foreign('{ at: new Date(5) }'), { at: '1970-01-01T00:00:00.005Z' }, { at: new Date(5) }],
+  ['an invalid Date', [new Date(Number.NaN)], refused, [new Date(Number.NaN)]],
+  ['a Date with its own toJSON', [new Day(5)], ['a day'], ['a day']],
+  ['NaN and Infinity', [Number.NaN, 1 / 0], refused, [Number.NaN, 1 / 0]],
+  ['boxed primitives', [Object(1), Object('a')], [1, 'a'], [1, 'a']],
   ['-0', -0, 0, 0],
-  ['undefined and functions in an object', { a: undefined, f() {} }, {}, { a: null, f: null }],
-  ['undefined in an array', [undefined], [null], [null]],
+  ['undefined in an object', { a: undefined, b: 1 }, { b: 1 }, { b: 1 }],
+  ['a function in an object', { f() {} }, {}, refused],
+  ['undefined in an array', [undefined], [null], refused],
   ['undefined', undefined, refused, refused],
   ['a Buffer', Buffer.of(1), { type: 'Buffer', data: [1] }, Buffer.of(1)],
-  ['a typed array', Uint16Array.of(258), { 0: 258 }, Buffer.of(2, 1)],
-  ['an instance of a class', new Lake(), { depth: 12 }, { depth: 12 }],
-  ['a RegExp', /a/g, {}, ['a', 'g']],
-  ['an Error', new Error('why'), {}, ['Error', 'why', null]],
-  ['a lone surrogate', 'a\ud800', 'a\ud800', 'a\ufffd'],
-  ['the field __proto__', JSON.parse('{"__proto__":1}'), JSON.parse('{"__proto__":1}'), { __proto_: 1 }],
+  ['a Uint8Array', [Uint8Array.of(1), foreign('Uint8Array.of(2)')], [[1], [2]], [Buffer.of(1), Buffer.of(2)]],
+  ['an ArrayBuffer', foreign('Uint8Array.of(2).buffer'), refused, Buffer.of(2)],
+  ['a typed array', Object.freeze({ a: Object.freeze([Float32Array.of(0.5)]) }), { a: [[0.5]] }, refused],
+  ['NaN in a typed array', Float32Array.of(Number.NaN), refused, refused],
+  ['an instance of a class', [new Lake(), new Tagged()], [{ depth: 12 }, { depth: 12 }], [{ depth: 12 }, { depth: 12 }]],
+  ['no prototype', [{ __proto__: null, a: 1 }, Object.create(null)], [{ a: 1 }, {}], [{ a: 1 }, {}]],
+  ['a Set without a prototype around it', { __proto__: null, a: new Set() }, refused, refused],
+  ['inherited fields', Object.create({ a: new Set() }), {}, {}],
+  ['toJSON', { a: Object.assign(new Set([1]), { toJSON: (name: string) => name }) }, { a: 'a' }, { a: 'a' }],
+  ['toJSON that returns its object', { a: 1, toJSON() { return this } }, { a: 1 }, { a: 1 }],
+  ['a lone surrogate', 'a\ud800', 'a\ud800', refused],
+  ['the field __proto__', JSON.parse('{"__proto__":1}'), JSON.parse('{"__proto__":1}'), refused],
+  ['an object in two deep places', nested(50, [shared, shared]), nested(50, [shared, shared]), nested(50, [shared, shared])],
   ['a cycle', cycle, refused, refused]
 ]
 
@@ -41,12 +66,31 @@ test('json and msgpack return what the manual says', async () => {
   for (const [name, value, ...expected] of rows) {
     for (const [i, valueEncoding] of (['json', 'msgpack'] as const).entries()) {
       const got = await db.put('key', value as never, { valueEncoding }).then(
-        () => db.get('key', { valueEncoding }).catch(() => unreadable),
-        () => refused
+        () => db.get('key', { valueEncoding }),
+        (error) => (error.code === 'VARVE_INVALID_ARGUMENT' ? refused : error)
       )
       expect(got, `${name} with ${valueEncoding}`).toStrictEqual(expected[i])
     }
   }
+})
+
+test('every write names the field that it refuses, and changes nothing', async () => {
+  await using db = await openMemory(native.memoryFileSystem())
+  const space = db.space('json', { valueEncoding: 'json' })
+  const value = { cart: [{ 'a b': new Set() }] }
+  await space.put('key', 1)
+  const writes = [
+    () => space.put('key', value),
+    async () => space.putSync('key', value),
+    () => space.batch([{ type: 'put', key: 'key', value }]),
+    () => space.load([['key', value]]),
+    () => space.update('key', () => value),
+    () => db.transaction((tx) => tx.put('key', value, { valueEncoding: 'json' })),
+    () => space.list('list').push(value)
+  ]
+  for (const write of writes) await expect(write()).rejects.toThrow('The field cart[0]["a b"] of the value is a Set')
+  await expect(space.put('key', nested(200_000, 1))).rejects.toThrow(RangeError)
+  expect(await space.iterator().all()).toEqual([['key', 1]])
 })
 
 test('the other encodings refuse what they cannot keep, but for the class of bytes and the sign of 0', async () => {

@@ -27,7 +27,7 @@ describe('msgpack', () => {
     const got = (await db.get('a')) as typeof value
     expect(got).toEqual(value)
     expect(got.bytes.buffer.byteLength === 8192 && got.bytes.byteOffset > 0).toBe(false)
-    await db.put('b', [1, 'x', { a: undefined }])
+    await db.put('b', [1, 'x', { a: null, b: undefined }])
     expect(await db.get('b', { valueEncoding: 'buffer' })).toEqual(Buffer.from('9301a178de0001a161c0', 'hex'))
     await db.flush()
     expect(await db.getMany(['a', 'b'])).toEqual([value, [1, 'x', { a: null }]])
@@ -37,7 +37,7 @@ describe('msgpack', () => {
   test('refuses values that MessagePack cannot hold, and bytes that are not MessagePack', async () => {
     await using db = await open(scratch(), { valueEncoding: 'msgpack' })
     for (const none of [undefined, () => 1, Symbol('s')])
-      expect((await failureOf(() => db.put('c', none))).message).toContain('MessagePack can hold')
+      expect((await failureOf(() => db.put('c', none))).message).toContain("'msgpack' cannot keep")
     await db.put('c', '{"a":1}', { valueEncoding: 'utf8' })
     expect((await failureOf(() => db.get('c'))).code).toBe('VARVE_ENCODING_MISMATCH')
   })

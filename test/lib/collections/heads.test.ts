@@ -270,8 +270,9 @@ describe('change feeds', () => {
     await using other = await open(owner.path, way === 'attach' ? { attach: true } : { readOnly: true })
     const db = way === 'owner' ? owner : other
     const past = { since: 'start', follow: false } as const
-    expect(await read(db.changes(past) as ChangeFeed)).toEqual(['put a', 'del a'])
-    using feed = db.changes({ ...past, since: 1, collections: true })
+    expect(await read(db.changes(past) as ChangeFeed)).toEqual(['put a', 'collection a'])
+    expect(await read(db.changes({ ...past, collections: false }) as ChangeFeed)).toEqual(['put a'])
+    using feed = db.changes({ ...past, since: 1 })
     const change = { type: 'collection', key: 'a', expiresAt: later, sequence: 2, timeMs: expect.any(Number) }
     expect([await feed.next(), await feed.next()]).toEqual([change, undefined])
   })

@@ -1,6 +1,6 @@
 // Tests `increment` with encodings and expiry, wherever it can be called, and `touch` and `persist` of transactions.
 import { deserialize, serialize } from 'node:v8'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { type Codec, type Database, open, type ValueEncoding } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { type Options, pair } from '../support/sharers.ts'
@@ -157,17 +157,23 @@ describe.each(Object.entries(hosts))('in %s', (_, start) => {
 })
 
 test('counters in decimal text stay decimal text in every encoding', async () => {
-  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   const db = await opened()
   for (const [valueEncoding] of forms) {
-    for (const number of [0, 2, 9, 10, -3, 12_345]) {
+    for (const number of valueEncoding === 'msgpack' ? [10, -3, 12_345] : [0, 2, 9, 10, -3, 12_345]) {
       await Promise.all([db.put('n', String(number)), db.hash('h').set('n', String(number))])
       const sums = [await db.increment('n', 1, { valueEncoding }), await db.hash('h', { valueEncoding }).increment('n')]
       expect(sums).toEqual([number + 1, number + 1])
       expect([await db.get('n'), await db.hash('h').get('n')]).toEqual(sums.map(String))
     }
   }
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("the key 'n' as the decimal text 0")]])
+  for (const [text, fault] of [
+    ['9', 'is the decimal text 9'],
+    ['-1', 'would be the decimal text 0']
+  ] as const) {
+    await db.put('n', text)
+    await expect(db.increment('n', 1, { valueEncoding: 'msgpack' })).rejects.toThrow(`key 'n' ${fault}`)
+    expect(await db.get('n')).toBe(text)
+  }
   await db.put('n', '999')
   for (const sum of [1000, 1001]) expect(await db.increment('n', 1, { valueEncoding: int32 })).toBe(sum)
   const date: Codec<Date> = {

@@ -114,7 +114,7 @@ describe('encodings', () => {
     }
     expect(await db.getMany(values.map((_, i) => `k${i}`))).toEqual(values)
     expect(await db.values().all()).toEqual(values)
-    expect((await failureOf(() => db.put('k', undefined))).message).toContain('JSON')
+    expect((await failureOf(() => db.put('k', undefined))).message).toContain("'json' cannot keep")
   })
 
   const sizes = [0, 1, 300, 512, 4095, 4096, 4097, 8191, 8192, 8193, 70_000]

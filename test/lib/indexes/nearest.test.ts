@@ -42,7 +42,7 @@ test.each([
 ] as const)('the distances of %s; what is no vector is left out', async (metric, expected) => {
   const db = await opened()
   const vectors = { same: [2, 0], slanted: [3, 4], across: [0, 1], zero: [0, 0], opposite: [-1, 0] }
-  const others = { short: [1], long: [1, 0, 0], text: ['1', 0], nan: [Number.NaN, 0], huge: [1e39, 0], none: undefined }
+  const others = { short: [1], long: [1, 0, 0], text: ['1', 0], nan: [null, 0], huge: [1e39, 0], none: undefined }
   for (const [key, v] of Object.entries({ ...vectors, ...others })) await db.put(key, { v })
   const notes = db.withIndexes({ v: { on: 'v', vector: { dimensions: 2, metric } } })
   const unaligned = Buffer.from('000000803f00000000', 'hex').subarray(1)

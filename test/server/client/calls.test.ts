@@ -85,7 +85,7 @@ describe('values', () => {
     expect(await json.get('o')).toEqual({ a: [1, null, 'x'] })
     expect(await json.putIf('o', 2, { value: { a: [1, null, 'x'] } })).toBe(true)
     await client.put('o', '{')
-    await expect(json.get('o')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    await expect(json.get('o')).rejects.toMatchObject({ code: 'ENCODING_MISMATCH' })
   })
 
   test('invalid arguments reject, and nothing is sent', async () => {

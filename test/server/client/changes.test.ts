@@ -282,10 +282,10 @@ test('the server passes on only the stored options that its configuration sets',
   })
 })
 
-test('a write to a collection is a delete, unless the feed asks for collections', async () => {
+test('a write to a collection is a change of its own type, unless the feed leaves those out', async () => {
   const { client } = await start({ historyBytes: 2 ** 26, logExpiries: true })
-  using plain = client.changes()
-  using feed = client.changes({ collections: true })
+  using plain = client.changes({ collections: false })
+  using feed = client.changes()
   await client.call(['RPUSH', 'list', ...Array.from({ length: 600 }, (_, i) => `item ${i}`)])
   await client.call(['PEXPIRE', 'list', '200'])
   const about = { key: 'list', sequence: expect.any(Number), timeMs: expect.any(Number) }
@@ -294,10 +294,7 @@ test('a write to a collection is a delete, unless the feed asks for collections'
     { ...about, type: 'collection', expiresAt: expect.any(Number) },
     { ...about, type: 'expire' }
   ])
-  const types = ['del', 'del', 'expire']
-  expect([await plain.next(), await plain.next(), await plain.next()]).toEqual(
-    types.map((type) => ({ ...about, type }))
-  )
+  expect(await plain.next()).toEqual({ ...about, type: 'expire' })
 })
 
 test.each([0, 1, 2])(

@@ -171,7 +171,7 @@ test('the calls of the library that name their keys take null for no options', a
   expect(await space.count()).toBe(0)
 })
 
-test('load of a space copies the bytes, and warns if the encodings differ', async () => {
+test('load of a space copies the bytes, and refuses encodings that differ', async () => {
   const db = await opened()
   const source = db.space('source', { valueEncoding: 'json' })
   await source.put('k', 'v')
@@ -183,13 +183,10 @@ test('load of a space copies the bytes, and warns if the encodings differ', asyn
     warnings: []
   })
   await db.space('target').clear()
-  expect((await load({})).warnings).toEqual([
-    expect.stringContaining("the valueEncoding is 'json' in the source and 'utf8' in the target")
-  ])
-  expect(await db.space('target').get('k')).toBe('"v"')
-  expect((await load({ keyEncoding: 'ordered', valueEncoding: 'json' })).warnings).toEqual([
-    expect.stringContaining('keyEncoding')
-  ])
+  await expect(db.space('target').load(source)).rejects.toThrow("is 'json' in the source and 'utf8' in the target")
+  const ordered = db.space('target', { keyEncoding: 'ordered', valueEncoding: 'json' })
+  await expect(ordered.load(source)).rejects.toThrow('keyEncoding')
+  expect(await db.space('target').count()).toBe(0)
 })
 
 test('the adapter for Level keeps the rules of Level', async () => {

@@ -1,8 +1,9 @@
 // Consumer: the public class of a consumer in a group.
 import type { CollectionWaitOptions, CollectionWriteOptions, Flags } from '../backend.ts'
 import type { CollectionIterator } from '../handle.ts'
+import { Undecoded } from '../undecoded.ts'
 import { type FollowOptions, following } from './following.ts'
-import { beforeAll, type StreamEntry, type StreamHandle } from './handle.ts'
+import { beforeAll, bytesOfRow, pendingAdvice, type StreamEntry, type StreamHandle } from './handle.ts'
 import type { Row, StreamArguments } from './requests.ts'
 
 /** Options of `read` of a consumer. */
@@ -68,7 +69,7 @@ export class Consumer<Fields extends object = Record<string, string>> {
 
   /** Takes entries that the group has not delivered yet. If there are none, it waits `waitMs` for some. */
   async read(options?: ConsumerReadOptions): Promise<StreamEntry<Fields>[]> {
-    return this.#handle.entriesOf(await this.#takeNew(this.#handle.limit(options?.limit), options))
+    return this.#handle.takenEntriesOf(await this.#takeNew(this.#handle.limit(options?.limit), options))
   }
 
   /** Delivers the entries again that this consumer has got and that are not acknowledged. */
@@ -83,7 +84,7 @@ export class Consumer<Fields extends object = Record<string, string>> {
   async claim(ids: Iterable<string>, options?: ClaimOptions): Promise<StreamEntry<Fields>[]> {
     const handle = this.#handle
     const flags = this.#with({ idleMs: handle.calls.count(options?.idleMs ?? 0, 'idleMs') })
-    return handle.entriesOf(await handle.calls.write('claim', handle.ids(ids), options, flags, ['idleMs']))
+    return handle.takenEntriesOf(await handle.calls.write('claim', handle.ids(ids), options, flags, ['idleMs']))
   }
 
   /** Takes over the oldest entries of the group that have been pending for `idleMs`, and resolves to them. */
@@ -97,6 +98,9 @@ export class Consumer<Fields extends object = Record<string, string>> {
   /**
    * Iterates over the pending entries of this consumer, and then over new entries, until the loop is left. It
    * acknowledges nothing. Not in a transaction.
+   *
+   * An entry that cannot be decoded ends it with an error, after the others that it has taken. If that entry was
+   * pending already, the error comes only when no new entry is left, so that a restarted loop makes progress.
    */
   follow(options: ConsumerFollowOptions = {}): CollectionIterator<StreamEntry<Fields>> {
     const handle = this.#handle
@@ -104,7 +108,12 @@ export class Consumer<Fields extends object = Record<string, string>> {
     const { claimIdleMs, prefetch = 1 } = options
     if (claimIdleMs !== undefined) handle.calls.count(claimIdleMs, 'claimIdleMs')
     const limit = handle.limit(prefetch, 'prefetch')
-    return following(handle, options, (signal) => this.#pages(limit, claimIdleMs, signal))
+    const undecoded = new Undecoded()
+    const ids = new Set<string>()
+    const setAside = (row: Row, error: unknown): void => {
+      if (ids.size < ids.add(row[0]).size) undecoded.add(bytesOfRow(row), error)
+    }
+    return following(handle, options, (signal) => this.#pages(limit, claimIdleMs, undecoded, signal), setAside)
   }
 
   [Symbol.asyncIterator](): CollectionIterator<StreamEntry<Fields>> {
@@ -116,7 +125,12 @@ export class Consumer<Fields extends object = Record<string, string>> {
     return this.#handle.calls.write('deleteConsumer', [], options, this.#with({}))
   }
 
-  async *#pages(limit: number, idleMs: number | undefined, signal: AbortSignal): AsyncGenerator<readonly Row[], never> {
+  async *#pages(
+    limit: number,
+    idleMs: number | undefined,
+    undecoded: Undecoded,
+    signal: AbortSignal
+  ): AsyncGenerator<readonly Row[], never> {
     const { backend } = this.#handle.calls.place
     /** Where the searches for its own pending entries and for idle ones go on; undefined if they have ended. */
     let own: string | undefined = beforeAll
@@ -125,6 +139,8 @@ export class Consumer<Fields extends object = Record<string, string>> {
     let lastId = beforeAll
     for (;;) {
       let rows: readonly Row[] = []
+      let areNew = false
+      const failures = undecoded.elements.length
       try {
         if (own !== undefined && !signal.aborted) {
           ;({ rows, after: own } = await this.#ownPage(own, limit, {}))
@@ -133,7 +149,9 @@ export class Consumer<Fields extends object = Record<string, string>> {
           ;({ rows, after: idle } = await this.#idlePage(idle, limit, idleMs, {}))
           claimAtMs = backend.monotonicMs() + Math.max(claimPauseMsMin, idleMs / 2)
         } else {
-          rows = (await this.#takeNew(limit, { waitMs: Math.max(1, claimAtMs - backend.monotonicMs()), signal })) ?? []
+          const waitMs = failures > 0 ? 0 : Math.max(1, claimAtMs - backend.monotonicMs())
+          rows = (await this.#takeNew(limit, { waitMs, signal })) ?? []
+          areNew = true
           lastId = rows.at(-1)?.[0] ?? lastId
           if (backend.monotonicMs() >= claimAtMs) idle = beforeAll
         }
@@ -145,6 +163,8 @@ export class Consumer<Fields extends object = Record<string, string>> {
         own ??= lastId
       }
       yield rows
+      const isIdle = failures > 0 && rows.length === 0
+      if (areNew && (isIdle || undecoded.elements.length > failures)) throw undecoded.errorWith([], pendingAdvice)
     }
   }
 
@@ -185,7 +205,7 @@ export class Consumer<Fields extends object = Record<string, string>> {
       rows = rows.concat(page.rows)
       after = page.after
     }
-    return this.#handle.entriesOf(rows)
+    return this.#handle.takenEntriesOf(rows)
   }
 
   #with(more: StreamArguments): Flags {

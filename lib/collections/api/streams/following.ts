@@ -13,23 +13,35 @@ export interface FollowOptions {
 
 /**
  * `pagesOf` has to reject once its signal is aborted. `return` aborts that, because a generator would first wait for the
- * next entry.
+ * next entry. With `setAside`, an entry that cannot be decoded goes there, and does not end the iteration.
  * @internal
  */
 export function following<Fields>(
   handle: StreamHandle<Fields>,
   { signal }: FollowOptions,
-  pagesOf: (signal: AbortSignal) => AsyncIterable<readonly Row[]>
+  pagesOf: (signal: AbortSignal) => AsyncIterable<readonly Row[]>,
+  setAside?: (row: Row, error: unknown) => void
 ): CollectionIterator<StreamEntry<Fields>> {
   const ending = new AbortController()
   let isReturned = false
+  const entryOf = (row: Row): StreamEntry<Fields> | undefined => {
+    try {
+      return handle.entryOf(row)
+    } catch (error) {
+      if (setAside === undefined) throw error
+      return void setAside(row, error)
+    }
+  }
   const generator = (async function* () {
     const abort = (): void => ending.abort(signal?.reason)
     const stopListening = signal && onAbort(signal, abort)
     if (signal?.aborted === true) abort()
     try {
       for await (const rows of pagesOf(ending.signal))
-        for (const row of rows) if (!ending.signal.aborted) yield handle.entryOf(row)
+        for (const row of rows) {
+          const entry = ending.signal.aborted ? undefined : entryOf(row)
+          if (entry !== undefined) yield entry
+        }
     } catch (error) {
       if (!isReturned) throw error
     } finally {

@@ -136,11 +136,25 @@ export class StreamHandle<Fields> {
     return this.calls.decodeAll(this.decode, rows ?? [])
   }
 
+  /** `entriesOf` for entries that a consumer has taken. If one cannot be decoded, the error has them all. */
+  takenEntriesOf(rows: readonly Row[] | undefined): Promise<StreamEntry<Fields>[]> {
+    return this.calls.decodeTaken(this.decode, rows ?? [], (all, at) => bytesOfRow(all[at] as Row), pendingAdvice)
+  }
+
   #parse(given: unknown, what: string, isEnd = false): StreamId {
     const id = typeof given === 'string' ? parseId(given, isEnd) : undefined
     if (id !== undefined) return id
     throw this.calls.invalid(`takes a string such as '1767225600000-0' as ${what}, not ${shown(given)}`)
   }
+}
+
+/** @internal */
+export const pendingAdvice = 'The entries stay pending until they are acknowledged.'
+
+/** An entry whose `fields` are pairs of Buffers, because a name need not be text either. @internal */
+export function bytesOfRow([id, items]: Row): StreamEntry<Buffer[][]> {
+  const pairOf = (_: unknown, at: number): Buffer[] => items.slice(2 * at, 2 * at + 2).map((item) => Buffer.from(item))
+  return { id, fields: Array.from({ length: items.length / 2 }, pairOf) }
 }
 
 const ordinary = { enumerable: true, writable: true, configurable: true } as const

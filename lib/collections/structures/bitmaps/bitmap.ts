@@ -7,7 +7,7 @@ import { idBytes, idOf, isPaged, sizeOf } from '../head.ts'
 import { copy } from '../items.ts'
 import { allocatePage, viewOf } from '../memory.ts'
 import { pageKey } from '../pages.ts'
-import { announce, type CollectionStore, fetched, repeat } from '../store.ts'
+import { announce, type CollectionStore, fetched, overValueAt, repeat } from '../store.ts'
 import { deleteAllSubkeys, fewSubkeysMax, ownerKey, putOwner } from '../subkeys.ts'
 import { bitmapPageBytes, bitmapPageCountOf, bitmapPagesBetween, pagedHead, positionOf } from './pages.ts'
 
@@ -225,9 +225,15 @@ export class Bitmap {
     while (this.#storeOpen()) if (store.isSliceOver) yield
     if (id === undefined) store.putHead(key, this.#plain, expiresAt, 0)
     else {
+      const overValue = this.#hasOwner ? 0 : yield* fetched(store, () => overValueAt(store, key))
       if (!this.#hasOwner) putOwner(store, id, key, putFlags.merged)
       this.#hasOwner = true
-      store.putHead(key, pagedHead(id, this.length, this.#pages), expiresAt, putFlags.merged | putFlags.typed)
+      store.putHead(
+        key,
+        pagedHead(id, this.length, this.#pages),
+        expiresAt,
+        putFlags.merged | putFlags.typed | overValue
+      )
     }
     this.isChanged = this.#isPlainOwn = false
   }

@@ -72,6 +72,8 @@ const encodedLengthMin = 256
 export class PendingWrites {
   readonly #writes = new KeyMap<Kept>()
   readonly #ranges: DeletedRange[] = []
+  /** The keys that were deleted and then got a collection. The delete is logged too, for change feeds. */
+  #replaced: Set<string> | undefined
   #textLength = 0
   #sorted: string[] | undefined
   #states: Map<string, KeyState> | undefined
@@ -86,6 +88,10 @@ export class PendingWrites {
 
   set(key: string, given: Pending): void {
     const write = this.#toKeep(given)
+    if (isPendingHead(write) && (this.#writes.get(key) as Pending | undefined)?.type === 'del') {
+      this.#replaced ??= new Set()
+      this.#replaced.add(key)
+    }
     this.#states?.delete(key)
     if (this.#sorted !== undefined && !this.#writes.has(key)) this.#sorted.splice(this.#position(key), 0, key)
     this.#writes.set(key, write.type === 'put' && write.expiresAtMs === 0 && !write.flags ? write.value : write)
@@ -194,6 +200,7 @@ export class PendingWrites {
     for (const [text, kept] of this.#writes.entries()) {
       const key = isAscii(text) ? text : bytesOf(text)
       const write = pendingOf(kept)
+      if (this.#replaced?.has(text) === true && isPendingHead(write)) batch.del(space, key)
       if (write.type === 'put') batch.put(space, key, write.value, write.expiresAtMs, write.flags)
       else batch.del(space, key)
       yield

@@ -298,7 +298,8 @@ export class Workspace implements Source {
       this.del(space, key)
       return
     }
-    const flags = this.#countPut(key.length + value.length + writeBytes, ownFlags)
+    const flags = this.#countPut(key.length + value.length + writeBytes, ownFlags & ~putFlags.overValue)
+    if ((ownFlags & putFlags.overValue) !== 0) this.del(space, key)
     this.#set.add({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
   }
 

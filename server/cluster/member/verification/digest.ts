@@ -38,8 +38,9 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
     await digest.add(key, value, 0)
     if (++internalEntries % entriesAtOnce === 0) progress.check()
   }
-  const records = database.system.iterator({ snapshot, gte: subkeysEnd.toString(), valueEncoding: 'buffer' })
-  for await (const [key, value] of records) {
+  for await (const [bytes, value] of database.systemBytes.iterator({ snapshot, gte: subkeysEnd })) {
+    // All releases digest the key as text, even if it has other bytes.
+    const key = bytes.toString()
     await digest.add(Buffer.from(key), value, 0)
     if (key.startsWith(spacePrefix)) spaces.push(database.space(key.slice(spacePrefix.length)))
     if (hasIndexes && key.startsWith(recordPrefix))

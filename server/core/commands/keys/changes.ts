@@ -25,6 +25,7 @@ interface Options {
   countMax: number
   blockMs: number
   withTokens: boolean
+  /** It changes nothing. A client sends it because a server of 0.8.0 otherwise reports a collection as `del`. */
   withCollections: boolean
   withMoves: boolean
 }
@@ -73,7 +74,7 @@ async function run(caller: Caller, options: Options): Promise<Reply> {
     options.withTokens ? [valueReply(Buffer.from(log.tokenAt(sequence)))] : []
   const isImporting = caller.server.activity.importGuard.phase !== undefined
   const items = page.changes.map((change) =>
-    arrayReply([...fieldsOf(change, options, isImporting), ...tokenOf(change.sequence)])
+    arrayReply([...fieldsOf(change, isImporting), ...tokenOf(change.sequence)])
   )
   return arrayReply([integerReply(page.position), arrayReply(items), ...tokenOf(page.position)])
 }
@@ -99,16 +100,18 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
   }
 }
 
-function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Options, isImporting: boolean): Reply[] {
+function fieldsOf(change: ChangePage['changes'][number], isImporting: boolean): Reply[] {
   if (change.type === 'marker')
     return markerFieldsOf(JSON.parse(change.value.toString()), change.sequence, change.timeMs)
-  // For a reader that knows only strings, the key has none.
-  const type = change.type === 'collection' && !withCollections ? 'del' : change.type
-  const items: Reply[] = [{ kind: 'simple', text: type }, integerReply(change.sequence), integerReply(change.timeMs)]
+  const items: Reply[] = [
+    { kind: 'simple', text: change.type },
+    integerReply(change.sequence),
+    integerReply(change.timeMs)
+  ]
   if (change.type === 'deleteRange') items.push(valueReply(change.range.gte), valueReply(change.range.lt ?? noBytes))
   else items.push(valueReply(change.key))
   if (change.type === 'put') items.push(valueReply(change.value))
-  if (type === 'del' || !('expiresAt' in change)) return items
+  if (!('expiresAt' in change)) return items
   const { expiresAt = -1 } = change
   items.push(integerReply(isImporting ? releasedTime(expiresAt, 'key') : expiresAt))
   return items

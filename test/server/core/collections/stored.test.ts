@@ -132,7 +132,7 @@ test('the change feed names the key of each change, and shows no head and no par
     }
     const written = [-1, -1, atMs].map((expiry) => `collection ${key} ${expiry}`)
     expect(await changes('WITHCOLLECTIONS')).toEqual([...written, `del ${key}`])
-    expect(await changes()).toEqual(Array(4).fill(`del ${key}`))
+    expect(await changes()).toEqual([...written, `del ${key}`])
   })
 })
 
