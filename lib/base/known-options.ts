@@ -1,31 +1,111 @@
-// Checks the names of a call's options. Most calls refuse an unknown one. The writes of keys have always accepted any, so
-// they only warn. selection.ts has the rules for the calls that select entries.
+// The check of a call's options, for the library, the client and the server: a call refuses what it would ignore.
 
 import { invalid } from './errors.ts'
+import type { Fields } from './fields.ts'
 import { nearest } from './nearest.ts'
 
-/** `what` begins the message of the error. */
-export function checkOptions(what: string, options: object, names: readonly string[]): void {
-  if (Object.prototype.toString.call(options) !== '[object Object]') {
-    throw invalid(`${what} takes an object with some of: ${names.join(', ')}.`)
+/** `call` begins the message of the error. */
+export function checkOptions(call: string, options: unknown, names: readonly string[]): void {
+  const fault = faultIn(options, names)
+  if (fault !== undefined) throw invalid(`${call} ${fault}.`)
+}
+
+/**
+ * Says what a call with these names of options would ignore, as the rest of a sentence about the call. An option whose value
+ * is undefined asks for nothing, so it may have any name.
+ */
+export function faultIn(options: unknown, names: readonly string[]): string | undefined {
+  if (isPlain(options)) {
+    for (const name in options) {
+      const fault = faultOfOption(name, options[name], names)
+      if (fault !== undefined) return fault
+    }
+    return undefined
   }
-  const unknown = Object.keys(options).find((name) => !names.includes(name))
-  if (unknown !== undefined)
-    throw invalid(`${what} has no option '${unknown}'${ttlSuggestion(unknown, names)}. Options: ${names.join(', ')}.`)
+  if (!isOptions(options)) return `takes ${wanted(names)}, not ${kindOf(options)}`
+  // An iterator or a collection has no field by which it could be refused.
+  if (hasMethods(options) && !names.some((name) => name in options))
+    return `takes ${wanted(names)}, not an object of the class ${options.constructor.name}`
+  for (const name of namesIn(options)) {
+    const fault = faultOfOption(name, options[name], names)
+    if (fault !== undefined) return fault
+  }
+  return undefined
+}
+
+/** `faultIn` for one option. */
+export function faultOfOption(name: string, value: unknown, names: readonly string[]): string | undefined {
+  if (value === undefined) return undefined
+  if (!names.includes(name)) return unknownOption(name, names)
+  // Calls compare these with `true`, so they would take the 'true' of a query string for false.
+  if (value !== true && value && flagNames.has(name)) return `takes true or false as ${name}, not ${kindOf(value)}`
+  return undefined
+}
+
+export const unknownOption = (name: string, names: readonly string[]): string =>
+  `has no option '${name}'${suggestion(name, names)}. ${names.length === 0 ? 'It takes none' : `Options: ${names.join(', ')}`}`
+
+const flagNames = new Set([
+  ...['sync', 'reverse', 'keys', 'values', 'collections', 'fillCache'],
+  ...['follow', 'repeats', 'approximate', 'dryRun']
+])
+
+const wanted = (names: readonly string[]): string =>
+  names.length === 0 ? 'no options' : `an object with some of the options ${names.join(', ')}`
+
+const isPlain = (value: unknown): value is Fields => (value as object | null | undefined)?.constructor === Object
+
+/** Whether the value can have options. An array, a RegExp or a Map cannot. */
+export const isOptions = (value: unknown): value is Fields =>
+  Object.prototype.toString.call(value) === '[object Object]'
+
+/** The names of the fields of an object, with the inherited ones and the getters of its class. */
+export function namesIn(options: Fields): string[] {
+  const names: string[] = []
+  for (const name in options) names.push(name)
+  for (const [name, { get }] of classMembersOf(options)) if (get !== undefined) names.push(name)
+  return names
+}
+
+const hasMethods = (options: Fields): boolean =>
+  classMembersOf(options).some(([name, { value }]) => typeof value === 'function' && name !== 'constructor')
+
+function classMembersOf(options: Fields): [string, PropertyDescriptor][] {
+  const members: [string, PropertyDescriptor][] = []
+  // The last prototype is that of Object, perhaps of another realm.
+  for (
+    let from = Object.getPrototypeOf(options);
+    from && Object.getPrototypeOf(from);
+    from = Object.getPrototypeOf(from)
+  )
+    members.push(...Object.entries(Object.getOwnPropertyDescriptors(from)))
+  return members
+}
+
+/** Prepares options for a spread, which would drop those that are inherited, or are getters of a class. */
+export function withInherited<Options>(options: Options): Options {
+  if (!isOptions(options) || Object.getPrototypeOf(options) === Object.prototype) return options
+  return Object.fromEntries(namesIn(options).map((name) => [name, options[name]])) as Options
+}
+
+export function kindOf(value: unknown): string {
+  if (value === null || value === undefined) return String(value)
+  const kind = typeof value === 'object' ? Object.prototype.toString.call(value).slice(8, -1) : typeof value
+  return `${/^[aeio]/i.test(kind) ? 'an' : 'a'} ${kind}`
 }
 
 /** Other stores have these names for a duration. By their spelling, most are closer to `expiresAt`. */
 const durationNames = /^(expires?_?(in|after).*|expiration_?ttl|max_?age|time_?to_?live|ex|px)$/i
 
-/** `suggestion` for the name of a duration; empty for other names. */
-export const ttlSuggestion = (name: string, names: readonly string[]): string =>
-  names.includes('ttl') && durationNames.test(name) ? "; did you mean 'ttl', in milliseconds" : ''
-
 /** The end of a sentence about an unknown name; empty if no known name is close. */
 export function suggestion(name: string, names: readonly string[]): string {
+  if (names.includes('ttl') && durationNames.test(name)) return "; did you mean 'ttl', in milliseconds"
   const near = names.find((other) => other.startsWith(name) || name.startsWith(other)) ?? nearest(name, names)
-  return ttlSuggestion(name, names) || (near === undefined ? '' : `; did you mean '${near}'`)
+  return near === undefined ? '' : `; did you mean '${near}'`
 }
+
+export const ttlSuggestion = (name: string, names: readonly string[]): string =>
+  names.includes('ttl') && durationNames.test(name) ? "; did you mean 'ttl', in milliseconds" : ''
 
 /** For each call, the options that were reported. */
 export const warned = new Map<string, Set<string>>()
@@ -43,19 +123,4 @@ export function warnOnce(call: string, option: string, type: string, sentence: (
 /** `rest` continues the sentence. */
 export function warnOfOption(call: string, option: string, rest: () => string): void {
   warnOnce(call, option, 'IgnoredOptionWarning', () => `${call} ignores ${rest()}`)
-}
-
-export function warnOfName(call: string, name: string, names: readonly string[]): void {
-  warnOfOption(call, name, () => `the option '${name}'${suggestion(name, names)}. Options: ${names.join(', ')}`)
-}
-
-export function warnOfType(call: string, kind: string, names: readonly string[]): void {
-  warnOfOption(call, '', () => `${kind} in place of its options. Pass an object with some of: ${names.join(', ')}`)
-}
-
-export function warnOfIgnored(call: string, options: unknown, names: readonly string[]): void {
-  if (typeof options === 'object') {
-    for (const name in options)
-      if (!names.includes(name) && options[name as keyof object] !== undefined) warnOfName(call, name, names)
-  } else if (options !== undefined) warnOfType(call, `a ${typeof options}`, names)
 }

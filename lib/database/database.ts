@@ -5,11 +5,11 @@ import { type Backup, type BackupOptions, backup } from '../backup/copies/backup
 import type { CopyOptions } from '../backup/copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
 import { unlessInterrupted } from '../base/abort.ts'
+import { checkArguments } from '../base/arguments.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
-import { checkOptions, warnOfIgnored } from '../base/known-options.ts'
-import { readSelection } from '../base/selection.ts'
+import { checkOptions } from '../base/known-options.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType } from '../bytes/codec.ts'
 import {
@@ -31,12 +31,12 @@ import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
-import { type CloseOptions, closeTimeoutOf } from '../options/close.ts'
+import { type CloseOptions, closeRefusalOf, closeTimeoutOf } from '../options/close.ts'
 import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { compressionOf } from '../options/options.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
-import { ofSpace } from './parameters.ts'
+import { ofDatabase } from './parameters.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
@@ -101,8 +101,13 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     name: string,
     ...options: OptionsFor<EncodingsFor<ItsKey, ItsValue, Key, Value> & SpaceOptions>
   ): Space<ItsKey, ItsValue>
-  space(name: string, options?: CallEncodings<KeyEncoding, ValueEncoding> & SpaceOptions): Space<unknown, unknown> {
+  space(
+    name: string,
+    options?: CallEncodings<KeyEncoding, ValueEncoding> & SpaceOptions,
+    next?: unknown
+  ): Space<unknown, unknown> {
     this.components.checkOpen()
+    checkArguments(ofDatabase.space, options, next)
     const known = this.components.spaces.of(name)
     if (options?.compression !== undefined)
       this.components.admin.setCompression(known, compressionOf(options.compression))
@@ -261,7 +266,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async dropSpace(name: string, options?: { readonly sync?: boolean }, ...further: []): Promise<void> {
     this.components.checkWritable()
-    readSelection(ofSpace.dropSpace, options, further)
+    checkArguments(ofDatabase.dropSpace, options, ...further)
     const dropped = this.components.admin.dropSpace(name, options?.sync === true)
     this.components.usedCaches?.noteDrop(name, dropped)
     await dropped
@@ -337,11 +342,12 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async transaction<Result>(
     work: (transaction: TransactionOf<Key, Value>) => Promise<Result> | Result,
-    options: TransactionOptions = {}
+    options: TransactionOptions = {},
+    ...further: []
   ): Promise<Result> {
     this.components.checkWritable()
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${describeType(work)}.`)
-    warnOfIgnored('transaction', options, ['retries', 'sync'])
+    checkArguments(ofDatabase.transaction, options, ...further)
     checkRetries(options.retries)
     const { components } = this
     return components.transactions.run((attempt) => {
@@ -474,6 +480,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** Closes the database with the default options. It can serve as a callback, such as the listener of a signal. */
   close(): Promise<void>
   close(options?: unknown): Promise<void> {
+    const refusal = closeRefusalOf(options)
+    if (refusal !== undefined) return Promise.reject(refusal)
     const timeoutMs = closeTimeoutOf(options)
     if (timeoutMs !== undefined) this.components.closeDeadline.limit(timeoutMs)
     return closeComponents(this.components)

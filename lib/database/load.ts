@@ -3,7 +3,9 @@
 import { bySignal, checkSignal, unlessInterrupted } from '../base/abort.ts'
 import { noop } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
+import { fieldsOf } from '../base/fields.ts'
 import { checkOptions } from '../base/known-options.ts'
+import { checkNotUpdating, runningUpdates } from '../base/running-updates.ts'
 import { Batch } from '../bytes/batch.ts'
 import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
 import { type Encodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../bytes/encodings.ts'
@@ -13,6 +15,7 @@ import { type ExpiryOptions, expiresAtOf } from '../engine/write/expiry.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { entryOptions, type LoadOptions } from './space-options.ts'
 
+const expiryOptions = ['ttl', 'expiresAt']
 const batchMax = { operations: 256, bytes: 128 << 10 } as const
 
 type AnyOptions = LoadOptions<KeyEncoding, ValueEncoding>
@@ -109,15 +112,19 @@ export class EntryLoad {
     const batch = this.#batch
     const { keyEncoding, valueEncoding } = this.#encodings
     const { id, state } = this.#space
-    batch.put(id, encodeKey(keyEncoding, entry[0]), encodeValue(valueEncoding, entry[1]), this.#expiryOf(entry[2]))
+    const key = encodeKey(keyEncoding, entry[0])
+    if (runningUpdates.length > 0) checkNotUpdating(this.#space, key)
+    batch.put(id, key, encodeValue(valueEncoding, entry[1]), this.#expiryOf(entry[2]))
     this.#count++
     // Outside of the owner, the id of a new space may change while the iterable is awaited.
     const isProvisional = state !== 'stored' && this.#components.recovered.lock === undefined
     return isProvisional || batch.operations >= batchMax.operations || batch.payloadBytes >= batchMax.bytes
   }
 
-  // Other third items are ignored, such as the distance in the result of a query.
+  // An entry of `getEntry`, or a change of a feed, can serve as the expiry.
   #expiryOf(own: ExpiryOptions | undefined): number {
+    if (own !== undefined && own !== null && !('sequence' in fieldsOf(own)))
+      checkOptions('The expiry of an entry of load', own, expiryOptions)
     return own?.ttl === undefined && own?.expiresAt === undefined ? this.#expiresAtMs : expiresAtOf(own, this.#start)
   }
 

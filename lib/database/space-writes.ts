@@ -3,13 +3,15 @@
 // A call encodes its key and value before it returns. For example, after `db.put('a', user)` with the encoding 'json', the
 // caller may change `user` without awaiting the put. The bytes go straight to the Writer (engine/write/writer.ts), or
 // first through `Spaces.write` if the space is new, has indexes, or has writes that wait.
+//
+// The parameter `next` is the argument after the options, which only the check of the arguments reads.
 
-import { checkedDecision, checkedUpdate, checkUpdater } from '../base/callbacks.ts'
+import { checkArguments, checkDeletedRange, checkOperation } from '../base/arguments.ts'
+import { checkUpdater, runDecider, runUpdater } from '../base/callbacks.ts'
 import { noBytes } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
 import { fieldsOf, isObject } from '../base/fields.ts'
-import { warnOfIgnored } from '../base/known-options.ts'
-import { readBatchOptions, readOperation, readSelection, unlessRepeated } from '../base/selection.ts'
+import { checkNoneUpdating, checkNotUpdating, runningUpdates } from '../base/running-updates.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
@@ -33,24 +35,12 @@ import { limits } from '../options/options.ts'
 import { clearSome } from './limited-clear.ts'
 import { ofOperation, ofSpace } from './parameters.ts'
 import { type PointReads, toEntry } from './point-reads.ts'
-import {
-  batchOptions,
-  type ClearOptions,
-  type Decided,
-  type Entry,
-  type PutOptions,
-  putOptions,
-  type WriteOptions,
-  writeOptions
-} from './space-options.ts'
+import type { ClearOptions, Decided, Entry, PutOptions, WriteOptions } from './space-options.ts'
 
 type AnyPutOptions = PutOptions<KeyEncoding, ValueEncoding>
 type AnyWriteOptions = WriteOptions<KeyEncoding, ValueEncoding>
-type Handle = Parameters<typeof readOperation>[2]
 
 interface SpaceParts {
-  /** The Space itself, so that the error for a wrong option can name its indexes. */
-  readonly handle: Handle
   readonly points: PointReads
   /** Returns the writes of the space that an operation names; undefined if that is no Space. */
   readonly writesOf: (space: unknown) => SpaceWrites | undefined
@@ -60,7 +50,6 @@ export class SpaceWrites {
   readonly #components: Components
   readonly #space: KnownSpace
   readonly #encodings: Encodings
-  readonly #handle: Handle
   readonly #points: PointReads
   readonly #writesOf: SpaceParts['writesOf']
 
@@ -68,18 +57,18 @@ export class SpaceWrites {
     this.#components = components
     this.#space = space
     this.#encodings = encodings
-    this.#handle = parts.handle
     this.#points = parts.points
     this.#writesOf = parts.writesOf
   }
 
-  put(key: unknown, value: unknown, options?: AnyPutOptions): Promise<void> {
+  put(key: unknown, value: unknown, options?: AnyPutOptions, next?: unknown): Promise<void> {
     try {
       const components = this.#components
       components.checkWritable()
-      if (options !== undefined) warnOfIgnored('put', options, putOptions)
+      if (options !== undefined || next !== undefined) checkArguments(ofSpace.put, options, next)
       const { keyEncoding, valueEncoding } = encodingsOf(options, this.#encodings)
       const keyed = encodeKey(keyEncoding, key)
+      if (runningUpdates.length > 0) checkNotUpdating(this.#space, keyed)
       const valued = encodeValue(valueEncoding, value)
       const sync = options?.sync === true
       const expiresAtMs = options === undefined ? never : expiresAtOf(options, components.time.now)
@@ -91,13 +80,14 @@ export class SpaceWrites {
     }
   }
 
-  putSync(key: unknown, value: unknown, options?: AnyPutOptions): void {
+  putSync(key: unknown, value: unknown, options?: AnyPutOptions, next?: unknown): void {
     const components = this.#components
     const knownSpace = this.#space
     components.checkWritable()
-    warnOfIgnored('putSync', options, putOptions)
+    if (options !== undefined || next !== undefined) checkArguments(ofSpace.putSync, options, next)
     const { keyEncoding, valueEncoding } = encodingsOf(options, this.#encodings)
     const keyed = encodeKey(keyEncoding, key)
+    if (runningUpdates.length > 0) checkNotUpdating(knownSpace, keyed)
     const valued = encodeValue(valueEncoding, value)
     const expiresAtMs = expiresAtOf(options, components.time.now)
     components.spaces.writeSync((batch, into) => {
@@ -117,12 +107,13 @@ export class SpaceWrites {
     }
   }
 
-  del(key: unknown, options: AnyWriteOptions | undefined, further: []): Promise<void> {
+  del(key: unknown, options?: AnyWriteOptions, next?: unknown): Promise<void> {
     try {
       this.#components.checkWritable()
-      if (options !== undefined) readSelection(ofSpace.del, options, further)
+      if (options !== undefined || next !== undefined) checkArguments(ofSpace.del, options, next)
       const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
       const sync = options?.sync === true
+      if (runningUpdates.length > 0) checkNotUpdating(this.#space, keyed)
       const { id } = this.#space
       if (isPlain(this.#space)) return this.#components.writer.del(id, keyed, sync)
       return this.#write((batch) => batch.del(id, keyed), sync)
@@ -131,23 +122,24 @@ export class SpaceWrites {
     }
   }
 
-  delSync(key: unknown, options: AnyWriteOptions | undefined, further: []): void {
+  delSync(key: unknown, options?: AnyWriteOptions, next?: unknown): void {
     const components = this.#components
     const knownSpace = this.#space
     components.checkWritable()
-    readSelection(ofSpace.delSync, options, further)
+    checkArguments(ofSpace.delSync, options, next)
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
+    if (runningUpdates.length > 0) checkNotUpdating(knownSpace, keyed)
     components.spaces.writeSync((batch, into) => {
       into(knownSpace)
       batch.del(knownSpace.id, keyed)
     }, options?.sync === true)
   }
 
-  batch(operations: readonly AnyOperation[], options?: WriteOptions): Promise<void> {
+  batch(operations: readonly AnyOperation[], options?: WriteOptions, next?: unknown): Promise<void> {
     try {
       this.#components.checkWritable()
       const { spaces } = this.#components
-      const fill = this.#fillerOf('batch', operations, options)
+      const fill = this.#fillerOf('batch', operations, options, next)
       const sync = options?.sync === true
       if (!this.#mayRunCodecs(operations)) return spaces.write(fill, sync)
       return encodeApart(fill, (each, prepared) => spaces.write(each, sync, prepared))
@@ -156,32 +148,27 @@ export class SpaceWrites {
     }
   }
 
-  batchSync(operations: readonly AnyOperation[], options?: WriteOptions): void {
+  batchSync(operations: readonly AnyOperation[], options?: WriteOptions, next?: unknown): void {
     this.#components.checkWritable()
-    this.#components.spaces.writeSync(this.#fillerOf('batchSync', operations, options), options?.sync === true)
+    this.#components.spaces.writeSync(this.#fillerOf('batchSync', operations, options, next), options?.sync === true)
   }
 
   async deleteRange(range: RangeOptions<unknown>, options: AnyWriteOptions | undefined, further: []): Promise<void> {
     this.#components.checkWritable()
-    readSelection(ofSpace.range, range, undefined, this.#handle)
-    readSelection(ofSpace.deleteRange, unlessRepeated(options, range, further), further, this.#handle)
+    checkDeletedRange(ofSpace.range, range)
+    checkArguments(ofSpace.deleteRange, options, ...further)
     const { start, end } = boundsToDelete(range, encodingsOf(options, this.#encodings).keyEncoding)
+    checkNoneUpdating(this.#space, { start, end })
     return this.#write((batch) => batch.deleteRange(this.#space.id, start ?? noBytes, end), options?.sync === true)
   }
 
   async clear(options: ClearOptions<unknown, KeyEncoding>, further: []): Promise<void> {
     this.#components.checkWritable()
-    readSelection(
-      ofSpace.clear,
-      options,
-      further.map((other) => this.#withoutSameEncoding(other, options)),
-      this.#handle
-    )
+    checkArguments(ofSpace.clear, options, ...further)
     const { limit, reverse, sync } = options
-    if (limit !== undefined && reverse && reverse !== true)
-      throw invalid(`reverse must be true or false, not ${describeType(reverse)}.`)
     const { keyEncoding } = encodingsOf(options, this.#encodings)
     const { start, end } = boundsOf(options, keyEncoding)
+    checkNoneUpdating(this.#space, { start, end })
     const { id } = this.#space
     if (limitOf(limit) === Number.MAX_SAFE_INTEGER) {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
@@ -189,16 +176,15 @@ export class SpaceWrites {
     return clearSome(this.#components, this.#space, { start, end }, limitOf(limit), reverse === true, sync === true)
   }
 
-  // The client's `clear` takes a keyEncoding in its second argument. Here that is harmless if it applies anyway.
-  #withoutSameEncoding(other: unknown, options: AnyWriteOptions): unknown {
-    if (!isObject(other) || other['keyEncoding'] === undefined) return other
-    const isSame = encodingsOf(other, this.#encodings).keyEncoding === encodingsOf(options, this.#encodings).keyEncoding
-    return isSame ? { ...other, keyEncoding: undefined } : other
-  }
-
-  async putIf(key: unknown, value: unknown, condition: unknown, options?: AnyPutOptions): Promise<boolean> {
+  async putIf(
+    key: unknown,
+    value: unknown,
+    condition: unknown,
+    options?: AnyPutOptions,
+    next?: unknown
+  ): Promise<boolean> {
     this.#components.checkWritable()
-    warnOfIgnored('putIf', options, putOptions)
+    checkArguments(ofSpace.putIf, options, next)
     const encodings = encodingsOf(options, this.#encodings)
     const encoded = kept(encodeValue(encodings.valueEncoding, value))
     const expiresAtMs = expiresAtOf(options, this.#components.time.now)
@@ -208,35 +194,35 @@ export class SpaceWrites {
     )
   }
 
-  async delIf(key: unknown, condition: unknown, options?: AnyWriteOptions): Promise<boolean> {
+  async delIf(key: unknown, condition: unknown, options?: AnyWriteOptions, next?: unknown): Promise<boolean> {
     this.#components.checkWritable()
-    readSelection(ofSpace.delIf, options)
+    checkArguments(ofSpace.delIf, options, next)
     const encodings = encodingsOf(options, this.#encodings)
     return writeIf(condition, encodings, (expected) =>
       this.#components.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
     )
   }
 
-  async increment(key: unknown, by: number, options?: AnyPutOptions): Promise<number> {
+  async increment(key: unknown, by: number, options?: AnyPutOptions, next?: unknown): Promise<number> {
     this.#components.checkWritable()
-    warnOfIgnored('increment', options, putOptions)
+    checkArguments(ofSpace.increment, options, next)
     const encodings = encodingsOf(options, this.#encodings)
     const expiresAtMs = expiresAtOf(options, this.#components.time.now)
     const increment = { by, codec: counterCodecOf(encodings.valueEncoding), expiresAtMs }
     return this.#components.conditional.increment(this.#place(key, encodings), increment, options?.sync === true)
   }
 
-  async touch(key: unknown, options: AnyPutOptions): Promise<boolean> {
+  async touch(key: unknown, options: AnyPutOptions, next?: unknown): Promise<boolean> {
     this.#components.checkWritable()
-    warnOfIgnored('touch', options, putOptions)
+    checkArguments(ofSpace.touch, options, next)
     const expiresAtMs = touchedExpiryOf(options, this.#components.time.now)
     const place = this.#place(key, encodingsOf(options, this.#encodings))
     return this.#components.conditional.expireAt(place, expiresAtMs, options.sync === true)
   }
 
-  async persist(key: unknown, options?: AnyWriteOptions): Promise<boolean> {
+  async persist(key: unknown, options?: AnyWriteOptions, next?: unknown): Promise<boolean> {
     this.#components.checkWritable()
-    warnOfIgnored('persist', options, writeOptions)
+    checkArguments(ofSpace.persist, options, next)
     const place = this.#place(key, encodingsOf(options, this.#encodings))
     return this.#components.conditional.expireAt(place, never, options?.sync === true)
   }
@@ -244,15 +230,17 @@ export class SpaceWrites {
   async decide<Key, Value, Result>(
     keys: readonly unknown[],
     decide: (entries: readonly (Entry<Value> | undefined)[], nowMs: number) => Decided<Key, Value, Result>,
-    options?: WriteOptions
+    options?: WriteOptions,
+    next?: unknown
   ): Promise<Result> {
     this.#components.checkWritable()
-    warnOfIgnored('decide', options, batchOptions)
+    checkArguments(ofSpace.decide, options, next)
     if (!Array.isArray(keys)) throw invalid(`decide takes an array of keys, not ${describeType(keys)}.`)
     if (typeof decide !== 'function') throw invalid(`decide takes a function, not ${describeType(decide)}.`)
     const { valueEncoding } = this.#encodings
     const keyed = keys.map((key) => this.#place(key, this.#encodings))
-    for (const { key } of keyed) this.#points.noteUse(key)
+    const encodedKeys = keyed.map(({ key }) => key)
+    for (const key of encodedKeys) this.#points.noteUse(key)
     const note = this.#components.spaces.blocked.noteLater()
     return this.#components.conditional.decide(
       this.#space,
@@ -261,7 +249,7 @@ export class SpaceWrites {
         const entries = stored.map(
           (entry, i) => entry && toEntry<Value>((keyed[i] as SpaceKey).key, entry, valueEncoding)
         )
-        const { operations, result } = checkedDecision(decide(entries, nowMs), invalid)
+        const { operations, result } = runDecider(this.#space, encodedKeys, () => decide(entries, nowMs), invalid)
         if (operations === undefined || operations.length === 0) return { result, writeTo: undefined }
         return {
           result,
@@ -279,12 +267,13 @@ export class SpaceWrites {
   async update<Value>(
     key: unknown,
     change: (value: Value | undefined) => Value | undefined,
-    options?: AnyPutOptions
+    options?: AnyPutOptions,
+    next?: unknown
   ): Promise<Value | undefined> {
     const components = this.#components
     components.checkWritable()
     checkUpdater(change, invalid)
-    warnOfIgnored('update', options, putOptions)
+    checkArguments(ofSpace.update, options, next)
     const encodings = encodingsOf(options, this.#encodings)
     const expiresAtMs = givenExpiryOf(options, components.time.now)
     const place = this.#place(key, encodings)
@@ -293,7 +282,7 @@ export class SpaceWrites {
     const note = components.spaces.blocked.noteLater()
     const decide = ([stored]: readonly (StoredEntry | undefined)[]): ConditionalOutcome<Value | undefined> => {
       const entry = stored && toEntry<Value>(place.key, stored, encodings.valueEncoding)
-      const result = checkedUpdate(change(entry?.value), invalid)
+      const result = runUpdater(space, place.key, change, entry?.value, invalid)
       if (result === undefined) return { result, writeTo: undefined }
       const value = encodeValue(encodings.valueEncoding, result)
       return {
@@ -328,11 +317,12 @@ export class SpaceWrites {
   #fillerOf(
     method: 'batch' | 'batchSync',
     operations: unknown,
-    options: WriteOptions | undefined
+    options: WriteOptions | undefined,
+    next: unknown
   ): Parameters<Spaces['write']>[0] {
     if (!Array.isArray(operations))
       throw invalid(`${method} takes an array of operations, not ${describeType(operations)}.`)
-    readBatchOptions(ofSpace[method], options, operations)
+    checkArguments(ofSpace[method], options, next)
     return (batch, into) => {
       let left = operations.length
       for (const operation of operations as readonly AnyOperation[]) {
@@ -361,14 +351,19 @@ export class SpaceWrites {
     const writes = this.#writesFor(operation)
     const { keyEncoding, valueEncoding } = encodingsOf(operation, writes.#encodings)
     const { id } = writes.#space
-    readOperation(operation, ofOperation, writes.#handle)
+    checkOperation(operation, ofOperation)
     into(writes.#space)
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
+      if (runningUpdates.length > 0) checkNotUpdating(writes.#space, key)
       batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.#components.time.now))
-    } else if (operation.type === 'del') batch.del(id, encodeKey(keyEncoding, operation.key))
-    else if (operation.type === 'deleteRange') {
+    } else if (operation.type === 'del') {
+      const key = encodeKey(keyEncoding, operation.key)
+      if (runningUpdates.length > 0) checkNotUpdating(writes.#space, key)
+      batch.del(id, key)
+    } else if (operation.type === 'deleteRange') {
       const { start, end } = boundsToDelete(operation.range, keyEncoding)
+      checkNoneUpdating(writes.#space, { start, end })
       batch.deleteRange(id, start ?? noBytes, end)
     } else {
       const { type } = operation as { type: unknown }
@@ -385,7 +380,9 @@ export class SpaceWrites {
   }
 
   #place(key: unknown, { keyEncoding }: Encodings): SpaceKey {
-    return { space: this.#space, key: kept(encodeKey(keyEncoding, key)) }
+    const keyed = kept(encodeKey(keyEncoding, key))
+    if (runningUpdates.length > 0) checkNotUpdating(this.#space, keyed)
+    return { space: this.#space, key: keyed }
   }
 }
 

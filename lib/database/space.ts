@@ -1,5 +1,6 @@
+import { checkArguments, checkFurther, checkQuery, rejectionOf } from '../base/arguments.ts'
 import { invalid, VarveError } from '../base/errors.ts'
-import { readFurther, readLookup, readQuery, readSelection, withInherited } from '../base/selection.ts'
+import { withInherited } from '../base/known-options.ts'
 import type { Spans } from '../base/spans.ts'
 import { describeType, encodeKey } from '../bytes/codec.ts'
 import {
@@ -48,7 +49,7 @@ import type {
 } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
 import { EntryLoad } from './load.ts'
-import { ofSpace } from './parameters.ts'
+import { ofSpace, withoutPaging } from './parameters.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
 import { loadSpace } from './space-copy.ts'
@@ -96,11 +97,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     this.#encodings = encodings
     this.#points = new PointReads(components, space, encodings)
     this.#ranges = new RangeReads(components, space, encodings)
-    this.#writes = new SpaceWrites(components, space, encodings, {
-      handle: this,
-      points: this.#points,
-      writesOf: Space.#writesOf
-    })
+    this.#writes = new SpaceWrites(components, space, encodings, { points: this.#points, writesOf: Space.#writesOf })
   }
 
   static #writesOf(space: unknown): SpaceWrites | undefined {
@@ -130,18 +127,20 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   /** Resolves to the value, or to undefined if the key is missing. A read thread is used only if the disk is needed. */
   get<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: ReadOptions<AskedKey, AskedValue>
+    options?: ReadOptions<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
-    return this.#points.get(key, options)
+    if (options === undefined && further.length === 0) return this.#points.get(key, options)
+    return rejectionOf(ofSpace.get, options, ...further) ?? this.#points.get(key, options)
   }
 
   /** Returns the value, or undefined if the key is missing. Blocks the event loop if the disk is needed. */
   getSync<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: ReadOptions<AskedKey, AskedValue>
+    options?: ReadOptions<AskedKey, AskedValue>,
+    ...further: []
   ): ValueOf<AskedValue, Value> | undefined {
-    if (options !== undefined) readLookup(ofSpace.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofSpace.get, options, ...further)
     return this.#points.getSync(key, options)
   }
 
@@ -163,8 +162,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     target: Uint8Array,
     options?: ReadIntoOptions<AskedKey>
   ): Promise<number | undefined> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
-    return this.#points.getInto(key, target, options)
+    return (
+      (options !== undefined && rejectionOf(ofSpace.getInto, options)) || this.#points.getInto(key, target, options)
+    )
   }
 
   /** The same as `getInto`, but returns the result. Blocks the event loop if the disk is needed. */
@@ -173,7 +173,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     target: Uint8Array,
     options?: ReadIntoOptions<AskedKey>
   ): number | undefined {
-    if (options !== undefined) readLookup(ofSpace.get, options)
+    if (options !== undefined) checkArguments(ofSpace.getInto, options)
     return this.#points.getIntoSync(key, target, options)
   }
 
@@ -184,36 +184,40 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    */
   getMany<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
-    options?: ReadOptions<AskedKey, AskedValue>
+    options?: ReadOptions<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<(ValueOf<AskedValue, Value> | undefined)[]> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
-    return this.#points.getMany(keys, options)
+    if (options === undefined && further.length === 0) return this.#points.getMany(keys, options)
+    return rejectionOf(ofSpace.get, options, ...further) ?? this.#points.getMany(keys, options)
   }
 
   /** Resolves to whether the key exists. */
   has<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: ReadOptions<AskedKey, ValueEncoding>
+    options?: ReadOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
-    return this.#points.has(key, options)
+    if (options === undefined && further.length === 0) return this.#points.has(key, options)
+    return rejectionOf(ofSpace.get, options, ...further) ?? this.#points.has(key, options)
   }
 
   /** Resolves to an array that tells for each key whether it exists. */
   hasMany<AskedKey extends KeyEncoding = KeyEncoding>(
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
-    options?: ReadOptions<AskedKey, ValueEncoding>
+    options?: ReadOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean[]> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
-    return this.#points.hasMany(keys, options)
+    if (options === undefined && further.length === 0) return this.#points.hasMany(keys, options)
+    return rejectionOf(ofSpace.get, options, ...further) ?? this.#points.hasMany(keys, options)
   }
 
   /** Resolves to the value with its sequence and expiry, or to undefined if the key is missing. */
   async getEntry<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: ReadOptions<AskedKey, AskedValue>
+    options?: ReadOptions<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<Entry<ValueOf<AskedValue, Value>> | undefined> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofSpace.get, options, ...further)
     const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
     const keyed = encodeKey(keyEncoding, key)
     this.#points.noteUse(keyed)
@@ -227,9 +231,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    */
   async ttl<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: ReadOptions<AskedKey, ValueEncoding>
+    options?: ReadOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<number | undefined> {
-    if (options !== undefined) readLookup(ofSpace.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofSpace.get, options, ...further)
     const { keyEncoding } = encodingsOf(options, this.encodings)
     const entry = await this.#points.storedEntry(encodeKey(keyEncoding, key), options?.snapshot, 'head')
     if (entry === undefined) return undefined
@@ -259,7 +264,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, [KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
-    readSelection(ofSpace.iterator, options, further)
+    checkArguments(ofSpace.iterator, options, ...further)
     return this.#ranges.iterate(options, 'entry', this.iterator)
   }
 
@@ -268,7 +273,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
     ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, KeyOf<AskedKey, Key>> {
-    readSelection(ofSpace.keys, options, further)
+    checkArguments(ofSpace.keys, options, ...further)
     return this.#ranges.iterate(without(options, 'values'), 'key', this.keys)
   }
 
@@ -277,7 +282,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: IteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, ValueOf<AskedValue, Value>> {
-    readSelection(ofSpace.values, options, further)
+    checkArguments(ofSpace.values, options, ...further)
     return this.#ranges.iterate(without(options, 'keys'), 'value', this.values)
   }
 
@@ -286,7 +291,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: FirstOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
-    readSelection(ofSpace.first, options, further)
+    checkArguments(ofSpace.first, options, ...further)
     return this.#ranges.first(withInherited(options), false, this.first)
   }
 
@@ -295,7 +300,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: FirstOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>] | undefined> {
-    readSelection(ofSpace.last, options, further)
+    checkArguments(ofSpace.last, options, ...further)
     return this.#ranges.first(withInherited(options), true, this.last)
   }
 
@@ -309,10 +314,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<number> {
     const query = options as AnyQuery
     if (!hasConditions(query)) {
-      readSelection(ofSpace.count, options, further)
+      checkArguments(ofSpace.count, withoutPaging(options), ...further)
       return this.#ranges.count(options)
     }
-    readQuery('count', query, further)
+    checkQuery('count', query, further)
     return countMatches(this.scope, query)
   }
 
@@ -321,7 +326,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * the disk. Larger numbers are estimated from the sizes of the tables.
    */
   estimateCount(range: RangeOptions<RangeKey<Key>> & CollectionsOption = {}, ...further: []): number {
-    readSelection(ofSpace.estimateCount, range, further)
+    checkArguments(ofSpace.estimateCount, range, ...further)
     return this.#ranges.estimateCount(range)
   }
 
@@ -330,7 +335,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * parts of their indexes from the disk. Of more than 64 value files it measures a sample.
    */
   approximateSize(range: RangeOptions<RangeKey<Key>> = {}, ...further: []): number {
-    readSelection(ofSpace.approximateSize, range, further)
+    checkArguments(ofSpace.approximateSize, range, ...further)
     return this.#ranges.approximateSize(range, true)
   }
 
@@ -347,6 +352,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   /** Iterates over keys and values as Buffers. @internal */
   scan(bounds: Bounds, reverse: boolean, snapshot?: Snapshot, withHeads = false): EntryIterator {
     return this.#ranges.scan(bounds, reverse, snapshot, withHeads)
+  }
+
+  /** Iterates over all entries of a snapshot and marks the heads of collections, without filling the cache. @internal */
+  scanMarked(snapshot: Snapshot): Iterator<Key, Value, [Key, Value]> {
+    return this.#ranges.iterate({ snapshot, fillCache: false, heads: 'marked' }, 'entry', this.scanMarked)
   }
 
   /** The reads that a transaction needs, at its snapshot. @internal */
@@ -374,7 +384,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
     ...further: []
   ): ChangeFeed<unknown, unknown> {
-    readFurther('changes', further)
+    checkFurther('changes', further)
     const { settings, recovered } = this.components
     this.#points.checkReadable()
     if (recovered.version.member !== undefined) {
@@ -424,7 +434,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     }
     const { scope } = this
     if (declared.length === 0) return new Index(scope, scope.indexed.named(name))
-    const [source, options = {}] = declared
+    const [source, options = {}, ...further] = declared
+    checkFurther('index', further)
     return new Index(scope, scope.indexed.declare(Definition.declared(name, source as KeysOf, options, this.encodings)))
   }
 
@@ -458,7 +469,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   }
 
   /** Removes an index in one small write, and cancels its build. Does nothing if there is no such index. */
-  async dropIndex(name: string): Promise<void> {
+  async dropIndex(name: string, ...further: []): Promise<void> {
+    checkArguments(ofSpace.dropIndex, ...further)
     await this.scope.indexed.drop(name)
   }
 
@@ -476,7 +488,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]>
   async query(query: object, ...further: []): Promise<unknown> {
-    readQuery('query', query, further)
+    checkQuery('query', query, further)
     return await queryEntries(this.scope, query as AnyQuery)
   }
 
@@ -496,7 +508,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   async page(query: object, ...further: []): Promise<unknown> {
-    readQuery('page', query, further)
+    checkQuery('page', query, further)
     return await queryPage(this.scope, query as AnyQuery)
   }
 
@@ -505,7 +517,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>,
     ...further: []
   ): Promise<Explanation> {
-    readQuery('explain', query, further)
+    checkQuery('explain', query, further)
     return explainQuery(this.scope, query as AnyQuery)
   }
 
@@ -516,9 +528,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   put<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     value: Input<ValueOf<AskedValue, Value>>,
-    options?: PutOptions<AskedKey, AskedValue>
+    options?: PutOptions<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<void> {
-    return this.#writes.put(key, value, options)
+    return this.#writes.put(key, value, options, ...further)
   }
 
   /**
@@ -531,9 +544,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   putSync<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     value: Input<ValueOf<AskedValue, Value>>,
-    options?: PutOptions<AskedKey, AskedValue>
+    options?: PutOptions<AskedKey, AskedValue>,
+    ...further: []
   ): void {
-    this.#writes.putSync(key, value, options)
+    this.#writes.putSync(key, value, options, ...further)
   }
 
   /**
@@ -550,7 +564,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, ValueEncoding>,
     ...further: []
   ): Promise<void> {
-    return this.#writes.del(key, options, further)
+    return this.#writes.del(key, options, ...further)
   }
 
   /** The same as `del`, but synchronous like `putSync`. */
@@ -559,7 +573,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, ValueEncoding>,
     ...further: []
   ): void {
-    this.#writes.delSync(key, options, further)
+    this.#writes.delSync(key, options, ...further)
   }
 
   /**
@@ -568,17 +582,19 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    */
   batch<Operations extends readonly AnyOperation[]>(
     operations: CheckedOperations<Operations, Key, Value>,
-    options?: WriteOptions
+    options?: WriteOptions,
+    ...further: []
   ): Promise<void> {
-    return this.#writes.batch(operations, options)
+    return this.#writes.batch(operations, options, ...further)
   }
 
   /** The same as `batch`, but synchronous like `putSync`. */
   batchSync<Operations extends readonly AnyOperation[]>(
     operations: CheckedOperations<Operations, Key, Value>,
-    options?: WriteOptions
+    options?: WriteOptions,
+    ...further: []
   ): void {
-    this.#writes.batchSync(operations, options)
+    this.#writes.batchSync(operations, options, ...further)
   }
 
   /**
@@ -595,8 +611,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    */
   async load<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     entries: LoadEntries<Input<KeyOf<AskedKey, Key>>, Input<ValueOf<AskedValue, Value>>> | AnySpace,
-    options: LoadOptions<AskedKey, AskedValue> = {}
+    options: LoadOptions<AskedKey, AskedValue> = {},
+    ...further: []
   ): Promise<number> {
+    checkFurther('load', further)
     const { components, knownSpace: space } = this
     if (entries instanceof Space) {
       const from = { components: entries.components, space: entries.knownSpace, encodings: entries.encodings }
@@ -607,7 +625,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /**
    * Removes all keys of a range with one small write, however many keys there are. The range needs a bound or a
-   * `prefix`. An empty `prefix` matches every key.
+   * `prefix`, and refuses one that is undefined. An empty `prefix` matches every key.
    */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
     range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
@@ -620,7 +638,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   /**
    * Removes all keys of a range, or of the whole space if there are no bounds. With `limit` it removes only the first
    * keys of the range, or the last ones if `reverse` is set. A large number of them is removed in several writes.
-   * Any other condition, such as `where` or `start`, is refused.
+   * A bound or a `limit` that is named but undefined is refused.
    */
   clear<AskedKey extends KeyEncoding = KeyEncoding>(
     options: ClearOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey> = {},
@@ -637,9 +655,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     value: Input<ValueOf<AskedValue, Value>>,
     condition: Condition<Input<ValueOf<AskedValue, Value>>>,
-    options?: PutOptions<AskedKey, AskedValue>
+    options?: PutOptions<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<boolean> {
-    return this.#writes.putIf(key, value, condition, options)
+    return this.#writes.putIf(key, value, condition, options, ...further)
   }
 
   /**
@@ -649,9 +668,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   delIf<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     condition: Condition<Input<ValueOf<AskedValue, Value>>>,
-    options?: WriteOptions<AskedKey, AskedValue>
+    options?: WriteOptions<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<boolean> {
-    return this.#writes.delIf(key, condition, options)
+    return this.#writes.delIf(key, condition, options, ...further)
   }
 
   /**
@@ -664,15 +684,17 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   increment<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     by = 1,
-    options?: PutOptions<AskedKey, ValueEncoding>
+    options?: PutOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<number> {
-    return this.#writes.increment(key, by, options)
+    return this.#writes.increment(key, by, options, ...further)
   }
 
   /**
    * Stores what a function returns for the value of a key, and resolves to it. No other write happens in between. The entry
    * keeps its expiry, unless the options give one. The function gets undefined for a missing key. It must be synchronous, and
-   * may run again. If it throws, nothing is written, and the call rejects with its error.
+   * may run again. If it throws, nothing is written, and the call rejects with its error. Its own writes to the key are
+   * refused.
    *
    * @example
    * await sessions.update(id, (session) => session && { ...session, seen: Date.now() })
@@ -697,25 +719,28 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   update(
     key: unknown,
     change: (value: never) => unknown,
-    options?: PutOptions<KeyEncoding, ValueEncoding>
+    options?: PutOptions<KeyEncoding, ValueEncoding>,
+    ...further: []
   ): Promise<unknown> {
-    return this.#writes.update(key, change as (value: unknown) => unknown, options)
+    return this.#writes.update(key, change as (value: unknown) => unknown, options, ...further)
   }
 
   /** Changes the expiry of an entry, but not its value. Resolves to whether the entry exists. */
   touch<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options: PutOptions<AskedKey, ValueEncoding>
+    options: PutOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean> {
-    return this.#writes.touch(key, options)
+    return this.#writes.touch(key, options, ...further)
   }
 
   /** Removes the expiry of an entry. Resolves to whether the entry exists. */
   persist<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: WriteOptions<AskedKey, ValueEncoding>
+    options?: WriteOptions<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean> {
-    return this.#writes.persist(key, options)
+    return this.#writes.persist(key, options, ...further)
   }
 
   /**
@@ -723,7 +748,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * happens in between. The function gets the entries in the order of the keys (undefined for a missing key) and the
    * time of the database in milliseconds since 1970. It must be synchronous. If it throws, nothing is written, and the
    * call rejects with its error. It is called once, except with `shared` or `attach`: there it runs again if another
-   * process or thread has changed one of the entries meanwhile.
+   * process or thread has changed one of the entries meanwhile. Its own writes to the given keys are refused.
    *
    * @example
    * const taken = await db.decide(['stock', 'sold'], ([stock, sold]) => {
@@ -739,9 +764,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   decide<Result>(
     keys: readonly Input<Key>[],
     decide: (entries: readonly (Entry<Value> | undefined)[], nowMs: number) => Decided<Key, Value, Result>,
-    options?: WriteOptions
+    options?: WriteOptions,
+    ...further: []
   ): Promise<Result> {
-    return this.#writes.decide(keys, decide, options)
+    return this.#writes.decide(keys, decide, options, ...further)
   }
 
   /** The id of the space in stored keys; undefined until its first write is complete. @internal */
@@ -760,7 +786,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * collections and indexes, and leaves nothing that is expired, deleted or dropped unless a snapshot or the history needs it.
    */
   async compact(range?: RangeOptions<RangeKey<Key>>, ...further: []): Promise<void> {
-    readSelection(ofSpace.compact, range, further)
+    checkArguments(ofSpace.compact, range, ...further)
     this.components.checkOwner()
     checkNotDropped(this.knownSpace)
     await this.components.admin.flush()

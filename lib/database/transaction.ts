@@ -1,20 +1,14 @@
 // Transaction: reads from a snapshot, sees its own writes, and commits all of them or none
 // (engine/write/transactions/attempt.ts).
 
-import { checkedUpdate, checkUpdater } from '../base/callbacks.ts'
+import { checkArguments, checkDeletedRange, checkQuery } from '../base/arguments.ts'
+import { checkUpdater, runUpdater } from '../base/callbacks.ts'
 import { invalid } from '../base/errors.ts'
 import { encodedKeyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
-import { warnOfIgnored } from '../base/known-options.ts'
-import {
-  type Indexed,
-  isEmptyObject,
-  readLookup,
-  readQuery,
-  readSelection,
-  unlessRepeated,
-  withInherited
-} from '../base/selection.ts'
+import { withInherited } from '../base/known-options.ts'
+import { checkNoneUpdating, checkNotUpdating, runningUpdates } from '../base/running-updates.ts'
+import { isEmptyObject } from '../base/selection.ts'
 import { CacheMiss } from '../base/source.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
@@ -56,13 +50,13 @@ import type { Scope } from '../indexes/local/reader.ts'
 import { type Index, IndexReads } from '../indexes/local/secondary-index.ts'
 import type { AnyIndexes, Nearest, Neighbour, NeighbourPage, QueryPage } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
-import { ofSpace, ofTransaction } from './parameters.ts'
+import { ofSpace, ofTransaction, withoutPaging } from './parameters.ts'
 import { toEntry } from './point-reads.ts'
 import type { Space } from './space.ts'
-import { type CountIn, type Entry, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
+import type { CountIn, Entry, QueryIn } from './space-options.ts'
 
 /** @internal */
-type UsedSpace = Accessible & Indexed & { readonly scope: Scope }
+type UsedSpace = Accessible & { readonly scope: Scope }
 
 /**
  * The values of a `Transaction` without type arguments. Programs rely on reading them as strings, so this is neither
@@ -97,9 +91,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   /** Resolves to the value, or to undefined if the key is missing. */
   async get<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: CallEncodings<AskedKey, AskedValue>
+    options?: CallEncodings<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
-    if (options !== undefined) readLookup(ofTransaction.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofTransaction.get, options, ...further)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
     const entry = await this.#stored(bytes, textOf(bytes))
@@ -111,20 +106,23 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   /** Resolves to the values in the order of the keys, with undefined for each missing key. */
   async getMany<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
-    options?: CallEncodings<AskedKey, AskedValue>
+    options?: CallEncodings<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<(ValueOf<AskedValue, Value> | undefined)[]> {
     if (!Array.isArray(keys)) throw invalid(`getMany takes an array of keys, not ${describeType(keys)}.`)
+    checkArguments(ofTransaction.get, options, ...further)
     const values: (ValueOf<AskedValue, Value> | undefined)[] = []
-    for (const key of keys) values.push(await this.get(key, options))
+    for (const key of keys) values.push(await this.get(key, options, ...further))
     return values
   }
 
   /** Resolves to whether the key exists. */
   async has<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: CallEncodings<AskedKey, ValueEncoding>
+    options?: CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean> {
-    if (options !== undefined) readLookup(ofTransaction.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofTransaction.get, options, ...further)
     const bytes = keyBytes(this.#encodings(options).keyEncoding, key)
     return (await this.#stored(bytes, textOf(bytes))) !== undefined
   }
@@ -132,9 +130,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   /** Like `getEntry` of a space. An entry that the transaction itself has written has the sequence -1. */
   async getEntry<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: CallEncodings<AskedKey, AskedValue>
+    options?: CallEncodings<AskedKey, AskedValue>,
+    ...further: []
   ): Promise<Entry<ValueOf<AskedValue, Value>> | undefined> {
-    if (options !== undefined) readLookup(ofTransaction.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofTransaction.get, options, ...further)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
     const entry = await this.#stored(bytes, textOf(bytes))
@@ -145,9 +144,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   /** Like `ttl` of a space. It is 1 if the entry has expired since the transaction began. */
   async ttl<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: CallEncodings<AskedKey, ValueEncoding>
+    options?: CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<number | undefined> {
-    if (options !== undefined) readLookup(ofTransaction.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofTransaction.get, options, ...further)
     const bytes = keyBytes(this.#encodings(options).keyEncoding, key)
     const entry = await this.#stored(bytes, textOf(bytes))
     if (entry === undefined) return undefined
@@ -180,16 +180,19 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   put<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     value: Input<ValueOf<AskedValue, Value>> | AnyIfUnstated<ValueOf<AskedValue, Value>>,
-    options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
+    options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>,
+    ...further: []
   ): void {
     this.#attempt.check()
-    if (options !== undefined) warnOfIgnored('put of a transaction', options, entryOptions)
+    if (options !== undefined || further.length > 0) checkArguments(ofTransaction.put, options, ...further)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const encoded = encodeValue(valueEncoding, value)
     // A copy, because the caller may change the bytes before the commit.
     const kept = typeof encoded === 'string' ? encoded : Uint8Array.prototype.slice.call(encoded)
     const expiresAtMs = expiresAtOf(options, this.#attempt.now)
-    this.#pending.set(textOfKey(encodeKey(keyEncoding, key)), { type: 'put', value: kept, expiresAtMs })
+    const keyed = encodeKey(keyEncoding, key)
+    if (runningUpdates.length > 0) checkNotUpdating(this.#pending, keyed)
+    this.#pending.set(textOfKey(keyed), { type: 'put', value: kept, expiresAtMs })
   }
 
   /** Removes a key when the transaction commits. */
@@ -199,8 +202,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     ...further: []
   ): void {
     this.#attempt.check()
-    if (options !== undefined) readSelection(ofTransaction.del, options, further)
-    this.#pending.set(textOfKey(encodeKey(this.#encodings(options).keyEncoding, key)), { type: 'del' })
+    if (options !== undefined || further.length > 0) checkArguments(ofTransaction.del, options, ...further)
+    const keyed = encodeKey(this.#encodings(options).keyEncoding, key)
+    if (runningUpdates.length > 0) checkNotUpdating(this.#pending, keyed)
+    this.#pending.set(textOfKey(keyed), { type: 'del' })
   }
 
   /** Removes all keys of a range when the transaction commits. `{}` is the whole space, and any other range needs a bound. */
@@ -210,9 +215,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     ...further: []
   ): void {
     this.#attempt.check()
-    if (!isEmptyObject(range)) readSelection(ofSpace.range, range, undefined, this.#space)
-    readSelection(ofTransaction.deleteRange, unlessRepeated(options, range, further), further, this.#space)
+    if (!isEmptyObject(range)) checkDeletedRange(ofSpace.range, range)
+    checkArguments(ofTransaction.deleteRange, options, ...further)
     const { start, end } = boundsToDelete(range, this.#encodings(options).keyEncoding)
+    checkNoneUpdating(this.#pending, { start, end })
     this.#pending.deleteRange({
       start: start === null ? '' : textOf(start),
       end: end === null ? undefined : textOf(end)
@@ -223,9 +229,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   async increment<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     by = 1,
-    options?: ExpiryOptions & CallEncodings<AskedKey, ValueEncoding>
+    options?: ExpiryOptions & CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<number> {
-    warnOfIgnored('increment of a transaction', options, entryOptions)
+    checkArguments(ofTransaction.increment, options, ...further)
     checkAddend(by)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
@@ -257,11 +264,12 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   async update(
     key: unknown,
     change: (value: never) => unknown,
-    options?: ExpiryOptions & CallEncodings<KeyEncoding, ValueEncoding>
+    options?: ExpiryOptions & CallEncodings<KeyEncoding, ValueEncoding>,
+    ...further: []
   ): Promise<unknown> {
     this.#attempt.check()
     checkUpdater(change, invalid)
-    warnOfIgnored('update of a transaction', options, entryOptions)
+    checkArguments(ofTransaction.update, options, ...further)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
     const expiresAtMs = givenExpiryOf(options, this.#attempt.now)
@@ -273,7 +281,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
       if (entry?.isTyped && paged === undefined) throw new CacheMiss(readPages)
       // A copy, because the function may write into the bytes that it gets.
       const old = entry && decodeValueAt(bytes, valueEncoding, Buffer.from(paged ?? entry.value))
-      const result = checkedUpdate(change(old as never), invalid)
+      const result = runUpdater(this.#pending, bytes, change, old as never, invalid)
       if (result === undefined) return { result }
       const value = encodeValue(valueEncoding, result)
       return { result, put: { value, expiresAtMs: expiresAtMs ?? entry?.expiresAt ?? never, flags: 0 } }
@@ -283,9 +291,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   /** Changes the expiry of an entry or a collection. Resolves to whether the key exists. */
   async touch<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options: ExpiryOptions & CallEncodings<AskedKey, ValueEncoding>
+    options: ExpiryOptions & CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean> {
-    warnOfIgnored('touch of a transaction', options, entryOptions)
+    checkArguments(ofTransaction.touch, options, ...further)
     return this.#expireAt(
       keyBytes(this.#encodings(options).keyEncoding, key),
       touchedExpiryOf(options, this.#attempt.now)
@@ -295,9 +304,10 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   /** Removes the expiry of an entry or a collection. Resolves to whether the key exists. */
   async persist<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
-    options?: CallEncodings<AskedKey, ValueEncoding>
+    options?: CallEncodings<AskedKey, ValueEncoding>,
+    ...further: []
   ): Promise<boolean> {
-    warnOfIgnored('persist of a transaction', options, encodingOptions)
+    checkArguments(ofTransaction.persist, options, ...further)
     return this.#expireAt(keyBytes(this.#encodings(options).keyEncoding, key), never)
   }
 
@@ -309,6 +319,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   }
 
   #update<Result>(key: Uint8Array, update: Update<Result>): Promise<Result> {
+    if (runningUpdates.length > 0) checkNotUpdating(this.#pending, key)
     const { space } = this.#access
     return transactionCalls(this.#components, space, this.#attempt).update(space, key, update)
   }
@@ -318,7 +329,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): TransactionIterator<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>]> {
-    readSelection(ofTransaction.iterator, options, further)
+    checkArguments(ofTransaction.iterator, options, ...further)
     return this.#iterate(options)
   }
 
@@ -327,7 +338,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {},
     ...further: []
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
-    readSelection(ofTransaction.iterator, options, further)
+    checkArguments(ofTransaction.iterator, options, ...further)
     return this.#iterate({ ...withInherited(options), values: false })
   }
 
@@ -336,7 +347,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     options: TransactionIteratorOptions<RangeKey<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {},
     ...further: []
   ): TransactionIterator<ValueOf<AskedValue, Value>> {
-    readSelection(ofTransaction.iterator, options, further)
+    checkArguments(ofTransaction.iterator, options, ...further)
     return this.#iterate({ ...withInherited(options), keys: false })
   }
 
@@ -357,7 +368,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]>
   async query(query: object, ...further: []): Promise<unknown> {
-    readQuery('query', query, further)
+    checkQuery('query', query, further)
     return await queryEntries(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
@@ -370,7 +381,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
   ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   async page(query: object, ...further: []): Promise<unknown> {
-    readQuery('page', query, further)
+    checkQuery('page', query, further)
     return await queryPage(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
@@ -379,12 +390,12 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {},
     ...further: []
   ): Promise<number> {
-    if (hasConditions(options as AnyQuery)) readQuery('count', options, further)
-    else readSelection(ofTransaction.count, options, further)
+    if (hasConditions(options as AnyQuery)) checkQuery('count', options, further)
+    else checkArguments(ofTransaction.count, withoutPaging(options), ...further)
     if (options.collections !== true || hasConditions(options as AnyQuery))
       return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
     let count = 0
-    for await (const _ of this.#iterate({ ...withInherited(options), values: false })) count++
+    for await (const _ of this.#iterate({ ...withInherited(options), limit: -1, values: false })) count++
     return count
   }
 
@@ -392,7 +403,8 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
   index<Name extends keyof Indexes & string>(name: Name): IndexReads<Key, Value, Indexes[Name]>
   /** Returns the reads of an index of any space within the transaction. */
   index<ItsKey, ItsValue, Wanted>(index: Index<ItsKey, ItsValue, Wanted>): IndexReads<ItsKey, ItsValue, Wanted>
-  index(index: unknown): IndexReads<unknown, unknown, never> {
+  index(index: unknown, options?: unknown, next?: unknown): IndexReads<unknown, unknown, never> {
+    checkArguments(ofTransaction.index, options, next)
     if (index instanceof IndexReads) return new IndexReads(this.#scopeOf(index), index.live)
     if (typeof index !== 'string') throw invalid(`index takes an index or its name, not ${describeType(index)}.`)
     const scope = this.#scopeOf(this.#space)
@@ -412,8 +424,9 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     space: Space<OtherKey, OtherValue, OtherIndexes>
   ): Transaction<OtherKey, OtherValue, OtherIndexes>
   space<OtherKey, OtherValue>(space: InSpace<OtherKey, OtherValue>): Transaction<OtherKey, OtherValue>
-  space(space: unknown): unknown {
+  space(space: unknown, options?: unknown, next?: unknown): unknown {
     this.#attempt.check()
+    checkArguments(ofTransaction.space, options, next)
     return new Transaction(this.#components, this.#attempt, space as UsedSpace)
   }
 

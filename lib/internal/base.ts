@@ -1,9 +1,19 @@
 // The helpers that the server shares with the library: errors, time, bytes, keys and sources. None needs the addon.
 
 export { onAbort } from '../base/abort.ts'
+export {
+  advice,
+  checkArguments,
+  checkDeletedRange,
+  checkFurther,
+  checkOperation,
+  checkQuery,
+  type OperationParameters,
+  type Parameter
+} from '../base/arguments.ts'
 export { assert } from '../base/assert.ts'
 export { type Backoff, backoffMs } from '../base/backoff.ts'
-export { checkedDecision, checkedUpdate, checkUpdater, passes } from '../base/callbacks.ts'
+export { checkUpdater, passes, runDecider, runUpdater } from '../base/callbacks.ts'
 export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
 export { closingIterator } from '../base/closing-iterator.ts'
 export { copy, copyAll } from '../base/copy.ts'
@@ -36,7 +46,7 @@ export { KeyList } from '../base/key-list.ts'
 export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
 export { bytesOf, textOf } from '../base/key-text.ts'
 export { keyBytesMax } from '../base/keys.ts'
-export { checkOptions, warnOfIgnored, warnOfOption } from '../base/known-options.ts'
+export { checkOptions, faultIn, withInherited } from '../base/known-options.ts'
 export { availableMemoryBytes, fileTextOf, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
@@ -44,24 +54,9 @@ export { permissionFault } from '../base/permissions.ts'
 export { type Resolvers, withResolvers } from '../base/resolvers.ts'
 export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
+export { checkNoneUpdating, checkNotUpdating, runningUpdates } from '../base/running-updates.ts'
 export { secretAssignment, withoutCredentials, withoutSecrets } from '../base/secrets.ts'
-export {
-  boundsIn,
-  type Indexed,
-  type OperationParameters,
-  type Parameter,
-  parameter,
-  rangeNames,
-  readBatchOptions,
-  readFurther,
-  readLookup,
-  readOperation,
-  readQuery,
-  readSelection,
-  type Selected,
-  unlessRepeated,
-  withInherited
-} from '../base/selection.ts'
+export { boundsIn, rangeNames } from '../base/selection.ts'
 export { sizeText } from '../base/size-text.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'

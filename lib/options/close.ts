@@ -1,7 +1,7 @@
 // The options of `close`. Programs pass `close` as a callback, and the database has to close whatever that gets.
 
+import { invalid } from '../base/errors.ts'
 import { fieldsOf } from '../base/fields.ts'
-import { warnOfIgnored, warnOfOption } from '../base/known-options.ts'
 
 /** The options of `db.close`. */
 export interface CloseOptions {
@@ -17,12 +17,20 @@ export interface CloseOptions {
 /** Docker kills a process 10 s after SIGTERM. By default the last upload to an archive may take 5 s of them. @internal */
 export const closeWaitMs = { plain: 5_000, withArchive: 3_000 } as const
 
+/** Refuses only a time limit that `close` would ignore: other fields may be those of a callback's argument. @internal */
+export function closeRefusalOf(options: unknown): Error | undefined {
+  const fields = fieldsOf(options)
+  if (fields.constructor !== Object) return undefined
+  const isIgnored = ([name, value]: [string, unknown]): boolean =>
+    /^timeout/i.test(name) && value !== undefined && (name !== 'timeoutMs' || closeTimeoutOf(fields) === undefined)
+  if (!Object.entries(fields).some(isIgnored)) return undefined
+  return invalid(
+    'close takes its time limit as a number, as in close({ timeoutMs: 1000 }). The database is still open.'
+  )
+}
+
 /** A negative time is what remains of a deadline that has passed, so it counts as 0. @internal */
 export function closeTimeoutOf(options: unknown): number | undefined {
-  const fields = fieldsOf(options)
-  const { timeoutMs } = fields
-  if (fields.constructor === Object) warnOfIgnored('close', fields, ['timeoutMs'])
-  if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) return Math.max(0, timeoutMs)
-  if (timeoutMs !== undefined) warnOfOption('close', 'timeoutMs', () => 'a timeoutMs that is not a number')
-  return undefined
+  const { timeoutMs } = fieldsOf(options)
+  return typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs) ? Math.max(0, timeoutMs) : undefined
 }

@@ -32,15 +32,6 @@ export function warnOfUnsetKey(options: unknown, name: string, effect: string, l
   if (isUnset(options, name)) warnOfKey(unsetText(name, effect), logger)
 }
 
-/** For the calls that accept options of any name. `name` is that of their key. @internal */
-export function warnOfMisnamedKey(call: string, options: unknown, name: string, logger?: Logger): void {
-  const given = (options ?? {}) as Readonly<Record<string, unknown>>
-  if (given[name] !== undefined) return
-  const keyLike = /crypt|cipher|^((storage|master|secret|data|db)[_-]?)?key(_?file)?$|^(password|passphrase|secret)$/i
-  for (const other of Object.keys(given).filter((one) => one !== name && keyLike.test(one)))
-    warnOfKey(`${call} ignores the option '${other}', and so has no key. Its option for a key is '${name}'.`, logger)
-}
-
 /** Only the first call in a thread returns the warning, so a server can take it for its log. @internal */
 export function takeCipherWarning(): string | undefined {
   const state = threadState('cipher-warning', () => ({ isTaken: false }))

@@ -2,6 +2,7 @@
 
 import native from '#native'
 import { loadVersion, withDatabase } from '../backup/copies/environment.ts'
+import { checkArguments } from '../base/arguments.ts'
 import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
 import { features } from '../base/features.ts'
 import type { Components } from '../components/components.ts'
@@ -15,7 +16,7 @@ import { outcome } from '../disk/jobs.ts'
 import { checkKeyCopy } from '../disk/key-files.ts'
 import { replay } from '../engine/log/replay.ts'
 import { bytesOf, type Version } from '../engine/tree/version.ts'
-import { warnOfMisnamedKey, warnOfUnsetKey } from '../options/key-warnings.ts'
+import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
@@ -62,8 +63,11 @@ export interface VerifyOptions extends KeyOption {
  * const { ok, files } = await verify('./data')
  * if (!ok) console.log(files.filter((file) => !file.ok))
  */
-export function verify(directory: string, options: VerifyOptions = {}): Promise<Verification> {
-  warnOfMisnamedKey('verify', options, 'encryptionKey')
+export async function verify(directory: string, options: VerifyOptions = {}): Promise<Verification> {
+  checkArguments(
+    { call: 'verify', names: ['encryptionKey', 'onProgress', 'onCollectionProgress'], takesIndex: true },
+    options
+  )
   warnOfUnsetKey(options, 'encryptionKey', `verify checks ${directory} as a plain database`)
   return verifyIn(directory, options, realEnvironment)
 }

@@ -1,12 +1,5 @@
 // The options of single calls: their encodings, and the names that each kind of call takes.
-import {
-  type OperationParameters,
-  type Parameter,
-  parameter,
-  rangeNames,
-  type Selected,
-  warnOfOption
-} from '../../lib/internal/base.ts'
+import { advice, type OperationParameters, type Parameter, rangeNames } from '../../lib/internal/base.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './encoding.ts'
 import { invalid } from './errors.ts'
 
@@ -42,47 +35,63 @@ export function encodingsOf(given: CallEncodings | undefined, otherwise: Encodin
 function supported<Asked>(option: keyof Encodings, asked: Asked): Asked | undefined {
   const names = encodingNames[option]
   if (asked === undefined || names.includes(asked)) return asked
-  warnOfOption('the client', option, () => `a ${option} that is not one of '${names.join("', '")}'`)
-  return undefined
+  throw invalid(`The ${option} of the client must be one of '${names.join("', '")}'.`)
 }
 
 const encodings = Object.keys(encodingNames)
 const expiry = ['ttl', 'expiresAt']
 
-/** @internal */
-export const batchOptions: readonly string[] = ['sync', 'timeoutMs', 'signal']
-/** @internal */
-export const writeOptions: readonly string[] = [...batchOptions, ...encodings]
-/** @internal */
-export const putOptions: readonly string[] = [...expiry, ...writeOptions]
-
-const lookup = [...encodings, 'timeoutMs', 'signal']
+const callNames = ['timeoutMs', 'signal']
+const batchNames = ['sync', ...callNames]
+const writeNames = [...batchNames, ...encodings]
+const putNames = [...expiry, ...writeNames]
+const lookup = [...encodings, ...callNames]
 const iteration = [...rangeNames, 'limit', 'reverse', 'collections', ...lookup]
 
-const deleting = (call: string, names: readonly string[], of: Selected = 'keys'): Parameter =>
-  parameter(call, names, { of, invalid })
+const of = (call: string, names: readonly string[], rest: Partial<Parameter> = {}): Parameter => ({
+  call,
+  names,
+  invalid,
+  ...rest
+})
+const reading = { advice: advice.read, isFirst: true }
+const deleting = { advice: advice.deletion, deletesRange: true }
+const deletedRange = { ...deleting, isFirst: true }
+const takesIndex = true
 
-/** What the calls take where they select entries. @internal */
+/** The options that each call takes. @internal */
 export const ofClient = {
-  get: parameter('a read of keys of the client', lookup),
-  iterator: parameter('an iterator of the client', iteration),
-  first: parameter('first of the client', [...rangeNames, ...lookup]),
-  last: parameter('last of the client', [...rangeNames, ...lookup]),
-  count: parameter('count of the client', [...iteration, 'where', 'range', 'filter', 'orderBy', 'nearest']),
-  changes: parameter('changes of the client', [...rangeNames, 'since', 'follow', 'collections', ...lookup]),
-  del: deleting('del of the client', writeOptions),
-  delIf: deleting('delIf of the client', writeOptions),
-  batch: deleting('batch of the client', batchOptions),
-  range: deleting('the range of deleteRange', [...rangeNames, 'keyEncoding'], 'range'),
-  deleteRange: deleting('deleteRange of the client', writeOptions, 'options'),
-  clear: deleting('clear of the client', [...rangeNames, 'limit', 'reverse', ...writeOptions], 'all'),
-  clearOptions: deleting('the second argument of clear', ['limit', 'reverse', ...writeOptions], 'options')
+  get: of('A read of keys', lookup, { takesIndex }),
+  iterator: of('An iterator', iteration, reading),
+  first: of('first', [...rangeNames, ...lookup], reading),
+  last: of('last', [...rangeNames, ...lookup], reading),
+  count: of('count', [...iteration, 'where', 'range', 'filter', 'orderBy', 'nearest'], reading),
+  changes: of('changes', [...rangeNames, 'since', 'follow', 'collections', ...lookup], { isFirst: true }),
+  put: of('put', putNames, { advice: advice.put }),
+  putIf: of('putIf', putNames),
+  increment: of('increment', putNames),
+  update: of('update', putNames),
+  touch: of('touch', putNames),
+  persist: of('persist', writeNames, { takesIndex }),
+  decide: of('decide', batchNames),
+  del: of('del', writeNames, { advice: advice.del, takesIndex }),
+  delIf: of('delIf', writeNames),
+  batch: of('batch', batchNames, { advice: advice.batch, takesIndex }),
+  range: of('The range of deleteRange', [...rangeNames, 'keyEncoding'], deletedRange),
+  deleteRange: of('deleteRange', writeNames, deleting),
+  clear: of('clear', [...rangeNames, 'limit', 'reverse', ...writeNames], deletedRange),
+  clearOptions: of('The second argument of clear', ['limit', 'reverse', ...writeNames], deleting),
+  call: of('call', callNames, { advice: "Pass a command as one array, as in call(['GET', key]).", takesIndex }),
+  dropIndex: of('dropIndex', callNames, { takesIndex }),
+  indexes: of('indexes', callNames),
+  ping: of('ping', callNames),
+  status: of('status', callNames)
 } as const
 
 /** @internal */
 export const ofOperation: OperationParameters = {
-  put: parameter("the operation 'put' of a batch", [...expiry, ...encodings]),
-  del: deleting("the operation 'del' of a batch", encodings),
-  deleteRange: deleting("the operation 'deleteRange' of a batch", encodings),
+  put: of("The operation 'put' of a batch", [...expiry, ...encodings]),
+  del: of("The operation 'del' of a batch", encodings),
+  deleteRange: of("The operation 'deleteRange' of a batch", encodings, deleting),
   range: ofClient.range
 }

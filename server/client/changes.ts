@@ -10,7 +10,6 @@ import {
 } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
-import { ofClient } from './call-options.ts'
 import { ChangePages, type FeedRequest } from './change-pages.ts'
 import { decodeKey, decodeValue, type KeyEncoding, type ValueEncoding } from './encoding.ts'
 import { ClientError, invalid, isTransient } from './errors.ts'
@@ -95,9 +94,6 @@ export class ChangeFeed<Key = string, Value = string> {
 
   /** @internal */
   constructor(router: Router, settings: Settings, options: ChangesOptions<unknown, KeyEncoding, ValueEncoding>) {
-    if (typeof options !== 'object' || options === null) throw invalid('changes takes an object of options.')
-    for (const name of Object.keys(options))
-      if (!ofClient.changes.names.includes(name)) throw invalid(`changes has no option ${name}.`)
     const { since = 'now', follow = true, signal, timeoutMs = settings.timeoutMs } = options
     const { keyEncoding = settings.keyEncoding, valueEncoding = settings.valueEncoding } = options
     checkEncodings(keyEncoding, valueEncoding)

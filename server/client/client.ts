@@ -1,15 +1,17 @@
 // Client: the API of varve/client, with the calls of a database over the network.
 
 import {
-  checkedDecision,
-  checkedUpdate,
+  boundsIn,
+  checkArguments,
+  checkDeletedRange,
+  checkFurther,
+  checkNoneUpdating,
+  checkNotUpdating,
+  checkQuery,
   checkUpdater,
-  readBatchOptions,
-  readLookup,
-  readQuery,
-  readSelection,
-  unlessRepeated,
-  warnOfIgnored,
+  runDecider,
+  runningUpdates,
+  runUpdater,
   withInherited
 } from '../../lib/internal/base.ts'
 import {
@@ -48,17 +50,7 @@ import {
   statusOf
 } from './answers.ts'
 import type { CallOptions } from './call.ts'
-import {
-  batchOptions,
-  type CallEncodings,
-  type Encodings,
-  encodingsOf,
-  type KeyIn,
-  ofClient,
-  putOptions,
-  type ValueIn,
-  writeOptions
-} from './call-options.ts'
+import { type CallEncodings, type Encodings, encodingsOf, type KeyIn, ofClient, type ValueIn } from './call-options.ts'
 import { ChangeFeed, type ChangesOptions } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
@@ -226,9 +218,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns the value of a key, or undefined if the key does not exist. */
   async get<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options?: CallOptions & CallEncodings<K, V>
+    options?: CallOptions & CallEncodings<K, V>,
+    ...further: []
   ): Promise<ValueIn<V, Value> | undefined> {
-    if (options !== undefined) readLookup(ofClient.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofClient.get, options, ...further)
     const keyed = this.#key(key, options)
     try {
       return this.#value(keyed, bytesOrNone(await this.send(['GET', keyed], true, options)), options)
@@ -240,9 +233,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns the values in the order of the keys, undefined for each key that does not exist. */
   async getMany<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     keys: readonly Input<KeyIn<K, Key>>[],
-    options?: CallOptions & CallEncodings<K, V>
+    options?: CallOptions & CallEncodings<K, V>,
+    ...further: []
   ): Promise<(ValueIn<V, Value> | undefined)[]> {
-    if (options !== undefined) readLookup(ofClient.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofClient.get, options, ...further)
     if (keys.length === 0) return []
     try {
       return (await this.#entries(keys, options)).entries.map((entry, i) => this.#value(keys[i], entry?.value, options))
@@ -257,35 +251,40 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns whether a key exists. */
   async has<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options?: CallOptions & CallEncodings<K>
+    options?: CallOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<boolean> {
-    if (options !== undefined) readLookup(ofClient.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofClient.get, options, ...further)
     return numberOf(await this.send(['EXISTS', this.#key(key, options)], true, options)) > 0
   }
 
   /** Returns for each key whether it exists. */
   async hasMany<K extends KeyEncoding = KeyEncoding>(
     keys: readonly Input<KeyIn<K, Key>>[],
-    options?: CallOptions & CallEncodings<K>
+    options?: CallOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<boolean[]> {
-    return Promise.all(keys.map((key) => this.has(key, options)))
+    checkArguments(ofClient.get, options, ...further)
+    return Promise.all(keys.map((key) => this.has(key, options, ...further)))
   }
 
   /** Returns the value of a key with its sequence and expiry. */
   async getEntry<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options?: CallOptions & CallEncodings<K, V>
+    options?: CallOptions & CallEncodings<K, V>,
+    ...further: []
   ): Promise<Entry<ValueIn<V, Value>> | undefined> {
-    const [entry] = await this.getEntries([key], options)
+    const [entry] = await this.getEntries([key], options, ...further)
     return entry
   }
 
   /** Returns the entries in the order of the keys, undefined for each key that does not exist. */
   async getEntries<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     keys: readonly Input<KeyIn<K, Key>>[],
-    options?: CallOptions & CallEncodings<K, V>
+    options?: CallOptions & CallEncodings<K, V>,
+    ...further: []
   ): Promise<(Entry<ValueIn<V, Value>> | undefined)[]> {
-    if (options !== undefined) readLookup(ofClient.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofClient.get, options, ...further)
     return this.#shown(keys, await this.#entries(keys, options), options)
   }
 
@@ -295,9 +294,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
    */
   async ttl<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options?: CallOptions & CallEncodings<K>
+    options?: CallOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<number | undefined> {
-    if (options !== undefined) readLookup(ofClient.get, options)
+    if (options !== undefined || further.length > 0) checkArguments(ofClient.get, options, ...further)
     const ms = numberOf(await this.send(['PTTL', this.#key(key, options)], true, options))
     return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
   }
@@ -306,13 +306,14 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   async put<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     key: Input<KeyIn<K, Key>>,
     value: Input<ValueIn<V, Value>>,
-    options: PutOptions & CallEncodings<K, V> = {}
+    options: PutOptions & CallEncodings<K, V> = {},
+    ...further: []
   ): Promise<void> {
-    warnOfIgnored('put of the client', options, putOptions)
+    checkArguments(ofClient.put, options, ...further)
     if (options.sync === true) return void (await this.#write({ ...options, type: 'put', key, value }, options))
     const expiry = expiryOf(options)
     const expiring = expiry === undefined ? [] : [expiry.word, expiry.ms]
-    await this.send(['SET', this.#key(key, options), this.#bytes(value, options), ...expiring], false, options)
+    await this.send(['SET', this.#writtenKey(key, options), this.#bytes(value, options), ...expiring], false, options)
   }
 
   /** Deletes a key. It is not an error if the key does not exist. */
@@ -321,15 +322,22 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options?: WriteOptions & CallEncodings<K>,
     ...further: []
   ): Promise<void> {
-    readSelection(ofClient.del, options, further)
+    checkArguments(ofClient.del, options, ...further)
     await this.#write({ type: 'del', key }, options)
   }
 
   /** Executes all operations atomically. */
-  async batch(operations: readonly EncodedOperation<Key, Value>[], options: WriteOptions = {}): Promise<void> {
+  async batch(
+    operations: readonly EncodedOperation<Key, Value>[],
+    options: WriteOptions = {},
+    ...further: []
+  ): Promise<void> {
     if (!Array.isArray(operations)) throw invalid('batch takes an array of operations.')
-    readBatchOptions(ofClient.batch, options, operations)
-    await this.#apply(wordsOfBatch(operations, this.#settings, this.#knownCatalog), options)
+    checkArguments(ofClient.batch, options, ...further)
+    const words = wordsOfBatch(operations, this.#settings)
+    if (runningUpdates.length > 0)
+      for (const operation of operations) this.#checkNotUpdating(operation, operation as CallEncodings)
+    await this.#apply(words, options)
   }
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
@@ -338,8 +346,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options?: WriteOptions & CallEncodings<K>,
     ...further: []
   ): Promise<void> {
-    readSelection(ofClient.range, range, undefined, this.#knownCatalog)
-    readSelection(ofClient.deleteRange, unlessRepeated(options, range, further), further, this.#knownCatalog)
+    checkDeletedRange(ofClient.range, range)
+    checkArguments(ofClient.deleteRange, options, ...further)
     await this.#write({ type: 'deleteRange', range }, options)
   }
 
@@ -353,14 +361,15 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options?: WriteOptions & CallEncodings<K>,
     ...further: []
   ): Promise<void> {
-    readSelection(ofClient.clear, range, undefined, this.#knownCatalog)
-    readSelection(ofClient.clearOptions, unlessRepeated(options, range, further), further, this.#knownCatalog)
-    // An option that is undefined must not replace the limit of the first argument.
+    checkArguments(ofClient.clear, range)
+    checkArguments(ofClient.clearOptions, options, ...further)
+    // An option that is undefined must not replace that of the first argument.
     const all = {
       ...withInherited(range),
       ...Object.fromEntries(Object.entries(withInherited(options) ?? {}).filter(([, one]) => one !== undefined))
     }
     const { keyEncoding } = this.#encodings(all)
+    this.#checkNotUpdating({ type: 'deleteRange', range }, all)
     await clear(this.send, () => this.#router.shards !== undefined, rangeOf(range, keyEncoding), all)
   }
 
@@ -369,9 +378,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     key: Input<KeyIn<K, Key>>,
     value: Input<ValueIn<V, Value>>,
     condition: Condition<ValueIn<V, Value>>,
-    options: PutOptions & CallEncodings<K, V> = {}
+    options: PutOptions & CallEncodings<K, V> = {},
+    ...further: []
   ): Promise<boolean> {
-    warnOfIgnored('putIf of the client', options, putOptions)
+    checkArguments(ofClient.putIf, options, ...further)
     return this.#writeIf({ ...options, type: 'put', key, value }, condition, options)
   }
 
@@ -379,9 +389,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   async delIf<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
     key: Input<KeyIn<K, Key>>,
     condition: Condition<ValueIn<V, Value>>,
-    options: WriteOptions & CallEncodings<K, V> = {}
+    options: WriteOptions & CallEncodings<K, V> = {},
+    ...further: []
   ): Promise<boolean> {
-    readSelection(ofClient.delIf, options)
+    checkArguments(ofClient.delIf, options, ...further)
     return this.#writeIf({ type: 'del', key }, condition, options)
   }
 
@@ -399,18 +410,24 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   async decide<Result>(
     keys: readonly Input<Key>[],
     make: (entries: (Entry<Value> | undefined)[], nowMs: number) => Decided<Key, Value, Result>,
-    options: DecideOptions = {}
+    options: DecideOptions = {},
+    ...further: []
   ): Promise<Result> {
     if (typeof make !== 'function') throw invalid('decide takes an array of keys and a function.')
     const { timeoutMs = this.#settings.timeoutMs } = options
-    warnOfIgnored('decide of the client', options, batchOptions)
-    const keyed = keys.map((key) => this.#key(key))
+    checkArguments(ofClient.decide, options, ...further)
+    const keyed = keys.map((key) => this.#writtenKey(key))
     const decided = decide(
       { ...this.#deciding, timeoutMs },
       keyed,
       (seen) => {
-        const { operations = [], result } = checkedDecision(make(this.#shown(keys, seen), seen.nowMs), invalid)
-        return { words: wordsOfBatch(operations, this.#settings, this.#knownCatalog), result }
+        const { operations = [], result } = runDecider(
+          this.#collections,
+          keyed,
+          () => make(this.#shown(keys, seen), seen.nowMs),
+          invalid
+        )
+        return { words: wordsOfBatch(operations, this.#settings), result }
       },
       options
     )
@@ -445,15 +462,22 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   async update(
     key: unknown,
     change: (value: never) => unknown,
-    options: PutOptions & CallEncodings = {}
+    options: PutOptions & CallEncodings = {},
+    ...further: []
   ): Promise<unknown> {
     checkUpdater(change, invalid)
-    warnOfIgnored('update of the client', options, putOptions)
-    const keyed = Buffer.from(this.#key(key, options))
+    checkArguments(ofClient.update, options, ...further)
+    const keyed = Buffer.from(this.#writtenKey(key, options))
     const given = expiryOf(options)
     const keepsExpiry = options.ttl === undefined && options.expiresAt === undefined
     const make = ({ entries: [entry] }: Entries): Made<unknown> => {
-      const result = checkedUpdate(change(this.#value<never>(keyed, entry?.value, options)), invalid)
+      const result = runUpdater(
+        this.#collections,
+        keyed,
+        change,
+        this.#value<never>(keyed, entry?.value, options),
+        invalid
+      )
       if (result === undefined) return { words: [], result }
       const expiry =
         keepsExpiry && entry?.expiresAt !== undefined ? ({ word: 'PXAT', ms: entry.expiresAt } as const) : given
@@ -475,11 +499,12 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   async increment<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
     by = 1,
-    options: PutOptions & CallEncodings<K> = {}
+    options: PutOptions & CallEncodings<K> = {},
+    ...further: []
   ): Promise<number> {
-    warnOfIgnored('increment of the client', options, putOptions)
+    checkArguments(ofClient.increment, options, ...further)
     if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
-    const keyed = this.#key(key, options)
+    const keyed = this.#writtenKey(key, options)
     const expiry = expiryOf(options)
     if (expiry !== undefined)
       return this.#onStrings([keyed], incrementExpiring(this.#deciding, keyed, by, expiry, options))
@@ -492,22 +517,24 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Changes the expiry of an entry but not its value. Returns whether the entry exists. */
   async touch<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options: PutOptions & CallEncodings<K>
+    options: PutOptions & CallEncodings<K>,
+    ...further: []
   ): Promise<boolean> {
-    warnOfIgnored('touch of the client', options, putOptions)
+    checkArguments(ofClient.touch, options, ...further)
     if (options?.ttl === undefined && options?.expiresAt === undefined) {
       throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
     }
-    return this.#setExpiry(this.#key(key, options), expiryOf(options), options)
+    return this.#setExpiry(this.#writtenKey(key, options), expiryOf(options), options)
   }
 
   /** Removes the expiry of an entry. Returns whether the entry exists. */
   async persist<K extends KeyEncoding = KeyEncoding>(
     key: Input<KeyIn<K, Key>>,
-    options: WriteOptions & CallEncodings<K> = {}
+    options: WriteOptions & CallEncodings<K> = {},
+    ...further: []
   ): Promise<boolean> {
-    warnOfIgnored('persist of the client', options, writeOptions)
-    return this.#setExpiry(this.#key(key, options), undefined, options)
+    checkArguments(ofClient.persist, options, ...further)
+    return this.#setExpiry(this.#writtenKey(key, options), undefined, options)
   }
 
   /**
@@ -518,7 +545,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
     ...further: []
   ): RangeIterator<[KeyIn<K, Key>, ValueIn<V, Value>]> {
-    readSelection(ofClient.iterator, options, further)
+    checkArguments(ofClient.iterator, options, ...further)
     return rangeIterator(
       () => this.#range(options, true),
       ([key, value]) => [this.#keyOf(key, options), this.#value(key, value, options)]
@@ -530,7 +557,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {},
     ...further: []
   ): RangeIterator<KeyIn<K, Key>> {
-    readSelection(ofClient.iterator, options, further)
+    checkArguments(ofClient.iterator, options, ...further)
     return rangeIterator(
       () => this.#range(options, false),
       ([key]) => this.#keyOf(key, options)
@@ -542,7 +569,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
     ...further: []
   ): RangeIterator<ValueIn<V, Value>> {
-    readSelection(ofClient.iterator, options, further)
+    checkArguments(ofClient.iterator, options, ...further)
     return rangeIterator(
       () => this.#range(options, true),
       ([key, value]) => this.#value(key, value, options)
@@ -554,7 +581,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
     ...further: []
   ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>] | undefined> {
-    readSelection(ofClient.first, options, further)
+    checkArguments(ofClient.first, options, ...further)
     return this.#one(options, false)
   }
 
@@ -563,7 +590,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {},
     ...further: []
   ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>] | undefined> {
-    readSelection(ofClient.last, options, further)
+    checkArguments(ofClient.last, options, ...further)
     return this.#one(options, true)
   }
 
@@ -576,10 +603,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   ): Promise<number> {
     const query = options as AnyQuery
     if ((query.where ?? query.range ?? query.filter ?? query.orderBy ?? query.nearest) !== undefined) {
-      readQuery('count of the client', query, further)
+      checkQuery('count', query, further, invalid)
       return countMatches(this.#catalog, query)
     }
-    readSelection(ofClient.count, options, further)
+    checkArguments(ofClient.count, options, ...further)
     let count = 0
     for await (const _ of this.#range(options, false)) count++
     return count
@@ -599,7 +626,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   index(name: string, ...declared: [fields?: unknown, options?: IndexOptions | undefined]): Index<Key, Value, never> {
     const catalog = this.#catalog
     if (declared.length === 0) return new Index(catalog, name)
-    const [fields, options = {}] = declared
+    const [fields, options = {}, ...further] = declared
+    checkFurther('index', further, invalid)
     return new Index(catalog, name, catalog.declare(name, fields as IndexFields, options), options.onProgress)
   }
 
@@ -624,11 +652,13 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Returns the sorted names of the server's indexes. */
   async indexes(options?: CallOptions): Promise<string[]> {
+    checkArguments(ofClient.indexes, options)
     return (await this.#catalog.statuses([], options)).map(({ name }) => name)
   }
 
   /** Removes an index, and cancels its build. Does nothing if there is no such index. */
-  dropIndex(name: string, options: CallOptions = {}): Promise<void> {
+  async dropIndex(name: string, options: CallOptions = {}, ...further: []): Promise<void> {
+    checkArguments(ofClient.dropIndex, options, ...further)
     return this.#catalog.drop(name, options)
   }
 
@@ -647,7 +677,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     query: QueryIn<Key, Value, Indexes, K, V>
   ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>][]>
   async query(query: object, ...further: []): Promise<unknown> {
-    readQuery('query of the client', query, further)
+    checkQuery('query', query, further, invalid)
     return new RemoteQuery(this.#catalog, query).entries()
   }
 
@@ -660,7 +690,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     query: QueryIn<Key, Value, Indexes, K, V>
   ): Promise<QueryPage<KeyIn<K, Key>, ValueIn<V, Value>>>
   async page(query: object, ...further: []): Promise<unknown> {
-    readQuery('page of the client', query, further)
+    checkQuery('page', query, further, invalid)
     return new RemoteQuery(this.#catalog, query).page()
   }
 
@@ -669,7 +699,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     query: QueryIn<Key, Value, Indexes, K, V>,
     ...further: []
   ): Promise<Explanation> {
-    readQuery('explain of the client', query, further)
+    checkQuery('explain', query, further, invalid)
     return new RemoteQuery(this.#catalog, query as AnyQuery).explain()
   }
 
@@ -755,17 +785,19 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {},
     ...further: []
   ): ChangeFeed<unknown, unknown> {
-    readSelection(ofClient.changes, options, further)
+    checkArguments(ofClient.changes, options, ...further)
     return new ChangeFeed(this.#router, this.#router.settings, options)
   }
 
   /** Resolves when the server answers. */
   async ping(options?: CallOptions): Promise<void> {
+    checkArguments(ofClient.ping, options)
     await this.send(['PING'], true, options)
   }
 
   /** Resolves to the id, role and log position of the server. */
   async status(options?: CallOptions): Promise<ServerStatus> {
+    checkArguments(ofClient.status, options)
     return statusOf(await this.send(['STATUS'], true, options))
   }
 
@@ -776,7 +808,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
    * @example
    * const encoding = await client.call(['OBJECT', 'ENCODING', 'hello'])
    */
-  async call(args: readonly RequestArgument[], options?: CallOptions): Promise<ReplyValue> {
+  async call(args: readonly RequestArgument[], options?: CallOptions, ...further: []): Promise<ReplyValue> {
+    checkArguments(ofClient.call, options, ...further)
     const [name, word] = args
     if (typeof name !== 'string' || stateful.test(/^CLIENT$/i.test(name) ? `${name} ${word}` : name)) {
       throw invalid(`call takes a command that leaves its connection as it was, not ${String(name)}.`)
@@ -822,7 +855,24 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   }
 
   #write(operation: Operation<unknown, unknown>, options: WriteOptions & CallEncodings = {}): Promise<boolean> {
+    this.#checkNotUpdating(operation, options)
     return this.#apply(wordsOf(operation, this.#encodings(options)), options)
+  }
+
+  #checkNotUpdating(operation: Operation<unknown, unknown>, options: CallEncodings): void {
+    if (runningUpdates.length === 0) return
+    if (operation.type !== 'deleteRange') this.#writtenKey(operation.key, options)
+    else
+      checkNoneUpdating(
+        this.#collections,
+        boundsIn(operation.range, this.#encodings(options).keyEncoding, keyBytes, keyBytes)
+      )
+  }
+
+  #writtenKey(key: unknown, options?: CallEncodings): string | Uint8Array {
+    const keyed = this.#key(key, options)
+    if (runningUpdates.length > 0) checkNotUpdating(this.#collections, keyed)
+    return keyed
   }
 
   #writeIf(
@@ -832,7 +882,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   ): Promise<boolean> {
     const encodings = this.#encodings(options)
     const words = [...conditionOf(operation.key, condition, encodings), ...wordsOf(operation, encodings)]
-    return this.#onStrings([this.#key(operation.key, options)], this.#apply(words, options))
+    return this.#onStrings([this.#writtenKey(operation.key, options)], this.#apply(words, options))
   }
 
   async #apply(words: readonly RequestArgument[], options: WriteOptions): Promise<boolean> {

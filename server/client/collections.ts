@@ -1,6 +1,6 @@
 // ClientBackend: the collections of a client (lib/collections/api/). Each call is one command, and an iteration one for
 // each page.
-import { noop } from '../../lib/internal/base.ts'
+import { faultIn, noop } from '../../lib/internal/base.ts'
 import type {
   Answers,
   Backend,
@@ -216,8 +216,8 @@ export function coderOf(
   otherwise: ValueEncoding
 ): Coder<unknown> {
   const names = call === 'hash' ? ['fieldEncoding', 'valueEncoding'] : [name]
-  if (typeof options !== 'object' || options === null || Object.keys(options).some((given) => !names.includes(given)))
-    throw invalid(`${call} takes a key and the options ${names.join(', ')}. put(key, value) stores a value.`)
+  const fault = faultIn(options, names)
+  if (fault !== undefined) throw invalid(`${call} ${fault}. put(key, value) stores a value.`)
   const encoding = (options as Record<string, ValueEncoding>)[name] ?? otherwise
   const encodings = encodingNames.valueEncoding
   if (!encodings.includes(encoding)) throw invalid(`${name} must be one of '${encodings.join("', '")}'.`)

@@ -1,6 +1,6 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
 
-import { type Indexed, readOperation } from '../../lib/internal/base.ts'
+import { checkOperation } from '../../lib/internal/base.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { ifWithEpoch } from '../base/protocol/shard-scopes.ts'
 import { type CallEncodings, type Encodings, encodingsOf, ofOperation } from './call-options.ts'
@@ -52,11 +52,10 @@ export interface Expiry {
 /** `wordsOf` for the operations that a program has passed. @internal */
 export const wordsOfBatch = (
   operations: readonly (Operation<unknown, unknown> & CallEncodings)[],
-  encodings: Encodings,
-  indexed: Indexed | undefined
+  encodings: Encodings
 ): RequestArgument[] =>
   operations.flatMap((operation) => {
-    readOperation(operation, ofOperation, indexed)
+    checkOperation(operation, ofOperation)
     return wordsOf(operation, encodingsOf(operation, encodings))
   })
 

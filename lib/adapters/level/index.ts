@@ -10,6 +10,8 @@ import {
   AbstractLevel,
   type AbstractPutOptions
 } from 'abstract-level'
+import { checkDeletedRange } from '../../base/arguments.ts'
+import { withInherited } from '../../base/known-options.ts'
 import {
   type Backup,
   type BackupOptions,
@@ -22,14 +24,13 @@ import {
   open,
   type RangeOptions,
   type Repair,
-  repair,
-  VarveError
+  repair
 } from '../../index.ts'
-import { warnOfMisnamedKey } from '../../options/key-warnings.ts'
 import { checkLocation, notOpen, rethrow, rethrowOpening } from './errors.ts'
 import { EntryIterator, type Inner, KeyIterator, ValueIterator } from './iterators.ts'
 import {
   type CallOptions,
+  checkKeyName,
   clearOptionsOf,
   type Data,
   type Format,
@@ -111,7 +112,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   /** Repairs a closed database, and resolves to the report of what was lost. */
   static async repair(location: string, options: Pick<OpenOptions, 'encryptionKey'> = {}): Promise<Repair> {
     checkLocation(location)
-    warnOfMisnamedKey('VarveLevel.repair', options, 'encryptionKey')
+    checkKeyName(options)
     return repair(location, 'encryptionKey' in options ? { encryptionKey: options.encryptionKey } : {}).catch(rethrow)
   }
 
@@ -217,14 +218,9 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
     range: Omit<RangeOptions<K>, 'prefix'>,
     options?: AbstractDelOptions<K> & SyncOption
   ): Promise<void> {
-    const bounds = Object.entries(range ?? {}).filter(([, key]) => key !== undefined)
-    if (bounds.length === 0 || bounds.some(([name]) => !['gt', 'gte', 'lt', 'lte'].includes(name))) {
-      throw new VarveError(
-        'VARVE_INVALID_ARGUMENT',
-        'deleteRange takes the bounds gt, gte, lt and lte, and at least one of them; clear() removes everything.'
-      )
-    }
-    await this.clear({ ...(options as object), ...Object.fromEntries(bounds) })
+    const advice = 'clear() removes everything.'
+    checkDeletedRange({ call: 'deleteRange', names: ['gt', 'gte', 'lt', 'lte'], advice, deletesRange: true }, range)
+    await this.clear({ ...(options as object), ...withInherited(range) })
   }
 
   /** Creates an independent copy of the database in an empty or missing directory. */
@@ -267,7 +263,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   /** @internal */
   async _open(options: VarveLevelOptions<unknown, unknown>): Promise<void> {
     const formats = { keyEncoding: this.keyEncoding().format, valueEncoding: this.valueEncoding().format }
-    warnOfMisnamedKey(`The VarveLevel of ${this.location}`, options, 'encryptionKey', options.logger)
+    checkKeyName(options)
     const opening = { ...openOptionsOf(options), ...formats }
     try {
       if (options.multithreading && !options.shared) this.#shared = await SharedDatabase.open(this.location, opening)

@@ -2,6 +2,7 @@
 // known options are passed on.
 
 import { type AbstractDatabaseOptions, AbstractSnapshot } from 'abstract-level'
+import { invalid } from '../../base/errors.ts'
 import { toWellFormed } from '../../bytes/codec.ts'
 import { lenientUtf8 } from '../../bytes/encodings.ts'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
@@ -58,6 +59,16 @@ export function openOptionsOf(options: VarveLevelOptions<unknown, unknown>): Ope
   return { ...Object.fromEntries(named.filter(([, value]) => value !== undefined)), ...unset }
 }
 
+const keyLike = /crypt|cipher|^((storage|master|secret|data|db)[_-]?)?key(_?file)?$|^(password|passphrase|secret)$/i
+
+/** Level ignores unknown options. For a key under another name, that would store the data unencrypted. @internal */
+export function checkKeyName(options: Pick<OpenOptions, 'encryptionKey'>): void {
+  if (options.encryptionKey !== undefined) return
+  const [name] = Object.entries(options).find(([name, value]) => value && keyLike.test(name)) ?? []
+  if (name !== undefined)
+    throw invalid(`VarveLevel has no option '${name}'. Pass a key as encryptionKey, or leave the option out.`)
+}
+
 // LevelDB moves a size into its range, where varve refuses it.
 function within(size: number | undefined, least: number, most: number): number | undefined {
   return typeof size === 'number' && !Number.isNaN(size) ? Math.min(Math.max(Math.floor(size), least), most) : undefined
@@ -72,7 +83,7 @@ const withExpiry = <Options extends ExpiryOptions | undefined>(options: Options)
 
 /** @internal */
 export const putOptionsOf = ({ keyEncoding, valueEncoding, sync, ttl, expiresAt }: CallOptions): CallOptions =>
-  withExpiry({ keyEncoding, valueEncoding, sync, ttl, expiresAt } as CallOptions)
+  withExpiry({ keyEncoding, valueEncoding, sync: Boolean(sync), ttl, expiresAt } as CallOptions)
 
 // The declarations of abstract-level lack the parameter of this constructor.
 const OwnedSnapshot: new (options: object) => AbstractSnapshot = AbstractSnapshot
@@ -158,7 +169,7 @@ export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot
     limit: Math.min(limit, Number.MAX_SAFE_INTEGER),
     keys,
     values,
-    fillCache,
+    fillCache: fillCache === undefined || Boolean(fillCache),
     signal,
     keyEncoding: readAs(keyEncoding),
     valueEncoding: readAs(valueEncoding),
@@ -170,7 +181,8 @@ export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot
 /** @internal */
 export function clearOptionsOf(options: ScanOptions): ScanOptions {
   const { gt, gte, lt, lte, reverse, limit, keyEncoding } = scanOptionsOf(options)
-  return { gt, gte, lt, lte, reverse, limit, keyEncoding, sync: options.sync === true } as ScanOptions
+  const given = Object.entries({ gt, gte, lt, lte, reverse, limit, keyEncoding, sync: options.sync === true })
+  return Object.fromEntries(given.filter(([, value]) => value !== undefined)) as unknown as ScanOptions
 }
 
 /** @internal */

@@ -1,6 +1,7 @@
 // The calls that take plain backups or an archive. A place with a log is an archive, also if it is named by a path.
 
 import { invalid, VarveError } from '../../base/errors.ts'
+import { isCount } from '../../base/fields.ts'
 import { withoutSecrets } from '../../base/secrets.ts'
 import { isUrl } from '../../base/urls.ts'
 import { checkPath } from '../../disk/directory.ts'
@@ -8,7 +9,7 @@ import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
-import { warnOfMisnamedKey, warnOfUnsetKey } from '../../options/key-warnings.ts'
+import { warnOfUnsetKey } from '../../options/key-warnings.ts'
 import { realEnvironment } from '../../options/options.ts'
 import { OutageWait } from '../buckets/outage.ts'
 import {
@@ -149,8 +150,8 @@ export async function planOfAny(dest: string, options: RestoreOptions): Promise<
 
 export function listAny(dest: string, options: ListBackupsOptions): Promise<BackupInfo[]> {
   checkPath('backups', dest)
-  if (isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
-  warnOfMisnamedKey('backups', options, 'encryptionKey')
+  // `map` passes an index.
+  if (!isCount(options)) checkOptions('backups', options, bucketOptionNames)
   return withDisk((disk) =>
     dispatch(disk, dest, options, {
       what: 'The listing',
@@ -241,7 +242,6 @@ export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<V
 
 export function pruneAny(dest: string, options: PruneOptions): Promise<Pruned> {
   checkPruneOptions(dest, options)
-  warnOfMisnamedKey('pruneBackups', options, 'encryptionKey')
   return withDisk((disk) =>
     dispatch(disk, dest, options, {
       what: 'The pruning',

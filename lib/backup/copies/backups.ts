@@ -1,7 +1,6 @@
 // Lists, verifies and removes the backups in a directory or a bucket.
 
 import { invalid, toVarveError, VarveError } from '../../base/errors.ts'
-import { isUrl } from '../../base/urls.ts'
 import { isOutOfDescriptors } from '../../disk/fs.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
@@ -68,7 +67,6 @@ export async function backupsIn(
   options: ListBackupsOptions = {}
 ): Promise<BackupInfo[]> {
   checkDestination('backups', dest)
-  if (typeof dest === 'string' && isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
   const { listed } = await withDisk(
     (disk) => withRepository(disk, dest, 'list', options, (repository) => repository.inventory()),
     environmentOf
@@ -122,9 +120,7 @@ export function checkPruneOptions(dest: Destination, options: PruneOptions): voi
   if (remove !== undefined && !(Array.isArray(remove) && remove.every((id) => Number.isSafeInteger(id)))) {
     throw invalid('remove must be an array of the numbers of backups.')
   }
-  // A misspelt endpoint would select another bucket.
-  if (typeof dest === 'string' && isUrl(dest))
-    checkOptions('pruneBackups', options, ['keep', 'remove', ...bucketOptionNames])
+  checkOptions('pruneBackups', options, ['keep', 'remove', ...bucketOptionNames])
 }
 
 /** @internal */

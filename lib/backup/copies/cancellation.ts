@@ -3,6 +3,7 @@
 
 import { abortedError, unlessAborted } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { checkOptions as checkNames } from '../../base/known-options.ts'
 
 /** Options of all calls that copy, verify or repair a database. */
 export interface CopyOptions {
@@ -72,11 +73,7 @@ export class Progress {
  * @internal
  */
 export function checkOptions(what: string, options: unknown, others: readonly string[] = []): void {
-  if (typeof options !== 'object' || options === null) throw invalid(`The options of ${what} must be an object.`)
-  const known = ['onProgress', 'signal', ...others]
-  for (const name of Object.keys(options)) {
-    if (!known.includes(name)) throw invalid(`There is no option '${name}' of ${what}. Options: ${known.join(', ')}.`)
-  }
+  checkNames(what, options, ['onProgress', 'signal', ...others])
   const { onProgress, signal } = options as CopyOptions
   if (onProgress !== undefined && typeof onProgress !== 'function') throw invalid('onProgress must be a function.')
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalid('signal must be an AbortSignal.')

@@ -1,5 +1,6 @@
 // Removes the files of a closed database.
 
+import { checkArguments } from '../../base/arguments.ts'
 import { VarveError } from '../../base/errors.ts'
 import { warnIfForbidden } from '../../base/permissions.ts'
 import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
@@ -26,7 +27,8 @@ import { withDisk } from './environment.ts'
  * import { destroy } from 'varve'
  * await destroy('./data')
  */
-export async function destroy(directory: string): Promise<void> {
+export async function destroy(directory: string, ...further: []): Promise<void> {
+  checkArguments({ call: 'destroy', names: [], takesIndex: true }, ...further)
   checkPath('destroy', directory)
   await withDisk(async (disk) => {
     const path = disk.absolute(directory)

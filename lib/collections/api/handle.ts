@@ -1,6 +1,9 @@
 // Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
 // It holds no state of the collection, so making one reads nothing.
-import { ttlSuggestion } from '../../base/known-options.ts'
+import { checkFurther, unsetBoundIn } from '../../base/arguments.ts'
+import type { Fields } from '../../base/fields.ts'
+import { faultIn } from '../../base/known-options.ts'
+import { checkNotUpdating, runningUpdates } from '../../base/running-updates.ts'
 import { type ToArray, toArray } from '../../base/to-array.ts'
 import type {
   Answers,
@@ -39,6 +42,7 @@ const sliceFailures = 20
 const repeatedMax = 1_000_000
 const noFlags: Flags = {}
 const waitOptions = ['waitMs', 'signal']
+const rangeRemovals: readonly (keyof Writes)[] = ['clear', 'deleteRange', 'remove', 'trim', 'trimEntries']
 const none: readonly never[] = []
 
 /** @internal */
@@ -83,6 +87,9 @@ export class Handle {
   ): Promise<Writes[Name]> {
     const { backend } = this.place
     if (options !== undefined) this.checkOptions(options, backend.writeOptions, others)
+    if (options !== undefined && rangeRemovals.includes(name))
+      this.checkBounds(options, [...others, ...backend.writeOptions])
+    if (runningUpdates.length > 0) this.#checkNotUpdating(keys)
     return backend.write({ name, type: this.#type, keys, items, flags }, options)
   }
 
@@ -100,6 +107,7 @@ export class Handle {
       ...others,
       ...waitOptions.filter((o) => !backend.writeOptions.includes(o))
     ])
+    if (runningUpdates.length > 0) this.#checkNotUpdating(keys)
     const request = { name, type: this.#type, keys, items, flags }
     const { waitMs = 0, signal } = options
     if (typeof waitMs !== 'number' || !(waitMs >= 0))
@@ -282,18 +290,31 @@ export class Handle {
   }
 
   checkOptions(options: unknown, common: readonly string[], others: readonly string[] = none): void {
-    const isObject = Object.prototype.toString.call(options) === '[object Object]'
-    const unknown = isObject && Object.keys(options as object).find((o) => !common.includes(o) && !others.includes(o))
-    if (unknown === undefined) return
-    const names = [...others, ...common].join(', ')
-    const known = names === '' ? 'no options' : `the options ${names}`
-    const given = isObject ? `'${unknown}'${ttlSuggestion(String(unknown), [...others, ...common])}` : String(options)
-    throw this.invalid(`takes ${known} here, not ${given}. Calls that end in Many take an array of elements`)
+    const fault = faultIn(options, others.length === 0 ? common : [...others, ...common])
+    if (fault !== undefined) throw this.invalid(`${fault}. Calls that end in Many take an array of elements`)
+  }
+
+  /** A removal of many elements refuses a bound that is undefined. */
+  checkBounds(selection: object, names: readonly string[]): void {
+    const fault = unsetBoundIn(selection as Fields, names)
+    if (fault !== undefined) throw this.invalid(fault)
+  }
+
+  /** Checks the arguments after the last one that a call takes. */
+  checkFurther(further: readonly unknown[]): void {
+    if (further.length > 0) checkFurther(this.#callName(), further, this.place.backend.invalid)
+  }
+
+  #checkNotUpdating(keys: CollectionRequest['keys']): void {
+    for (const key of keys) checkNotUpdating(this.place.backend.scope, key)
   }
 
   invalid(text: string): Error {
-    const name = this.#type === 'sortedSet' ? 'sorted set' : this.#type
-    return this.place.backend.invalid(`This call of the ${name} ${this.place.shownKey()} ${text}.`)
+    return this.place.backend.invalid(`${this.#callName()} ${text}.`)
+  }
+
+  #callName(): string {
+    return `This call of the ${this.#type === 'sortedSet' ? 'sorted set' : this.#type} ${this.place.shownKey()}`
   }
 }
 

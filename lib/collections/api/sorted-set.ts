@@ -1,5 +1,5 @@
 // SortedSet: the public class of a sorted set, in the library and in the client.
-import { isEmptyObject, readFurther } from '../../base/selection.ts'
+import { isObject } from '../../base/fields.ts'
 import type { Input } from '../../bytes/input.ts'
 import type {
   BoundKey,
@@ -68,6 +68,8 @@ export interface SortedSetCombineOptions extends CollectionReadOptions {
 const lowest: Flags = { isLast: false }
 const highest: Flags = { isLast: true }
 const addOptions = ['only', 'direction']
+const rankNames = ['start', 'end']
+const betweenNames = ['gt', 'gte', 'lt', 'lte']
 const selectors = ['rank', 'score', 'member'] as const
 const rangeOptions = [...selectors, 'reverse', 'offset', 'limit']
 
@@ -157,12 +159,13 @@ export class SortedSet<Member = string> {
 
   /** Removes the members that `rank`, `score` or `member` selects. Resolves to their number. */
   async deleteRange(options: SortedSetSelection<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
-    readFurther('deleteRange of a sorted set', further, this.#handle.place.backend.invalid)
-    const hasBound = (bounds: object | undefined) => Object.values(bounds ?? {}).some((bound) => bound !== undefined)
-    if (!selectors.some((name) => hasBound(options?.[name]) || isEmptyObject(options?.[name])))
+    this.#handle.checkFurther(further)
+    const by = selectors.find((name) => isObject(options?.[name]))
+    if (by === undefined)
       throw this.#handle.invalid(
         'takes rank, score or member with a bound, as in { score: { lt: 5 } }; clear() removes everything'
       )
+    this.#handle.checkBounds(options[by] as object, by === 'rank' ? rankNames : betweenNames)
     const { items, flags } = this.#range(options)
     return this.#handle.write('deleteRange', items, options, flags, selectors)
   }
@@ -194,7 +197,7 @@ export class SortedSet<Member = string> {
     options?: Omit<SortedSetSelection<Member>, 'rank'> & CollectionReadOptions,
     ...further: []
   ): Promise<number> {
-    readFurther('count of a sorted set', further)
+    this.#handle.checkFurther(further)
     const { items, flags } = this.#range(options)
     return this.#handle.read('count', items, options, flags, ['score', 'member'])
   }
@@ -206,7 +209,7 @@ export class SortedSet<Member = string> {
    * await scores.range({ score: { gte: 50, lt: 90 }, limit: 20 })
    */
   async range(options?: SortedSetRange<Member>, ...further: []): Promise<ScoredMember<Member>[]> {
-    readFurther('range of a sorted set', further)
+    this.#handle.checkFurther(further)
     const { items, flags } = this.#range(options)
     return this.#handle.range(this.#scored, items, options, flags, rangeOptions)
   }
@@ -248,14 +251,14 @@ export class SortedSet<Member = string> {
 
   /** Iterates over what `range` would return. */
   entries(options?: SortedSetRange<Member>, ...further: []): CollectionIterator<ScoredMember<Member>> {
-    readFurther('entries of a sorted set', further)
+    this.#handle.checkFurther(further)
     const { items, flags } = this.#range(options)
     return this.#handle.iterate(this.#scored, items, options, flags, rangeOptions)
   }
 
   /** Iterates over the members of a range, without their scores. */
   values(options?: SortedSetRange<Member>, ...further: []): CollectionIterator<Member> {
-    readFurther('values of a sorted set', further)
+    this.#handle.checkFurther(further)
     const { items, flags } = this.#range(options)
     return this.#handle.iterate(itemBy(this.#members), items, options, flags, rangeOptions)
   }
@@ -309,12 +312,12 @@ export class SortedSet<Member = string> {
     const { offset, limit } = options
     const isLast = options.reverse === true
     if (by === 'rank') {
-      handle.checkOptions(options.rank, ['start', 'end'])
+      handle.checkOptions(options.rank, rankNames)
       if ((offset ?? limit) !== undefined) throw handle.invalid('takes no offset or limit with rank: use start and end')
       return { items: handle.ranks(options.rank?.start, options.rank?.end), flags: { by, isLast } }
     }
     const bounds: Between<unknown> = options[by] ?? {}
-    handle.checkOptions(bounds, ['gt', 'gte', 'lt', 'lte'])
+    handle.checkOptions(bounds, betweenNames)
     const bound = (exclusive: unknown, inclusive: unknown, otherwise: number): Item => {
       if (exclusive !== undefined && inclusive !== undefined) throw handle.invalid('takes one bound at each end')
       const value = exclusive === undefined ? inclusive : exclusive

@@ -4,7 +4,7 @@ import { unlessAborted } from '../../base/abort.ts'
 import { passes } from '../../base/callbacks.ts'
 import { noop } from '../../base/empty.ts'
 import { invalid } from '../../base/errors.ts'
-import { withInherited } from '../../base/selection.ts'
+import { withInherited } from '../../base/known-options.ts'
 import type { Steps } from '../../base/source.ts'
 import { encodingsOf } from '../../bytes/encodings.ts'
 import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
@@ -99,7 +99,7 @@ const onDecoded =
   (reader: LocalReader, filter: (value: unknown, key: unknown) => boolean) =>
   (document: Document): boolean => {
     const entry = reader.decoded(document)
-    return passes(filter(entry[1], entry[0]))
+    return passes(filter(entry[1], entry[0]), invalid)
   }
 
 /** A result that is too large for a transaction fails before it fills the heap. */

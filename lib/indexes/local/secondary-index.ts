@@ -1,11 +1,11 @@
 // The objects that `space.index` and `tx.index` return, and their iterator.
 
 import { checkSignal, unlessAborted } from '../../base/abort.ts'
+import { checkArguments, checkFurther } from '../../base/arguments.ts'
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
-import { checkOptions } from '../../base/known-options.ts'
-import { readFurther, withInherited } from '../../base/selection.ts'
+import { checkOptions, isOptions, withInherited } from '../../base/known-options.ts'
 import type { Steps } from '../../base/source.ts'
 import {
   type CallEncodings,
@@ -68,15 +68,22 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
   /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. */
   get<AskedValue extends ValueEncoding = ValueEncoding>(
     key: Wanted,
-    options?: LookupOptions & CallEncodings<KeyEncoding, AskedValue>
+    options?: LookupOptions & CallEncodings<KeyEncoding, AskedValue>,
+    ...further: []
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
     type Found = ValueOf<AskedValue, Value>
     try {
+      if (options !== undefined) checkArguments(ofLookup, options, ...further)
       const value = options === undefined && this.#scope.transaction === undefined ? this.#getNow(key) : diskNeeded
       if (value !== diskNeeded) return this.#live.store.context.turn.answer(value as Found | undefined, 2)
       // It returns no key, so one that is not UTF-8 must not make it fail.
       const { kind } = encodingsOf(options, this.#scope.encodings).keyEncoding
-      const first = { ...options, ...(kind === 'utf8' && { keyEncoding: lenientUtf8 }), eq: key as IndexKey, limit: 1 }
+      const first = {
+        ...(isOptions(options) && withInherited(options)),
+        ...(kind === 'utf8' && { keyEncoding: lenientUtf8 }),
+        eq: key as IndexKey,
+        limit: 1
+      }
       return new IndexIterator<unknown, Found>(this.#scope, this.#live, first, true).all().then(([entry]) => entry?.[1])
     } catch (error) {
       return Promise.reject(error)
@@ -131,13 +138,13 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<AskedKey, AskedValue> = {},
     ...further: []
   ): IndexIterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>> {
-    readFurther('iterator of an index', further)
+    checkFurther('iterator of an index', further)
     return new IndexIterator(this.#scope, this.#live, options as AnyIndexOptions)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
   async count(options: IndexRange<Wanted> & LookupOptions = {}, ...further: []): Promise<number> {
-    readFurther('count of an index', further)
+    checkFurther('count of an index', further)
     checkOptions(`A count of the index '${this.name}'`, options, [...rangeNames, 'snapshot', 'signal'])
     const { snapshot, signal, ...range } = withInherited(options) as IndexRange & LookupOptions
     this.#live.check()
@@ -175,6 +182,7 @@ type AnyIndexOptions = IndexRange & IndexReadOptions & CallEncodings<KeyEncoding
 type Pairs = [unknown, unknown][]
 
 const optionNames = [...rangeNames, ...readNames]
+const ofLookup = { call: 'get of an index', names: readNames, takesIndex: true }
 
 /** An iterator over entries `[key, value]`, returned by `index.iterator()`. Close it unless you read it to its end. */
 export class IndexIterator<Key, Value> {

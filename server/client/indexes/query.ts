@@ -132,7 +132,7 @@ export class RemoteQuery {
         tested++
         if (seen.size > 0 && seen.has(found.key.toString('latin1'))) continue
         const entry = this.decode(found)
-        if (filter !== undefined && !passes(filter(entry[1], entry[0]))) continue
+        if (filter !== undefined && !passes(filter(entry[1], entry[0]), invalid)) continue
         if (cursor !== undefined && (orderBy ?? nearest) !== undefined) seen.add(found.key.toString('latin1'))
         results++
         visit?.(entry, found)

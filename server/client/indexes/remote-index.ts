@@ -1,10 +1,10 @@
 // Index: the object that `client.index` returns.
-import { noop, readFurther, withInherited } from '../../../lib/internal/base.ts'
+import { checkFurther, noop, withInherited } from '../../../lib/internal/base.ts'
 import type { IndexKey, IndexOptions, IndexRange, IndexVerification } from '../../../lib/internal/client.ts'
 import type { CallOptions } from '../call.ts'
 import type { CallEncodings, KeyIn, ValueIn } from '../call-options.ts'
 import { decodeKey, type KeyEncoding, type ValueEncoding } from '../encoding.ts'
-import { ClientError } from '../errors.ts'
+import { ClientError, invalid } from '../errors.ts'
 import { type Catalog, type Declared, droppedError } from './catalog.ts'
 import { IndexIterator } from './iterator.ts'
 import { progressReporter } from './progress.ts'
@@ -71,14 +71,14 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<K, V> = {},
     ...further: []
   ): IndexIterator<KeyIn<K, Key>, ValueIn<V, Value>> {
-    readFurther('iterator of an index', further)
+    checkFurther('iterator of an index', further, invalid)
     const query = { ...this.#queryOf(withInherited(options), readNames), orderBy: this.name }
     return new IndexIterator(new RemoteQuery(this.#catalog, query, true), options.signal)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
   async count(options: IndexRange<Wanted> & CallOptions = {}, ...further: []): Promise<number> {
-    readFurther('count of an index', further)
+    checkFurther('count of an index', further, invalid)
     return new RemoteQuery(this.#catalog, this.#queryOf(withInherited(options), callNames)).count()
   }
 

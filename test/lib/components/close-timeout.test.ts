@@ -3,7 +3,6 @@ import { EventEmitter } from 'node:events'
 import { pathToFileURL } from 'node:url'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Bases } from '../../../lib/backup/archive/writer/bases.ts'
-import { warned } from '../../../lib/base/known-options.ts'
 import { type Database, open, restore } from '../../../lib/index.ts'
 import { scratchInMemory } from '../../support/directory.ts'
 import { patient } from '../support/archives.ts'
@@ -11,7 +10,6 @@ import { keyAt, keysFrom } from '../support/caches.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
-  warned.clear()
 })
 
 const logger = { info() {}, warn() {}, error() {} }
@@ -24,21 +22,26 @@ const outcomeOf = (call: Promise<unknown>): Promise<string> =>
   )
 
 test.each([
-  [['SIGTERM', 15], 0],
-  [[0], 0],
-  [[null], 0],
-  [[new Error('stop')], 0],
-  [[{ timeoutMs: -5 }], 0],
-  [[{ timeout: 5 }], 1],
-  [[{ timeoutMs: '5' }], 1]
-])('close as a listener closes with the arguments %j', async (args, warnings) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  [['SIGTERM', 15]],
+  [[0]],
+  [[null]],
+  [[new Error('stop')]],
+  [[{ timeoutMs: -5 }]],
+  [[{ signal: 'SIGTERM' }]]
+])('close as a listener closes with the arguments %j', async (args) => {
   const db = await open(scratchInMemory())
   const listener: (signal: string, number: number) => Promise<void> = db.close.bind(db)
   new EventEmitter().on('stop', listener).emit('stop', ...args)
   expect(await outcomeOf(db.get('a'))).toBe('VARVE_CLOSED')
   await db.close()
-  expect(warn).toHaveBeenCalledTimes(warnings)
+})
+
+test.each([{ timeout: 5 }, { timeoutMs: '5' }])('close refuses %j, and leaves the database open', async (options) => {
+  await using db = await open(scratchInMemory())
+  expect([await outcomeOf(db.close(options as never)), await outcomeOf(db.get('a'))]).toEqual([
+    'VARVE_INVALID_ARGUMENT',
+    'done'
+  ])
 })
 
 test.each([

@@ -1,7 +1,7 @@
 // What errors and warnings tell a developer who has the habits of another store.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { suggestion } from '../../../lib/base/known-options.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -29,12 +29,11 @@ test.each([
 })
 
 test('the name of a duration leads to ttl', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
   await using db = await open(scratch())
   const options = { expireIn: 5 } as object
-  await db.put('a', 'b', options)
-  expect(warn.mock.calls[0]?.[0]).toContain("'expireIn'; did you mean 'ttl', in milliseconds.")
+  expect((await failureOf(() => db.put('a', 'b', options))).message).toContain(
+    "'expireIn'; did you mean 'ttl', in milliseconds."
+  )
   expect((await failureOf(() => db.hash('h').set('a', 'b', options))).message).toContain("did you mean 'ttl'")
   for (const name of ['expiresIn', 'maxAge', 'EX']) expect(suggestion(name, ['expiresAt', 'ttl'])).toContain("'ttl'")
   expect(suggestion('expireIn', ['sync'])).toBe('')

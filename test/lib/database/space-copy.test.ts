@@ -19,11 +19,11 @@ test.each([10, 2_000])('each of %i entries of a load may have its own expiry', a
       ['at', 'v', { expiresAt: new Date(nowMs + 7) }],
       ['never', 'v', { ttl: Number.POSITIVE_INFINITY }],
       ['none', 'v', { expiresAt: undefined }],
-      ['distance', 'v', 0.5 as never]
+      ['entry', 'v', { value: 'v', sequence: 1, expiresAt: undefined } as object]
     ],
     { ttl: 50 }
   )
-  const ttls = await Promise.all(['name 8', 'at', 'never', 'none', 'distance'].map((key) => db.ttl(key)))
+  const ttls = await Promise.all(['name 8', 'at', 'never', 'none', 'entry'].map((key) => db.ttl(key)))
   expect(ttls).toEqual([9, 7, Number.POSITIVE_INFINITY, 50, 50])
   expect((await failureOf(() => db.load([['a', 'v', { ttl: -1 }]]))).message).toMatch(/ttl must be/)
 })

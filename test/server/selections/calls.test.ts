@@ -1,9 +1,10 @@
 // The calls that do not fit into the matrix: what stays accepted, the texts of refusals, decide, load and Level.
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
+import { backups, destroy, open, pruneBackups, verify } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { opened } from '../start/support.ts'
-import { all, harmless, jobs, withGetters } from './forms.ts'
+import { all, jobs, withGetters } from './forms.ts'
 import { type Loose, outcomeOf, siteOf } from './harness.ts'
 
 describe.each(['database', 'client'] as const)('%s', (hostName) => {
@@ -13,49 +14,67 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     return { ...made, run }
   }
 
-  test('clear deletes everything if nothing looks like a condition', async () => {
+  test('clear deletes everything if it gets no bound', async () => {
     const { run, deleted } = await site()
     for (const args of [
       [],
       [undefined],
-      [true],
-      [''],
       [{}],
       [{ sync: true }],
-      [{}, { sync: true }],
-      ...harmless.map((one) => [one])
+      [{ sync: undefined, reverse: undefined }],
+      [{ limit: -1 }]
     ])
       expect([(await run('clear', ...args)).refusal, await deleted()], JSON.stringify(args)).toEqual([undefined, all])
   })
 
-  test('a read is silent about options that select nothing', async () => {
-    const { run } = await site()
-    for (const options of harmless)
-      expect(await run('count', { prefix: 'job:', ...options })).toEqual({ result: 3, warnings: [] })
+  test('an option that is undefined may have any name', async () => {
+    const { run, deleted } = await site()
+    expect(await run('count', { prefix: 'job:', offset: undefined })).toEqual({ result: 3 })
+    expect(await run('put', 'other', 1, { EX: undefined })).toEqual({ result: undefined })
+    await run('del', 'job:1', { ifVersion: undefined })
+    expect(await deleted()).toEqual(['job:1'])
   })
 
   test.each([
-    [
-      { where: { state: 'done' } },
-      "has no option 'where', and has deleted nothing. To delete by a condition, read the keys"
-    ],
+    ['put', ['k', 1, { EX: 60 }], "put has no option 'EX'; did you mean 'ttl', in milliseconds."],
+    ['put', ['k', 1, { NX: true }], 'putIf(key, value, { absent: true })'],
+    ['put', ['k', 1, 60_000], 'not a number. For an expiry, pass { ttl: 60_000 }'],
+    ['put', ['k', 1, { expireAt: 5 }], "did you mean 'expiresAt'"],
+    ['put', ['k', 1, { valueEncoding: 'yaml' }], 'valueEncoding'],
+    ['batch', [[{ type: 'put', key: 'k', value: 1 }], { ttl: 5 }], "{ type: 'put', key, value, ttl }"],
+    ['batch', [[{ type: 'put', key: 'k', value: 1, EX: 5 }]], "The operation 'put' of a batch has no option 'EX'"],
+    ['first', [{ where: { state: 'done' } }], 'query({ where, filter })'],
+    ['query', [{ range: { prefix: 'none' }, filter: async () => true }], 'Remove async']
+  ])('%s(...%j) shows the right form', async (name, args, text) => {
+    const { db, run } = await site()
+    expect([(await run(name, ...args)).refusal, await db.has('k')]).toEqual([expect.stringContaining(text), false])
+  })
+
+  test.each([
+    [{ where: { state: 'done' } }, 'To delete by values, read the keys'],
     [{ start: 'a', end: 'b' }, "deleteRange({ gte: 'a', lt: 'b' })"],
-    [{ prefx: 'job:' }, "Did you mean 'prefix'?"],
-    [{ color: 'red' }, 'clear() deletes everything'],
+    [{ prefx: 'job:' }, "did you mean 'prefix'"],
+    [{ prefix: 'job:', color: 'red' }, "has no option 'color'"],
+    [{ prefix: undefined }, 'has deleted nothing, because its prefix is undefined'],
     [{ collections: false }, "'collections'"],
     [null, 'not null'],
-    ['job:', 'not a string, and has deleted nothing. A range is { gt, gte, lt, lte, prefix }']
+    [true, 'not a boolean'],
+    ['job:', 'not a string. A range is { gt, gte, lt, lte, prefix }']
   ])('clear(%j) shows the right form', async (selection, text) => {
     const { run, deleted } = await site()
     expect([(await run('clear', selection)).refusal, await deleted()]).toEqual([expect.stringContaining(text), []])
   })
 
-  test('clear keeps its limit and its direction', async () => {
+  test('clear loses neither its limit nor its direction', async () => {
     const { run, deleted } = await site()
-    await run('clear', { limit: 1 }, { limit: undefined })
+    await run('clear', { limit: 1 }, undefined)
     expect(await deleted()).toEqual(['job:1'])
-    const { refusal } = await run('clear', { limit: 1, reverse: 1 })
-    expect(await deleted()).toEqual(refusal === undefined ? ['user:3'] : [])
+    for (const name of ['clear', 'deleteRange'])
+      for (const second of [{ limit: undefined }, { lt: undefined }])
+        expect((await run(name, { gte: 'a' }, second)).refusal).toBeDefined()
+    expect((await run('batch', [{ type: 'deleteRange', range: { gte: 'a' }, lt: undefined }])).refusal).toBeDefined()
+    expect((await run('clear', { limit: 1, reverse: 1 })).refusal).toContain('true or false as reverse')
+    expect(await deleted()).toEqual([])
   })
 
   test('methods serve as callbacks of map', async () => {
@@ -68,23 +87,13 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     expect(await deleted()).toEqual(all)
     await mapped('batch', [[{ type: 'del', key: 'job:1' }], [{ type: 'del', key: 'job:2' }]])
     expect(await deleted()).toEqual(['job:1', 'job:2'])
-    expect(await outcomeOf(() => mapped('has', jobs))).toEqual({ result: [true, true, true], warnings: [] })
+    expect(await outcomeOf(() => mapped('has', jobs))).toEqual({ result: [true, true, true] })
   })
 
-  test('del serves as the callback of Array.from, with one warning', async () => {
+  test('del serves as the callback of Array.from', async () => {
     const { use, deleted } = await site()
-    const { warnings } = await outcomeOf(() =>
-      use((host) => Promise.all(Array.from(jobs, (host['del'] as Loose[string]).bind(host))))
-    )
-    expect([warnings, await deleted()]).toEqual([[expect.stringContaining('ignores a number')], jobs])
-  })
-
-  test('a deletion accepts a condition that is empty, or that applies anyway', async () => {
-    const { run, deleted } = await site()
-    const range = { prefix: 'job:' }
-    for (const name of ['clear', 'deleteRange'])
-      for (const args of [[{ ...range, filter: null, where: {} }], [range, range], [range, { keyEncoding: 'utf8' }]])
-        expect([(await run(name, ...args)).refusal, await deleted()]).toEqual([undefined, jobs])
+    await use((host) => Promise.all(Array.from(jobs, (host['del'] as Loose[string]).bind(host))))
+    expect(await deleted()).toEqual(jobs)
   })
 
   test('del serves as the callback of forEach of a Set or Map', async () => {
@@ -100,13 +109,13 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     const keys = { first: jobs[0], next: jobs[1], last: jobs[2] }
     for (const [name, key] of Object.entries(keys)) await run('del', key, name, keys)
     expect(await deleted()).toEqual(jobs)
-    expect((await run('del', jobs[0], 'other', { ifVersion: 1 })).refusal).toContain('has deleted nothing')
+    expect((await run('del', jobs[0], 'other', { ifVersion: 1 })).refusal).toContain('not a string')
   })
 
   test('the getters of a class are options', async () => {
     const { run, deleted } = await site()
     const query = withGetters({ where: { state: 'done' } })
-    expect(await run('count', query)).toEqual({ result: 3, warnings: [] })
+    expect(await run('count', query)).toEqual({ result: 3 })
     expect((await run('clear', query)).refusal).toContain("'where'")
     await run('clear', withGetters({ prefix: 'job:', limit: 1 }))
     expect(await deleted()).toEqual(['job:1'])
@@ -135,12 +144,10 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     const decided = (decide: () => unknown) => run('decide', ['job:1'], decide)
     expect((await decided(async () => ({ operations, result: 1 }))).refusal).toContain('Remove async')
     expect((await decided(() => Promise.reject(new Error('late')))).refusal).toContain('Remove async')
-    for (const result of [operations, undefined, null])
+    for (const result of [operations, undefined, null, { ops: operations }, operations[0], true, [1, 2]])
       expect((await decided(() => result)).refusal).toContain('{ operations, result }')
-    for (const result of [{ ops: operations }, operations[0], true, [1, 2]])
-      expect((await decided(() => result)).warnings).not.toEqual([])
     expect(await deleted()).toEqual([])
-    expect(await decided(() => ({ operations, result: Promise.resolve(1) }))).toEqual({ result: 1, warnings: [] })
+    expect(await decided(() => ({ operations, result: Promise.resolve(1) }))).toEqual({ result: 1 })
     expect(await deleted()).toEqual(['job:1'])
   })
 })
@@ -154,6 +161,45 @@ test('clear of the library refuses a second argument that would change its selec
     const { refusal } = await outcomeOf(() => (db as unknown as Loose)['clear']?.(...args))
     expect([refusal, await deleted()]).toEqual([expect.stringContaining('in one object'), []])
   }
+})
+
+test('a space, a transaction and the functions on a directory refuse what they do not take', async () => {
+  const db = await opened()
+  const other = db.space('other')
+  const loose = (options: unknown) => options as never
+  const calls = {
+    encryptionKey: () => db.space('secrets', loose({ encryptionKey: 'k' })),
+    ttl: () => db.space('tokens', loose({ ttl: 1000 })),
+    valueEncoding: () => db.transaction((tx) => Reflect.apply(tx.space, tx, [other, { valueEncoding: 'json' }])),
+    Transaction: () => db.transaction((tx) => db.put('k', 'v', loose(tx))),
+    EX: () => db.load([['k', 'v', loose({ EX: 60 })]]),
+    'a number': () => db.load([['k', 'v', loose(60_000)]]),
+    'after its options': () => Reflect.apply(db.index, db, ['i', () => 1, {}, { unique: true }]),
+    timeoutMs: () => db.close(loose({ timeout: 1000 })),
+    dryRun: () => Reflect.apply(destroy, undefined, [scratch(), { dryRun: true }]),
+    key: () => verify(scratch(), loose({ key: 'k' })),
+    olderThan: () => pruneBackups(scratch(), loose({ keep: 1, olderThan: 5 })),
+    latest: () => backups(scratch(), loose({ latest: true })),
+    'in that object': () => Reflect.apply(open, undefined, [{ temporary: true }, { valueEncoding: 'json' }])
+  }
+  for (const [name, call] of Object.entries(calls)) expect((await outcomeOf(call)).refusal).toContain(name)
+  expect([await db.has('k'), ['a', 'b'].map(db.space as unknown as () => { name: string }, db)[1]?.name]).toEqual([
+    false,
+    'b'
+  ])
+})
+
+test('a refused read rejects, and does not throw', async () => {
+  const db = await opened()
+  const options = { ttl: 1 } as never
+  const reads = [db.get('k', options), db.has('k', options), db.getMany([], options), db.hasMany([], options)]
+  for (const read of [...reads, db.getInto('k', Buffer.alloc(1), options)]) await expect(read).rejects.toThrow("'ttl'")
+})
+
+test('count takes the query of a page, also one without conditions', async () => {
+  const { db } = await siteOf('database')
+  const query = { limit: 2, reverse: true, cursor: (await db.page({ limit: 2, reverse: true })).cursor } as object
+  expect([await db.count(query), await db.transaction((tx) => tx.count(query))]).toEqual([6, 6])
 })
 
 test('the calls of the library that name their keys take null for no options', async () => {
@@ -177,10 +223,9 @@ test('load of a space copies the bytes, and refuses encodings that differ', asyn
   await source.put('k', 'v')
   const load = (options: object, from: typeof source = source) =>
     outcomeOf(() => db.space('target', options).load(from))
-  expect(await load({ valueEncoding: 'json' })).toEqual({ result: 1, warnings: [] })
+  expect(await load({ valueEncoding: 'json' })).toEqual({ result: 1 })
   expect(await load({ valueEncoding: 'view' }, db.space('source', { valueEncoding: 'buffer' }))).toEqual({
-    result: 1,
-    warnings: []
+    result: 1
   })
   await db.space('target').clear()
   await expect(db.space('target').load(source)).rejects.toThrow("is 'json' in the source and 'utf8' in the target")
@@ -194,9 +239,15 @@ test('the adapter for Level keeps the rules of Level', async () => {
   onTestFinished(() => level.close())
   await level.batch(all.map((key) => ({ type: 'put', key, value: '1' })))
   const range = { gte: 'job:1', gt: 'job:2', lte: 'job:3', lt: 'job:2', start: 'user:' }
-  expect(await outcomeOf(() => level.keys(range).all())).toEqual({ result: jobs, warnings: [] })
-  expect(await outcomeOf(() => level.clear(range))).toEqual({ result: undefined, warnings: [] })
+  expect(await outcomeOf(() => level.keys(range).all())).toEqual({ result: jobs })
+  expect(await outcomeOf(() => level.clear(range))).toEqual({ result: undefined })
   expect(await level.keys().all()).toHaveLength(3)
+  const foreign: object = { ofPlugin: 1, fillCache: false }
+  await level.put('k', 'v', foreign)
+  await level.batch([{ type: 'put', key: 'k', value: 'v', ...foreign }], foreign)
+  expect(await level.get('k', foreign)).toBe('v')
+  await level.del('k', foreign)
+  await expect(level.deleteRange({ gte: 'a', lt: undefined as never })).rejects.toThrow('lt is undefined')
   await level.clear({ where: 1 } as object)
   expect(await level.keys().all()).toEqual([])
 })

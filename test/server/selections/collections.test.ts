@@ -144,11 +144,18 @@ describe.each(['database', 'transaction', 'client'] as const)('%s', (hostName) =
       outcomeOf(() => use((host) => invoke(kinds[kind]?.of(host) as Loose, name, ...args)))
     for (const selection of [
       { score: { lt: undefined } },
-      { score: null },
-      { rank: { end: undefined } },
+      { score: { gte: 1, lt: undefined } },
+      { rank: { start: 1, end: undefined } },
       { member: { gt: undefined } }
     ])
+      expect((await on('sortedSet', 'deleteRange', selection)).refusal).toContain('is undefined')
+    for (const selection of [{}, { score: null }, { score: undefined }])
       expect((await on('sortedSet', 'deleteRange', selection)).refusal).toContain('with a bound')
+    for (const kind of ['hash', 'list', 'set', 'sortedSet', 'stream'])
+      expect((await on(kind, 'clear', { prefix: undefined })).refusal, kind).toContain("'prefix'")
+    expect((await on('sortedSet', 'deleteRange', { score: {}, limit: undefined })).refusal).toContain("'limit'")
+    expect((await on('list', 'delete', 1, { limit: undefined })).refusal).toContain('is undefined')
+    expect((await on('stream', 'group', 'g', { after: '1-1' })).refusal).toContain('after its options')
     expect((await on('sortedSet', 'deleteRange', { score: { gt: 0 } }, { limit: 1 })).refusal).toContain('one object')
     expect((await on('stream', 'trim', { maxSize: 0 }, { limit: 1 })).refusal).toContain('one object')
     expect(await state()).toEqual(before)
@@ -158,8 +165,8 @@ describe.each(['database', 'transaction', 'client'] as const)('%s', (hostName) =
       group: ['pending']
     }
     for (const [kind, names] of Object.entries(reads))
-      for (const name of names) expect((await on(kind, name, {}, { limit: 1 })).warnings, name).toHaveLength(1)
-    expect(await on('sortedSet', 'deleteRange', { score: { gt: 2 } }, { sync: true })).toMatchObject({ result: 1 })
+      for (const name of names) expect((await on(kind, name, {}, { limit: 1 })).refusal, name).toContain('one object')
+    expect(await on('sortedSet', 'deleteRange', { score: { gt: 2 } })).toMatchObject({ result: 1 })
     expect(await on('sortedSet', 'deleteRange', { score: {} })).toMatchObject({ result: 2 })
   })
 })

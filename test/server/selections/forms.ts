@@ -35,18 +35,14 @@ export const ranges: Record<string, Form> = {
   'an empty upper bound': form([], { lt: '' }),
   'no prototype': form(jobs, Object.assign(Object.create(null), { prefix: 'job:' })),
   'an inherited prefix': form(jobs, Object.create({ prefix: 'job:' })),
-  'getters of a class': form([job2], withGetters({ gt: job1, lt: job3 })),
-  'undefined conditions': form(jobs, { prefix: 'job:', gt: undefined, where: undefined })
+  'getters of a class': form([job2], withGetters({ gt: job1, lt: job3 }))
 }
 
-/** Beside a range, these options select nothing. */
-export const harmless: readonly object[] = [
-  { fillCache: false, highWaterMarkBytes: 1024 },
-  { limit: -1, reverse: false, keys: true, values: true },
-  { limit: Number.POSITIVE_INFINITY, offset: 0, versions: false },
-  { signal: new AbortController().signal, timeoutMs: 60_000, valueEncoding: 'json' },
-  { requestId: 'r', reason: 'cleanup', force: true },
-  { ttl: 1000, durability: 'sync', maxWaitMs: 5, onDone: () => {} }
+/** A read takes these for the range `{ prefix: 'job:' }`. A deletion refuses them. */
+export const unset: readonly object[] = [
+  ...['gt', 'gte', 'lt', 'lte', 'limit', 'where', 'start'].map((name) => ({ prefix: 'job:', [name]: undefined })),
+  Object.assign(Object.create({ lt: undefined }), { prefix: 'job:' }),
+  withGetters({ prefix: 'job:', lt: undefined })
 ]
 
 /** Only some methods understand these, or none. */
@@ -60,6 +56,12 @@ export const conditions: Record<string, Form> = {
   'range with an undefined bound': form(jobs, { prefix: 'job:', range: { prefix: undefined } }),
   filter: form(jobs, { filter: isDone }),
   'an async filter': form(jobs, { filter: async (value: { state: string }) => isDone(value) }),
+  'a filter that returns a promise': form(jobs, {
+    filter: (value: { state: string }) => Promise.resolve(isDone(value))
+  }),
+  'where with getters': form(jobs, { where: withGetters({ state: 'done' }) }),
+  'reverse as text': form([job3], { prefix: 'job:', limit: 1, reverse: 'true' }),
+  'a field beside a bound': form([job1], { prefix: 'job:', n: 1 }),
   limit: form([job1], { prefix: 'job:', limit: 1 }),
   'limit and reverse': form([job3], { prefix: 'job:', limit: 1, reverse: true }),
   'eq of an index': form(jobs, { eq: 'done' }),
@@ -105,7 +107,7 @@ export const conditions: Record<string, Form> = {
   'Deno KV: a cursor': form([], { prefix: 'job:' }, { cursor: 'AmpvYjozAA==' })
 }
 
-/** Conditions that job:1 does not meet, in the place of the options of a call on that key. */
+/** Conditions that job:1 does not meet, and options of other stores, in the place of the options of a call on that key. */
 export const guards: Record<string, unknown> = {
   'sequence of delIf': { sequence: 999_999 },
   'value of delIf': { value: 'other' },
@@ -115,6 +117,12 @@ export const guards: Record<string, unknown> = {
   bounds: { gt: 'z' },
   'another space': { space: 'other' },
   'lmdb-js: ifVersion': { ifVersion: 7 },
+  'Redis: EX': { EX: 60 },
+  'Redis: NX': { NX: true },
+  'ioredis: a word': 'EX',
+  'sync as a number': { sync: 1 },
+  'Level: a callback': () => {},
+  'a Map': new Map([['ttl', 1000]]),
   'lmdb-js: a version': 7,
   'lmdb-js: a value': 'other',
   'Level: a sublevel': { sublevel: {} },

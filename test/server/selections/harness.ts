@@ -2,8 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { vi } from 'vitest'
-import { warned } from '../../../lib/base/known-options.ts'
+import { expect, vi } from 'vitest'
 import type { Database } from '../../../lib/index.ts'
 import { root } from '../../support/varve.ts'
 import { opened, served } from '../start/support.ts'
@@ -16,27 +15,28 @@ export interface Outcome {
   readonly result?: unknown
   /** The message of the refusal. */
   readonly refusal?: string
-  readonly warnings: readonly string[]
+  readonly code?: string
 }
 
-/** Runs a call as if it were the first of the process. Other errors than that of an invalid argument are thrown. */
+/** Runs a call, which must not warn. Other errors than that of an invalid argument are thrown. */
 export async function outcomeOf(call: () => unknown): Promise<Outcome> {
-  warned.clear()
   using spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  const warnings = () => spy.mock.calls.map(([text]) => String(text))
   try {
-    return { result: await call(), warnings: warnings() }
+    return { result: await call() }
   } catch (error) {
     const { code, message } = error as { code?: string; message: string }
     if (!code?.endsWith('INVALID_ARGUMENT')) throw error
-    return { refusal: message, warnings: warnings() }
+    return { refusal: message, code }
   } finally {
-    warned.clear()
+    expect(spy.mock.calls).toEqual([])
   }
 }
 
 export const hostNames = ['database', 'space', 'transaction', 'client'] as const
 export type HostName = (typeof hostNames)[number]
+
+/** The code of a refusal. */
+export const codeOf = (name: HostName): string => (name === 'client' ? 'INVALID_ARGUMENT' : 'VARVE_INVALID_ARGUMENT')
 
 export interface Site {
   readonly db: Database<string, unknown>

@@ -1,8 +1,8 @@
 // Every public method of spaces, transactions, indexes and the client, with every form of a selection. Each call does what
-// was meant, is refused before any change, or warns and deletes nothing else.
+// was meant, or is refused before any change.
 import { describe, expect, test } from 'vitest'
-import { all, conditions, type Form, guards, harmless, jobs, ranges } from './forms.ts'
-import { type HostName, hostNames, type Loose, outcomeOf, publicMethodsIn, siteOf } from './harness.ts'
+import { all, conditions, type Form, guards, jobs, ranges, unset } from './forms.ts'
+import { codeOf, type HostName, hostNames, type Loose, outcomeOf, publicMethodsIn, siteOf } from './harness.ts'
 
 type Call = (host: Loose, args: readonly unknown[]) => unknown
 type Entries = readonly (readonly [string, unknown])[]
@@ -11,8 +11,6 @@ interface Read {
   readonly call: Call
   /** The result for the keys that are meant; undefined if the result does not show them. */
   readonly resultOf?: (keys: readonly string[]) => unknown
-  /** Whether it has always refused unknown options. The others must not begin to. */
-  readonly isStrict?: boolean
   /** Puts a range where the method takes one. */
   readonly place?: (range: unknown) => unknown
 }
@@ -32,7 +30,7 @@ const read = (name: string, shown: (result: never) => unknown, rest: Omit<Read, 
 })
 const itself = (result: unknown) => result
 const keyOfEntry = (entry?: Entries[number]) => entry?.[0]
-const ofQuery = { isStrict: true, place: (range: unknown) => ({ range }) }
+const ofQuery = { place: (range: unknown) => ({ range }) }
 
 const reads: Record<string, Read> = {
   iterator: read('iterator', (iterator) => listed(iterator).then(keysOf), { resultOf: same }),
@@ -42,20 +40,19 @@ const reads: Record<string, Read> = {
   }),
   first: read('first', keyOfEntry, { resultOf: (keys) => keys[0] }),
   last: read('last', keyOfEntry, { resultOf: (keys) => keys.at(-1) }),
-  // With the conditions of a query, and in a transaction, it checks its options like a query.
-  count: read('count', itself, { resultOf: length, isStrict: true }),
+  count: read('count', itself, { resultOf: length }),
   estimateCount: read('estimateCount', itself, { resultOf: length }),
   approximateSize: read('approximateSize', itself),
   compact: read('compact', itself),
   query: read('query', keysOf, { resultOf: same, ...ofQuery }),
   page: read('page', (page: { entries: Entries }) => keysOf(page.entries), { resultOf: same, ...ofQuery }),
   explain: read('explain', (plan: { results: number }) => plan.results, { resultOf: length, ...ofQuery }),
-  changes: read('changes', (feed: { close(): unknown }) => feed.close(), { isStrict: true })
+  changes: read('changes', (feed: { close(): unknown }) => feed.close())
 }
 
 /** The index has the keys of the entries as its own keys. */
 const indexReads: Record<string, Read> = {
-  iterator: { ...(reads['iterator'] as Read), isStrict: true },
+  iterator: reads['iterator'] as Read,
   count: reads['count'] as Read
 }
 
@@ -65,7 +62,8 @@ const inBatch = (name: string, operationOf: (args: readonly unknown[]) => object
   if (name !== 'decide') return (host, args) => invoke(host, name, [operationsOf(args)])
   return (host, args) => invoke(host, name, [[], () => ({ operations: operationsOf(args), result: 1 })])
 }
-const beside = (options: unknown) => (typeof options === 'object' ? options : { version: options })
+const beside = (options: unknown) =>
+  typeof options === 'object' || options === undefined ? (options as object) : { version: options }
 const rangeOperation = ([range, options]: readonly unknown[]) => ({ ...beside(options), type: 'deleteRange', range })
 
 const rangeDeletes: Record<string, Call> = {
@@ -102,20 +100,22 @@ const keyCalls: Record<string, unknown[]> = {
   update: [key, () => value],
   batch: [[{ type: 'put', key, value }]],
   decide: [[key], () => ({ result: 1 })],
-  transaction: [() => 1]
-}
-
-/** These have always refused an unknown option. `touch` needs an expiry, which no guard has. */
-const strictKeyCalls: Record<string, unknown[]> = {
+  transaction: [() => 1],
   ...Object.fromEntries(['touch', 'type', 'hash', 'list', 'set', 'sortedSet', 'stream'].map((name) => [name, [key]])),
   load: [[[key, value]]],
-  index: ['other', 'n']
+  index: ['other', 'n'],
+  dropIndex: ['absent'],
+  call: [['PING']],
+  ping: [],
+  status: []
 }
 
+/** `Array.from` passes an index to these in place of their options. */
+const takesIndex = /^(get(?!Into)|has|ttl|del(Sync)?$|batch|persist|drop|transaction|call)/
+
 /** These select no entries. */
-const others =
-  `backup backupToArchive call checkpoint close connect describe drain dropIndex flush flushArchive indexes off
-  on ping refresh resume snapshot space spaces stats status verify withIndexes`.split(/\s+/)
+const others = `backup backupToArchive checkpoint close connect describe drain flush flushArchive indexes off
+  on refresh resume snapshot space spaces stats verify withIndexes`.split(/\s+/)
 
 const ofSpace = ['lib/database/space.ts', 'lib/collections/calls/collections.ts']
 const methods: Record<HostName, string[]> = {
@@ -126,7 +126,7 @@ const methods: Record<HostName, string[]> = {
 }
 
 test('every public method has a row', () => {
-  const rows = [reads, rangeDeletes, keyDeletes, keyCalls, strictKeyCalls].flatMap(Object.keys).concat(others)
+  const rows = [reads, rangeDeletes, keyDeletes, keyCalls].flatMap(Object.keys).concat(others)
   const everywhere = Object.values(methods).flat()
   expect(everywhere.filter((name) => !rows.includes(name))).toEqual([])
   expect(rows.filter((name) => !everywhere.includes(name))).toEqual(['verify'])
@@ -142,16 +142,14 @@ test('every public method has a row', () => {
 async function wrongReads(row: Read, run: (args: readonly unknown[]) => unknown): Promise<string[]> {
   const wrong: string[] = []
   const isMeant = (result: unknown, { means }: Form) => JSON.stringify(result) === JSON.stringify(row.resultOf?.(means))
-  for (const [name, form] of Object.entries(ranges)) {
-    // The strict methods refuse an unknown name even without a value.
-    if (row.isStrict && name === 'undefined conditions') continue
-    const { result, refusal, warnings } = await outcomeOf(() => run(form.args.map(row.place ?? itself)))
-    if (refusal !== undefined || warnings.length > 0 || (row.resultOf && !isMeant(result, form))) wrong.push(name)
+  const unsetForms = unset.map((range, at) => [`unset ${at}`, { args: [range], means: jobs }] as const)
+  for (const [name, form] of [...Object.entries(ranges), ...unsetForms]) {
+    const { result, refusal } = await outcomeOf(() => run(form.args.map(row.place ?? itself)))
+    if (refusal !== undefined || (row.resultOf && !isMeant(result, form))) wrong.push(name)
   }
   for (const [name, form] of Object.entries(conditions)) {
-    const { result, refusal, warnings } = await outcomeOf(() => run(form.args))
-    if (refusal !== undefined ? !row.isStrict : warnings.length === 0 && !(row.resultOf && isMeant(result, form)))
-      wrong.push(name)
+    const { result, refusal } = await outcomeOf(() => run(form.args))
+    if (refusal === undefined && !(row.resultOf && isMeant(result, form))) wrong.push(name)
   }
   return wrong
 }
@@ -160,7 +158,7 @@ describe.each(hostNames)('%s', (hostName) => {
   const rowsOf = <Row>(rows: Record<string, Row>) =>
     Object.entries(rows).filter(([name]) => methods[hostName].includes(name))
 
-  test('a read does what was meant, or warns', async () => {
+  test('a read does what was meant, or is refused', async () => {
     const site = await siteOf(hostName)
     const wrong: Record<string, string[]> = {}
     for (const [name, row] of rowsOf(reads))
@@ -178,24 +176,28 @@ describe.each(hostNames)('%s', (hostName) => {
     const site = await siteOf(hostName)
     const wrong: string[] = []
     for (const [name, call] of rowsOf(rangeDeletes)) {
-      const extended = harmless.map((options) => ({ args: [{ prefix: 'job:', ...options }], means: jobs }))
-      const accepted: Form[] = [
-        ...Object.values(ranges),
-        ...extended,
-        { args: [{ prefix: 'job:', unheard: 1 }], means: jobs }
-      ]
+      const accepted = Object.values(ranges)
       for (const form of [...accepted, ...Object.values(conditions)]) {
         await site.space.put('marker', 1)
-        const { refusal, warnings } = await outcomeOf(() => site.use((host) => call(host, form.args)))
+        const { refusal } = await outcomeOf(() => site.use((host) => call(host, form.args)))
         const [deleted, marks] = [await site.deleted(), await site.space.keys({ prefix: 'marker' }).all()]
         const isRight =
           refusal === undefined
             ? deleted.join() === form.means.join()
-            : !accepted.includes(form) && deleted.length + warnings.length === 0 && marks.length === 1
+            : !accepted.includes(form) && deleted.length === 0 && marks.length === 1
         if (!isRight) wrong.push(`${name}(${JSON.stringify(form.args)}): ${refusal ?? deleted}`)
       }
     }
     expect(wrong).toEqual([])
+  })
+
+  test('a deletion refuses a bound that is undefined', async () => {
+    const site = await siteOf(hostName)
+    for (const [name, call] of rowsOf(rangeDeletes))
+      for (const range of [...unset, { prefix: undefined }, { lt: undefined }, { limit: undefined }]) {
+        const { code } = await outcomeOf(() => site.use((host) => call(host, [range])))
+        expect([code, await site.deleted()], name).toEqual([codeOf(hostName), []])
+      }
   })
 
   test('a range of deleteRange needs a bound', async () => {
@@ -225,41 +227,43 @@ describe.each(hostNames)('%s', (hostName) => {
     for (const [name, call] of calls) {
       for (const [form, guard] of Object.entries(guards)) {
         // As in Level, the operation 'del' may have a value. The library's operations take a space.
-        if (name.startsWith('del in') && /^(value|another space)/.test(form)) continue
-        if (!name.startsWith('del in') && typeof guard !== 'object') continue
+        if (name.startsWith('del in') && /^(value|another space|a Map)/.test(form)) continue
+        if (takesIndex.test(name) && !name.includes(' in ') && typeof guard === 'number') continue
         const { refusal } = await outcomeOf(() => site.use((host) => call(host, [guard])))
         expect([refusal, await site.deleted()], `${name}: ${form}`).toEqual([expect.any(String), []])
-      }
-      // An operation may be made from a record, and a callback gets an index or a value.
-      const others = name.startsWith('del in')
-        ? [{ lastName: 'a' }, { score: 1 }, { tags: ['a'] }]
-        : [0, 7, 'expired', () => {}]
-      for (const other of [{ id: 1 }, ...others]) {
-        const { warnings } = await outcomeOf(() => site.use((host) => call(host, [other])))
-        expect([warnings.length, await site.deleted()], name).toEqual([1, name === 'dropSpace' ? [] : [key]])
       }
     }
   })
 
-  test('any other call on keys warns of a condition, unless it has always refused one', async () => {
+  test('any other call on keys refuses a condition, or an option of another store', async () => {
     const site = await siteOf(hostName)
     for (const [form, guard] of Object.entries(guards)) {
-      const run = (name: string, args: unknown[]) =>
-        outcomeOf(() => site.use((host) => invoke(host, name, [...args, guard])))
       for (const [name, args] of rowsOf(keyCalls)) {
-        const { refusal, warnings } = await run(name, args)
-        const isIndexOfMap = typeof guard === 'number' && /^(get|has|ttl)/.test(name)
-        expect([refusal, warnings.length > 0], `${name}: ${form}`).toEqual([undefined, !isIndexOfMap])
+        const { code } = await outcomeOf(() => site.use((host) => invoke(host, name, [...args, guard])))
+        const isIndex = typeof guard === 'number' && takesIndex.test(name) && name !== 'hash'
+        expect(code, `${name}: ${form}`).toBe(isIndex ? undefined : codeOf(hostName))
       }
-      // The method index of a transaction declares nothing.
-      for (const [name, args] of rowsOf(strictKeyCalls).filter(([name]) => hostName + name !== 'transactionindex'))
-        expect((await run(name, args)).refusal, `${name}: ${form}`).toBeDefined()
-      if (typeof guard !== 'object') continue
+      if (typeof guard === 'number') continue
       const lookup = await outcomeOf(() =>
         site.use((host) => invoke(invoke(host, 'index', ['byKey']), 'get', [key, guard]))
       )
-      expect(lookup.result, `index.get: ${form}`).toBeUndefined()
+      expect(lookup.code, `index.get: ${form}`).toBe(codeOf(hostName))
     }
+    expect(await site.deleted()).toEqual([])
+  })
+
+  test('a write refuses an argument after its options', async () => {
+    const site = await siteOf(hostName)
+    const writes = rowsOf({ ...keyCalls, ...keyDeletes }).filter(([name]) =>
+      /^(put|del|batch|incr|upd|pers|dec)/.test(name)
+    )
+    for (const [name, args] of writes)
+      for (const options of [undefined, {}]) {
+        const { refusal } = await outcomeOf(() =>
+          site.use((host) => invoke(host, name, [...args, options, { ttl: 1 }]))
+        )
+        expect(refusal, name).toContain('in one object')
+      }
     expect(await site.deleted()).toEqual([])
   })
 })
@@ -277,7 +281,7 @@ test.each(['database', 'transaction'] as const)(
   }
 )
 
-test('reads at a snapshot follow the same rules, and a call that cannot use one says so', async () => {
+test('reads at a snapshot follow the same rules, and a call that cannot use one refuses it', async () => {
   const { db, use, deleted } = await siteOf('database')
   using snapshot = db.snapshot()
   await db.clear()
@@ -293,13 +297,13 @@ test('reads at a snapshot follow the same rules, and a call that cannot use one 
   }
   await deleted()
   const options = { prefix: 'job:', snapshot }
-  expect((await outcomeOf(() => db.clear(options))).refusal).toContain('keys(range)')
+  expect((await outcomeOf(() => db.clear(options))).refusal).toContain("'snapshot'")
   for (const hostName of ['transaction', 'client'] as const) {
     const site = await siteOf(hostName)
     for (const call of [
       (host: Loose) => invoke(host, 'get', [key, { snapshot }]),
       (host: Loose) => listed(invoke(host, 'keys', [options]))
     ])
-      expect((await outcomeOf(() => site.use(call))).warnings).toEqual([expect.stringContaining("'snapshot'")])
+      expect((await outcomeOf(() => site.use(call))).refusal).toContain("'snapshot'")
   }
 })

@@ -1,5 +1,4 @@
 // ConsumerGroup: the public class of a consumer group of a stream.
-import { readFurther } from '../../../base/selection.ts'
 import type { CollectionReadOptions, CollectionWriteOptions, Flags } from '../backend.ts'
 import { Consumer } from './consumer.ts'
 import { type IdRange, rangeOptions, type StreamHandle } from './handle.ts'
@@ -53,7 +52,8 @@ export class ConsumerGroup<Fields extends object = Record<string, string>> {
   }
 
   /** Returns the consumer with a name. It reads nothing, and the consumer exists from its first delivery on. */
-  consumer(name: string): Consumer<Fields> {
+  consumer(name: string, ...further: []): Consumer<Fields> {
+    this.#handle.calls.checkFurther(further)
     return new Consumer(this.#handle, this.name, this.#handle.name(name, 'consumer'))
   }
 
@@ -74,7 +74,7 @@ export class ConsumerGroup<Fields extends object = Record<string, string>> {
 
   /** Resolves to the entries that were delivered and are not acknowledged, in the order of their ids. */
   async pending(range?: PendingRange, ...further: []): Promise<PendingEntry[]> {
-    readFurther('pending of a consumer group', further)
+    this.#handle.calls.checkFurther(further)
     const handle = this.#handle
     const consumer = range?.consumer === undefined ? undefined : handle.name(range.consumer, 'consumer')
     const flags = this.#with({

@@ -1,6 +1,5 @@
 // Stream: the public class of a stream, in the library and in the client.
 import { noop } from '../../../base/empty.ts'
-import { readFurther } from '../../../base/selection.ts'
 import type { Input } from '../../../bytes/input.ts'
 import type {
   BoundKey,
@@ -106,13 +105,13 @@ export class Stream<Fields extends object = Record<string, string>> {
 
   /** Resolves to the entries of a range. */
   async range(range?: StreamRange, ...further: []): Promise<StreamEntry<Fields>[]> {
-    readFurther('range of a stream', further)
+    this.#handle.calls.checkFurther(further)
     return this.#handle.calls.range(this.#handle.decode, [], range, this.#flagsOf(range), ownRangeOptions)
   }
 
   /** Iterates over the entries of a range. It does not wait for new ones. */
   entries(range?: StreamRange, ...further: []): CollectionIterator<StreamEntry<Fields>> {
-    readFurther('entries of a stream', further)
+    this.#handle.calls.checkFurther(further)
     return this.#handle.calls.iterate(this.#handle.decode, [], range, this.#flagsOf(range), ownRangeOptions)
   }
 
@@ -157,7 +156,7 @@ export class Stream<Fields extends object = Record<string, string>> {
 
   /** Removes the oldest entries, even if a group has not delivered them. Resolves to their number. */
   async trim(options: StreamTrim & CollectionWriteOptions, ...further: []): Promise<number> {
-    readFurther('trim of a stream', further, this.#handle.calls.place.backend.invalid)
+    this.#handle.calls.checkFurther(further)
     return this.#handle.calls.write('trimEntries', [], options, { stream: this.#trimOf(options) }, trimOptions)
   }
 
@@ -167,7 +166,8 @@ export class Stream<Fields extends object = Record<string, string>> {
   }
 
   /** Returns the consumer group with a name. It reads nothing, and `create` stores the group. */
-  group(name: string): ConsumerGroup<Fields> {
+  group(name: string, ...further: []): ConsumerGroup<Fields> {
+    this.#handle.calls.checkFurther(further)
     return new ConsumerGroup(this.#handle, this.#handle.name(name, 'group'))
   }
 

@@ -50,7 +50,7 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
     const isOfClients = !indexes.includes(space)
     // No entry has a negative expiry time, so this marks the start of a space.
     await digest.add(Buffer.from(space.name), Buffer.alloc(0), -1)
-    for await (const entry of space.iterator({ snapshot, fillCache: false, heads: 'marked' })) {
+    for await (const entry of space.scanMarked(snapshot)) {
       const [key, value] = entry
       const stored = hasExpiry ? await space.storedEntry(key, snapshot, false) : undefined
       await digest.add(key, value, stored?.expiresAt ?? 0, (entry as Pair).isTyped)
