@@ -1,7 +1,7 @@
 // Catalog: the indexes that a client has declared, and the requests that concern them.
 //
 // A declaration is sent like a write, so later calls follow it without waiting for its reply. If it has failed, the reads
-// of its index reject with that error, and each of them sends it again.
+// of its index reject with that error, and each of them sends it again. So do writes, if the index is unique.
 import { messageOf, noop, sleep } from '../../../lib/internal/base.ts'
 import {
   declarationOf,
@@ -146,23 +146,24 @@ export class Catalog {
 
   #store(name: string, declared: Declared): Promise<void> {
     const stored = this.#create(name, declared.declaration)
-    if (declared.declaration.unique && declared.stored === undefined) this.#holdWrites(name, stored)
+    const { unique } = declared.declaration
+    const holdsWrites = unique === true && declared.stored === undefined
+    if (holdsWrites) this.#holdWrites(name, declared, stored)
     declared.stored = stored
-    stored.catch((error: unknown) => {
-      if (declared.stored === stored) declared.stored = undefined
-      if (!declared.isObserved) process.emitWarning(`varve: The index '${name}' was not declared. ${messageOf(error)}`)
+    stored.catch((error: ClientError) => {
+      if (declared.stored === stored || holdsWrites) declared.stored = undefined
+      if (holdsWrites && !declared.isGone) this.router.held?.noteFailure(name, error)
+      if (!unique && !declared.isObserved)
+        process.emitWarning(`varve: The index '${name}' was not declared. ${messageOf(error)}`)
     })
     return stored
   }
 
-  #holdWrites(name: string, stored: Promise<void>): void {
+  #holdWrites(name: string, declared: Declared, stored: Promise<void>): void {
     const { router } = this
-    // Shards refuse the declaration.
-    if (router.shards !== undefined) return
+    const watch = (): Promise<unknown> => stored.then(() => this.#poll(() => this.#statusAhead(name), noop))
     router.held ??= new HeldWrites(router.settings)
-    router.held.addBuild(name, router.lastWrite, () =>
-      stored.then(() => this.#poll(() => this.#statusAhead(name), noop))
-    )
+    router.held.addBuild(name, router.lastWrite, { watch, declareAgain: () => void this.#store(name, declared) })
   }
 
   // A client that may not write can still declare what is stored, as a read-only database can. The list is asked for at

@@ -1,5 +1,6 @@
 // HeldWrites: the writes that wait for the build of a unique index, which cannot recognise all duplicates until it has
-// ended. Later calls wait behind such a write, so all keep their order.
+// ended. Later calls wait behind such a write, so all keep their order. If the declaration fails, the writes are refused,
+// and the next one sends it again.
 import { noop, onAbort } from '../../../lib/internal/base.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { aborted, busy, ClientError } from '../errors.ts'
@@ -12,12 +13,15 @@ interface Build {
   /** The `order` of the declaration. Earlier writes do not wait. */
   readonly order: number
   readonly watch: () => Promise<unknown>
+  /** Sends the declaration again, which calls `addBuild`. */
+  readonly declareAgain: () => void
   isWatched: boolean
+  failure?: ClientError
 }
 
 /** A place in the queue. It has no call once that was sent or given up. */
 interface Place {
-  call: { readonly request: RoutedRequest; readonly release: () => void } | undefined
+  call: { readonly request: RoutedRequest; readonly release: (refusal?: ClientError) => void } | undefined
 }
 
 /** These are sent like writes, but change no document. */
@@ -46,8 +50,16 @@ export class HeldWrites {
   }
 
   /** The first write after `order` calls `watch`, and writes wait until that has settled. */
-  addBuild(name: string, order: number, watch: Build['watch']): void {
-    this.#builds.set(name, { name, order, watch, isWatched: false })
+  addBuild(name: string, order: number, steps: Pick<Build, 'watch' | 'declareAgain'>): void {
+    this.#builds.set(name, { name, order: this.#builds.get(name)?.order ?? order, ...steps, isWatched: false })
+    this.#advance()
+  }
+
+  /** Refuses the writes that wait for an index whose declaration has failed. */
+  noteFailure(name: string, cause: ClientError): void {
+    const build = this.#builds.get(name)
+    if (build === undefined) return
+    build.failure = undeclared(name, cause)
     this.#advance()
   }
 
@@ -56,7 +68,10 @@ export class HeldWrites {
   }
 
   mustWait(request: RoutedRequest): boolean {
-    return !this.isEmpty || this.#buildBefore(request) !== undefined
+    if (!this.isEmpty) return true
+    if (this.#buildBefore(request) === undefined) return false
+    for (const build of [...this.#builds.values()]) if (build.failure !== undefined) build.declareAgain()
+    return true
   }
 
   /** The wait counts towards the time limit of the request. */
@@ -81,11 +96,12 @@ export class HeldWrites {
       const stopTimer = environment.after(time('timeoutMs', timeoutMs), () => giveUp(late(this.#awaited, timeoutMs)))
       const stopListening = signal && onAbort(signal, () => giveUp(aborted(signal)))
       this.#bytes += bytes.length
-      const release = (): void => {
+      const release = (refusal?: ClientError): void => {
         leave()
         const nowMs = environment.monotonicMs()
         const leftMs = Math.max(1, Math.round(startMs + timeoutMs - nowMs))
-        resolve(send({ ...request, startMs: nowMs, options: { ...options, timeoutMs: leftMs } }))
+        if (refusal !== undefined) reject(refusal)
+        else resolve(send({ ...request, startMs: nowMs, options: { ...options, timeoutMs: leftMs } }))
       }
       const place: Place = { call: { request, release } }
       this.#held.push(place)
@@ -102,11 +118,11 @@ export class HeldWrites {
     for (; !this.isEmpty; this.#held.shift()) {
       const call = this.#held.first?.call
       const build = call && this.#buildBefore(call.request)
-      if (build !== undefined) {
+      if (build !== undefined && build.failure === undefined) {
         void this.#watch(build)
         return
       }
-      call?.release()
+      call?.release(build?.failure)
     }
     for (const resolve of this.#onEmpty.splice(0)) resolve()
   }
@@ -116,8 +132,15 @@ export class HeldWrites {
     if (build.isWatched) return
     build.isWatched = true
     await build.watch().catch(noop)
-    if (this.#builds.get(build.name) === build) this.removeBuild(build.name)
+    if (this.#builds.get(build.name) === build && build.failure === undefined) this.removeBuild(build.name)
   }
+}
+
+function undeclared(name: string, cause: ClientError): ClientError {
+  // These codes would say that the write may have been made.
+  const code = cause.code === 'OUTCOME_UNKNOWN' || cause.code === 'REPLY_LOST' ? 'REFUSED' : cause.code
+  const text = `The unique index '${name}' cannot check this write, because its declaration has failed. Nothing was sent. Remove the cause, or call dropIndex('${name}') to write without the index. ${cause.message}`
+  return new ClientError(code, text, { cause })
 }
 
 const late = (name: string, timeoutMs: number): ClientError =>
