@@ -414,8 +414,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * existing entries are added in the background.
    *
    * An index by field needs the valueEncoding 'json'. It is stored with the database, and every `open` maintains it.
-   * Declare an index by function after each `open`, before the first write; otherwise it has to be built again. The
-   * function must be synchronous, and its result must depend only on its arguments.
+   * Declare an index by function after each `open`, before the first write; otherwise it has to be built again, and a
+   * unique one refuses puts. The function must be synchronous, and its result must depend only on its arguments.
    *
    * @example
    * const byEmail = users.index('email', 'email', { unique: true })

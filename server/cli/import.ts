@@ -339,7 +339,7 @@ function counted(entry: FileEntry, types: TypeCounts, input: Input, { nowMs, rep
 function refusal({ item, error }: Failure, input: Input, stored: number): unknown {
   const place = input.placeOf?.(item) ?? `${input.name}:${item.line}`
   const bad = (what: string): Exit => storedBefore(exit(exitCodes.failed, `${place}: ${what}.`), stored)
-  if (codeOf(error) === 'VARVE_DUPLICATE_KEY') {
+  if (codeOf(error) === 'VARVE_DUPLICATE_KEY' || codeOf(error) === 'VARVE_INVALID_ARGUMENT') {
     const first = input.placeOf === undefined ? 'line' : 'key'
     return bad(`the entries from this ${first} on are refused. ${messageOf(error).replace(/\.$/, '')}`)
   }

@@ -9,9 +9,11 @@ import { CacheMiss, putFlags, type Range, type Source } from '../../base/source.
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { Fetches, Slices } from '../../engine/write/derived.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
-import type { IndexSource } from '../model/document.ts'
+import { documentAt, type IndexSource } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
+import { coveredBy } from '../model/stored-index.ts'
 import { Derivation } from '../write/derive.ts'
+import { checkFits } from '../write/misfits.ts'
 import type { LiveIndex } from './live-index.ts'
 import type { IndexContext } from './store.ts'
 
@@ -89,6 +91,20 @@ export function noteMiss(error: unknown, fetches: Fetches | undefined): void {
   fetches.push(error.fetch().catch(noop))
 }
 
+/** Refuses the misfits of a batch for a vector index that has no entries yet, because its record is not written. */
+export function checkVectors({ definition }: LiveIndex, { before, after, keys }: Changes, fetches?: Fetches): void {
+  for (const key of keys) {
+    const documentIn = (at: IndexSource) => coveredBy(definition, documentAt(at, textOf(key), key))
+    try {
+      const document = documentIn(after)
+      if (document !== undefined)
+        checkFits(definition, documentIn(before), document, definition.attributes[0]?.termsOf(document).size === 1)
+    } catch (error) {
+      noteMiss(error, fetches)
+    }
+  }
+}
+
 // A write that cannot wait, as when a synchronous read or a snapshot has brought it forward, precedes the manifest. Until
 // then, and after a crash or a failure until the next `open`, the fingerprint of the record makes earlier versions build
 // the index again.
@@ -109,6 +125,8 @@ export function* deriveChanges(
 ): Slices {
   const { context } = (indexes[0] as LiveIndex).store
   const derivation = new Derivation(indexes, before, after, sink, () => raiseFormat(context, mayWait))
+  // A repair or a restore writes only what was stored, and a server checks its requests itself.
+  derivation.acceptsMisfits = context.skipsUnbuiltIndexes
   for (const range of ranges) {
     try {
       const listed = derivation.range(range)

@@ -1,6 +1,7 @@
 // IndexedSpace: the indexes of one space. The functions of indexes cannot be stored, so a stored index may not be
-// declared in this process. A write then marks it as incomplete, and its next declaration builds it again. An index by
-// field or a schema is declared from its record: by a writer when it opens the database, by a reader at the first use.
+// declared in this process. If it is unique, puts are refused. Any other write marks it as incomplete, and its next
+// declaration builds it again. An index by field or a schema is declared from its record: by a writer when it opens the
+// database, by a reader at the first use.
 
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
@@ -31,12 +32,14 @@ import {
 } from '../model/records.ts'
 import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
+import { refusesMisfits } from '../write/misfits.ts'
+import { undeclaredError } from '../write/refusals.ts'
 import { allowWorkOn } from '../write/work.ts'
-import { changesOf, changesOfCollection, deriveChanges, noteMiss } from './batch-changes.ts'
+import { type Changes, changesOf, changesOfCollection, checkVectors, deriveChanges, noteMiss } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
-import { report, warn } from './steps.ts'
+import { report } from './steps.ts'
 import { byIds, type IndexContext, IndexStore, logWarning } from './store.ts'
 
 /** The cost of comparing an index with a sample, in point reads. */
@@ -58,8 +61,8 @@ export class IndexedSpace implements Derived {
   readonly space: KnownSpace
   readonly #records = new Map<string, IndexRecord>()
   readonly #live = new Map<string, LiveIndex>()
-  /** The undeclared indexes by function that a put has bypassed. Each unique one maps to its warning. */
-  readonly #passed = new WeakMap<IndexRecord, string | undefined>()
+  /** The results of `isStoredAsUnique`, which may read the disk. */
+  readonly #isUnique = new WeakMap<IndexRecord, boolean>()
   readonly #shared: Declarations | undefined
   /** It is set while the space may have an index that is not known here. */
   #refuse: (() => never) | undefined
@@ -123,6 +126,16 @@ export class IndexedSpace implements Derived {
   static idsOfIndexes(context: IndexContext, spaceId: number): number[] {
     const indexed = IndexedSpace.#all(context).find(({ space }) => space.id === spaceId)
     return indexed === undefined ? [] : [...indexed.#records.values()].map(({ id }) => id)
+  }
+
+  /** The spaces with a unique index whose function is not declared. */
+  static withUndeclared(context: IndexContext): IndexedSpace[] {
+    return IndexedSpace.#all(context).filter(({ undeclared }) => undeclared.length > 0)
+  }
+
+  /** The records that state a unique index whose function is not declared. */
+  get undeclared(): IndexRecord[] {
+    return [...this.#records.values()].filter(({ name, unique }) => unique === true && !this.#live.has(name))
   }
 
   static #all({ spaces }: IndexContext): IndexedSpace[] {
@@ -448,9 +461,11 @@ export class IndexedSpace implements Derived {
     const before = this.#latest(fetches === undefined)
     const hasPuts = operations.some(({ type, space }) => type === 'put' && space === this.space.id)
     try {
-      const indexes = this.#maintained(records, before, batch, hasPuts)
-      if (indexes.length > 0)
-        return deriveChanges(indexes, changesOf(before, operations, this.coversHashes), sinkOf(batch), fetches)
+      const indexes = this.#maintained(records, before, batch, hasPuts, operations)
+      if (indexes.length === 0) return undefined
+      const changes = changesOf(before, operations, this.coversHashes)
+      const stored = storedAmong(indexes, changes, fetches)
+      if (stored.length > 0) return deriveChanges(stored, changes, sinkOf(batch), fetches)
     } catch (error) {
       noteMiss(error, fetches)
     }
@@ -462,12 +477,19 @@ export class IndexedSpace implements Derived {
     const before = this.#latest(mayBlock)
     const records = [...this.#records.values()].filter(({ definition }) => coversHashes(definition))
     const indexes = this.#maintained(records, before, batch, workspace.grows)
-    if (indexes.length > 0)
-      deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined, !mayBlock).next()
+    const changes = changesOfCollection(before, workspace, key)
+    const stored = storedAmong(indexes, changes, undefined)
+    if (stored.length > 0) deriveChanges(stored, changes, sinkOf(batch), undefined, !mayBlock).next()
   }
 
-  // Returns the indexes that a write has to update, and marks the others as outdated.
-  #maintained(records: Iterable<IndexRecord>, { source }: IndexSource, batch: Batch, hasPuts: boolean): LiveIndex[] {
+  // Returns the indexes that a write has to update or to fit, and marks the others as outdated.
+  #maintained(
+    records: Iterable<IndexRecord>,
+    { source }: IndexSource,
+    batch: Batch,
+    hasPuts: boolean,
+    operations: readonly LoggedOperation[] = []
+  ): LiveIndex[] {
     const indexes: LiveIndex[] = []
     for (const record of records) {
       const live = this.#live.get(record.name)
@@ -476,10 +498,10 @@ export class IndexedSpace implements Derived {
         if (live.diskFault !== undefined && live.blocksPuts && hasPuts && batch.puts > 0)
           refuseSuspended(live, live.diskFault)
         live.writes++
-        if (live.isStored) indexes.push(live)
+        if (live.isStored || refusesMisfits(live.definition)) indexes.push(live)
         continue
       }
-      if (hasPuts && live === undefined && record.definition === undefined) this.#warnOnce(record)
+      if (hasPuts && live === undefined && record.definition === undefined) this.#checkUndeclared(record, operations)
       else if (hasPuts && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
         this.#checkUnmaintained(record, live)
       if (!isOutdatedIn(source, systemSpace, record.id)) noteOutdated(sinkOf(batch), systemSpace, record.id)
@@ -487,19 +509,15 @@ export class IndexedSpace implements Derived {
     return indexes
   }
 
-  /** Returns a warning for each unique index that does not check puts. */
-  warnings(): string[] {
-    return [...this.#records.values()].flatMap((record) => this.#passed.get(record) ?? [])
-  }
-
-  #warnOnce(record: IndexRecord): void {
-    const { store, space } = this
-    if (this.#passed.has(record)) return
-    const isUnique = isStoredAsUnique(store, record)
-    const place = space.name === '' ? 'the default space' : `the space '${space.name}'`
-    const text = `The unique index '${record.name}' of ${place} does not check the writes, because its function is not declared. Its next declaration reports any duplicates. Declare it before the first write, use an index by field, or drop it.`
-    this.#passed.set(record, isUnique ? text : undefined)
-    if (isUnique) warn(store.context, record.name, text)
+  // A collection has no index keys in an index by function, so only a value can be a duplicate.
+  #checkUndeclared(record: IndexRecord, operations: readonly LoggedOperation[]): void {
+    const isServed = this.store.context.skipsUnbuiltIndexes
+    // A server checks each request itself, and its batch may have dropped the index. A restore writes what was stored.
+    if (isServed && record.unique === true) return
+    const isUnique = this.#isUnique.get(record) ?? isStoredAsUnique(this.store, record)
+    this.#isUnique.set(record, isUnique)
+    if (isUnique && operations.some((one) => one.type === 'put' && one.space === this.space.id && !one.isTyped))
+      throw undeclaredError(record, isServed)
   }
 
   // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.
@@ -523,6 +541,13 @@ export class IndexedSpace implements Derived {
   erase(batch: Batch): void {
     for (const { id } of this.#records.values()) eraseIndex(sinkOf(batch), byIds, id)
   }
+}
+
+// Returns the indexes whose records are written. The others only check the vectors of the changes.
+function storedAmong(indexes: LiveIndex[], changes: Changes, fetches: Fetches | undefined): LiveIndex[] {
+  if (indexes.every(({ isStored }) => isStored)) return indexes
+  for (const live of indexes) if (!live.isStored) checkVectors(live, changes, fetches)
+  return indexes.filter(({ isStored }) => isStored)
 }
 
 export const droppedIndexError = (name: string): VarveError =>

@@ -4,17 +4,21 @@
 import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError, withoutFrames } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import type { Steps } from '../../base/source.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
 import { isDiskFault, isIoError, isTransientIoError, Retry, withRetries } from '../../disk/retries.ts'
 import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Definition } from '../model/definition.ts'
+import type { IndexSource } from '../model/document.ts'
 import { LeftOutWarnings } from '../model/left-out.ts'
-import { type IndexRecord, noteDuplicates, putNewIndex } from '../model/records.ts'
+import { type IndexRecord, noteDuplicates, noteMisfits, putNewIndex } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates, oldDuplicatesError } from '../write/duplicates.ts'
+import { oldMisfitError } from '../write/misfits.ts'
 import { verifyIndex } from '../write/verify.ts'
 import { Build } from './build.ts'
 import { hasMark, markedAt } from './catalog.ts'
@@ -38,6 +42,8 @@ export class LiveIndex implements StoredIndex {
   definition: Definition
   /** Whether the program has declared the index. It is false if the program has only named a stored index by field. */
   isDeclared = false
+  /** Whether the program has asked for `ready` since its last declaration. */
+  isReadyAsked = false
   /** A promise that settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
@@ -110,12 +116,17 @@ export class LiveIndex implements StoredIndex {
     return this.built
   }
 
-  /** A promise like `built`, which also rejects if a unique index has duplicates. */
+  /** A promise like `built`, which also rejects if the build has met duplicates or misfits that are still there. */
   get ready(): Promise<void> {
+    this.isReadyAsked = true
+    return this.#whenReady()
+  }
+
+  #whenReady(): Promise<void> {
     const built = this.whenBuilt()
     if (this.#ready === undefined) {
       this.#hasReported = false
-      const ready = built.then(() => withRetries(() => this.#checkDuplicates(), this.store.context))
+      const ready = built.then(() => withRetries(() => this.#checkOldEntries(), this.store.context))
       this.#ready = ready
       ready.catch((error) => {
         if (this.#ready === ready && isIoError(error)) this.#ready = undefined
@@ -124,7 +135,7 @@ export class LiveIndex implements StoredIndex {
     return this.#ready
   }
 
-  /** Accepts a repeated declaration with the same terms. The next use of `ready` looks for duplicates again. */
+  /** Accepts a repeated declaration with the same terms. The next use of `ready` looks for duplicates and misfits again. */
   redeclare(definition: Definition): void {
     this.definition = definition
     if (this.#hasReported) this.#ready = undefined
@@ -155,7 +166,7 @@ export class LiveIndex implements StoredIndex {
     }
     this.completeSequence = markedAt(store, record.id, 'complete') as number
     if (!hasMark(store, record.id, 'swept')) this.orphanGc.addWholeIndex()
-    if (record.duplicates === 'found') this.#reportFailure()
+    if (record.duplicates === 'found' || record.misfits === 'found') this.#reportFailure()
   }
 
   /** Takes the place of `build` if `stored`, the write of the record, has marked the index as complete. */
@@ -281,22 +292,24 @@ export class LiveIndex implements StoredIndex {
   }
 
   #reportFailure(): void {
-    this.ready.catch((error) => report(this.store.context, `building the index '${this.record.name}'`, error))
+    this.#whenReady().catch((error) => report(this.store.context, `building the index '${this.record.name}'`, error))
   }
 
-  async #checkDuplicates(): Promise<void> {
+  async #checkOldEntries(): Promise<void> {
     const { store, record } = this
-    if (record.duplicates !== 'found') return
+    const hasMisfits = record.misfits === 'found'
+    if (record.duplicates !== 'found' && !hasMisfits) return
     const snapshot = store.context.snapshot(this.redeclare)
-    const duplicates = await readInSlices(store, record.spaceId, snapshot, (at, counter) =>
-      findDuplicates(this, at, counter)
-    ).finally(() => snapshot.close())
-    this.#hasReported = duplicates.size > 0
-    if (duplicates.size > 0) throw oldDuplicatesError(this.definition, duplicates)
+    const find = (at: IndexSource, counter: WorkCounter): Steps<Error | undefined> =>
+      hasMisfits ? oldMisfitError(this, at, counter) : duplicatesError(this, at, counter)
+    const error = await readInSlices(store, record.spaceId, snapshot, find).finally(() => snapshot.close())
+    this.#hasReported = error !== undefined
+    if (error !== undefined) throw error
+    const note = hasMisfits ? noteMisfits : noteDuplicates
     // If the note cannot be written, the next open only has to look again.
     if (store.isWriter)
       await this.#runner
-        .write(({ system }, sink) => Object.assign(record, noteDuplicates(sink, system, record, 'removed')))
+        .write(({ system }, sink) => Object.assign(record, note(sink, system, record, 'removed')))
         .catch(noop)
   }
 
@@ -313,4 +326,9 @@ export class LiveIndex implements StoredIndex {
   async idle(): Promise<void> {
     await Promise.allSettled([this.built, this.orphanGc.running])
   }
+}
+
+function* duplicatesError(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<Error | undefined> {
+  const duplicates = yield* findDuplicates(index, at, counter)
+  return duplicates.size === 0 ? undefined : oldDuplicatesError(index.definition, duplicates)
 }

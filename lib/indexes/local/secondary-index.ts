@@ -157,7 +157,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
 export class Index<Key = string, Value = string, Wanted = IndexKey> extends IndexReads<Key, Value, Wanted> {
   /**
    * Resolves when the index has all entries of the space. Rejects if it could not be built, and with VARVE_DUPLICATE_KEY
-   * if a unique index has duplicates from the time before it; such an index works nevertheless.
+   * if a unique index has duplicates from the time before it; such an index works nevertheless. So does a vector index,
+   * for which it rejects with VARVE_INVALID_ARGUMENT if earlier entries have vectors that do not fit.
    */
   get ready(): Promise<void> {
     return this.live.ready

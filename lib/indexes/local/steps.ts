@@ -3,7 +3,7 @@
 
 import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
-import { invalid, toVarveError, VarveError } from '../../base/errors.ts'
+import { toVarveError, VarveError } from '../../base/errors.ts'
 import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
@@ -132,19 +132,10 @@ export function report(context: IndexContext, what: string, cause: unknown): voi
 }
 
 /** Warns after the present write, in which no listener may run. Under a server it emits an event, which the server logs. */
-export function warn(context: IndexContext, name: string, text: string): void {
-  afterWrite(() => {
-    if (context.skipsUnbuiltIndexes) report(context, `maintaining the index '${name}'`, invalid(text))
-    else logWarning(context.settings, text)
-  })
-}
-
-/** `warn` for a cause that is no failure. */
 export function warnOfLeftOut(context: IndexContext, message: string): void {
-  afterWrite(() => {
+  const warn = (): void => {
     if (context.skipsUnbuiltIndexes) context.emit('index-warning', { message })
     else logWarning(context.settings, message, 'IndexWarning')
-  })
+  }
+  Promise.resolve().then(warn).catch(noop)
 }
-
-const afterWrite = (call: () => void): void => void Promise.resolve().then(call).catch(noop)

@@ -52,6 +52,8 @@ export interface IndexRecord {
   /** Whether an index by function is unique. Older records lack it, so read it with `isStoredAsUnique`. */
   readonly unique?: true
   readonly duplicates?: 'found' | 'removed'
+  /** Whether the build of a vector index has met misfits (write/misfits.ts). */
+  readonly misfits?: 'found' | 'removed'
   /** Whether the index may have entries of neighbours. A record in memory may lack it, so read it with `storedRecordOf`. */
   readonly neighbours?: true
 }
@@ -70,6 +72,7 @@ export interface BuildState extends Progress {
   readonly end?: string
   /** The reason why the index has refused a document. It becomes the `failure` at the end of the build. */
   readonly refusal?: string | undefined
+  readonly hasMisfits?: true
 }
 
 const marks = ['complete', 'swept', 'build', 'sweep'] as const
@@ -157,6 +160,18 @@ export function noteDuplicates(
   duplicates: 'found' | 'removed'
 ): IndexRecord {
   const changed = { ...record, fingerprint: changedFingerprintOf(record), duplicates }
+  putRecord(sink, system, changed)
+  return changed
+}
+
+/** Notes in the record that misfits were found or removed, and returns the changed record. */
+export function noteMisfits(
+  sink: Sink,
+  system: number,
+  record: IndexRecord,
+  misfits: 'found' | 'removed'
+): IndexRecord {
+  const changed = { ...record, misfits }
   putRecord(sink, system, changed)
   return changed
 }

@@ -6,13 +6,14 @@ import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Work } from '../../disk/crash-guard.ts'
 import { buildStateIn } from '../model/catalog.ts'
-import type { IndexSource } from '../model/document.ts'
+import type { Document, IndexSource } from '../model/document.ts'
 import {
   type BuildState,
   type IndexRecord,
   newBuild,
   noteComplete,
   noteDuplicates,
+  noteMisfits,
   putBuildState,
   storedRecordOf
 } from '../model/records.ts'
@@ -21,6 +22,7 @@ import { behind, intersection, isEmpty } from '../model/spans.ts'
 import { allowsNeighbours, hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
 import { DocumentBuild, type StepContext, type Unfinished } from './document-build.ts'
 import { holderOf, type IndexEntry } from './entries.ts'
+import { refusesMisfits } from './misfits.ts'
 import { costOf, passStep, rangeOf, stepCounter } from './slices.ts'
 import { visitedDocument } from './work.ts'
 
@@ -41,7 +43,7 @@ export interface BuildStep {
   readonly state: BuildState
   /** Whether the build has ended. The index is then complete, unless the state has a `failure`. */
   readonly isDone: boolean
-  /** The new record, if the step has found the first duplicate. */
+  /** The new record, if the step has found the first duplicate, or has ended a build that has met misfits. */
   readonly record?: IndexRecord
   /** The document within which the step has ended. */
   readonly unfinished?: Unfinished | undefined
@@ -69,6 +71,7 @@ export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, optio
   const state = isDone ? { ...step.state, failure: step.state.refusal } : step.state
   if (isDone && state.failure === undefined) noteComplete(sink, at.system, id)
   else putBuildState(sink, at.system, id, state)
+  if (isDone && state.hasMisfits) return { state, isDone, record: noteMisfits(sink, at.system, index.record, 'found') }
   return { state, isDone, unfinished: step.unfinished }
 }
 
@@ -106,7 +109,11 @@ export function addDocuments(
     sink.put(at.entriesOf(record.id), key, value, expiresAt)
     return true
   }
-  const context: StepContext = { index, at, counter, add, onRefusal }
+  const onLeftOut = (document: Document): void => {
+    if (!refusesMisfits(definition)) index.leftOut?.note(definition, document)
+    else if (definition.problemOf(document) !== undefined) state.hasMisfits = true
+  }
+  const context: StepContext = { index, at, counter, add, onRefusal, onLeftOut }
   const begin = (key: string, keyBytes: Buffer): DocumentBuild | undefined => {
     const document = visitedDocument(work, at, key, keyBytes)
     counter.spend(costOf(document))

@@ -32,6 +32,7 @@ import {
 } from '../model/stored-index.ts'
 import { duplicateError, longNeighbourError, neighboursError, neighboursMax } from './duplicates.ts'
 import { asNeighbour, holderOf } from './entries.ts'
+import { checkFits, refusesMisfits } from './misfits.ts'
 import { costOf, DocumentCounter, entryUnitsOf, rangeOf, retried, termCost } from './slices.ts'
 
 /** The state of the derivation for one changed key. */
@@ -77,6 +78,8 @@ export const isEverything = ({ gte, lt }: Range): boolean => (gte?.length ?? 0) 
 export class Derivation {
   /** Whether a damaged hash, or a document that is too large, may have left index entries behind. */
   hasLeftOrphans = false
+  /** Whether the writes only move or restore stored documents, which keep their misfits (misfits.ts). */
+  acceptsMisfits = false
   /** The ranges that `all` has left to a sweep. */
   readonly leftRanges: Range[] = []
   readonly #indexes: readonly StoredIndex[]
@@ -223,6 +226,8 @@ export class Derivation {
       if (oldSteps !== undefined || steps !== undefined) return this.#updateLong(attribute, change, oldSteps, steps)
       const old = indexedTermsOf(attribute, before)
       difference = differenceOf(attribute, change, old, after === undefined ? noTerms : attribute.termsOf(after))
+      if (attribute.vector !== undefined && after !== undefined && !this.acceptsMisfits)
+        checkFits(change.index.definition, before, after, difference.terms.size > 0)
     } catch (error) {
       return this.#updateAfter(missOf(error), attribute, change)
     }
@@ -436,8 +441,9 @@ function differenceOf(
   terms: ReadonlySet<string>
 ): Difference {
   const { before, after, keyBytes } = change
+  const { definition, leftOut } = change.index
   if (old === unknownTerms) change.hasUnknownTerms = true
-  if (after !== undefined && terms.size === 0) change.index.leftOut?.note(change.index.definition, after)
+  if (after !== undefined && terms.size === 0 && !refusesMisfits(definition)) leftOut?.note(definition, after)
   if (after === undefined || terms.size === 0)
     return { attribute, old, terms, value: keyBytes, expiresAt: undefined, isSame: false }
   const expiresAt = attribute.expiryOf(after)

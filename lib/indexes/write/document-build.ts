@@ -20,6 +20,8 @@ export interface StepContext {
   /** Returns false to end the document. It may throw a CacheMiss, and then has no effect. */
   add(entry: IndexEntry, key: string): boolean
   onRefusal(error: Error): void
+  /** Is called for a document without terms. It may throw a CacheMiss. */
+  onLeftOut(document: Document): void
 }
 
 /** A document whose entries the steps so far have written in part. */
@@ -114,7 +116,7 @@ export class DocumentBuild {
         // A hash has to be read before the first pause.
         expiresAt = attribute.expiryOf(document)
         terms = computing === undefined ? attribute.termsOf(document) : yield* computing
-        if (terms.size === 0) this.#step.index.leftOut?.note(definition, document)
+        if (terms.size === 0) this.#step.onLeftOut(document)
         value = (terms.size > 0 && attribute.vectorOf?.(document)) || this.#keyBytes
       } catch (error) {
         if (isRefusal(error)) return this.#step.onRefusal(error)

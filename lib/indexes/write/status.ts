@@ -6,6 +6,7 @@ import type { IndexSource } from '../model/document.ts'
 import type { IndexRecord } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { findDuplicates, oldDuplicatesError } from './duplicates.ts'
+import { oldMisfitError } from './misfits.ts'
 
 export interface IndexStatus {
   readonly name: string
@@ -16,11 +17,11 @@ export interface IndexStatus {
   /** The progress of a build, in keys. `total` is 0 until they are counted. */
   readonly done: number
   readonly total: number
-  /** The explanation of a state other than 'ready' and 'building'. */
+  /** The explanation of a state other than 'ready' and 'building'. With 'ready', it names a vector that the index lacks. */
   readonly error: string | null
 }
 
-/** Returns the status of an index. If its build has found duplicates, this scans it to see whether some are left. */
+/** Returns the status of an index. If its build has found duplicates or misfits, this scans it to see whether some are left. */
 export function* statusOf(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<IndexStatus> {
   const { record, definition, isComplete, progress } = index
   const { done = 0, total, failure } = progress ?? {}
@@ -33,6 +34,8 @@ export function* statusOf(index: StoredIndex, at: IndexSource, counter: WorkCoun
     total: total === undefined ? 0 : Math.max(done, total),
     error: failure ?? null
   }
+  if (isComplete && record.misfits === 'found')
+    return { ...status, error: (yield* oldMisfitError(index, at, counter))?.message ?? null }
   if (!isComplete || record.duplicates !== 'found') return status
   const duplicates = yield* findDuplicates(index, at, counter)
   if (duplicates.size === 0) return status

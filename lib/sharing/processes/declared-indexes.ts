@@ -1,6 +1,6 @@
 // DeclaredIndexes: the indexes that this process has declared on a shared database. The owner builds and maintains them.
 // A declaration lasts through changes of the owner and through rebuilds, until this process drops or replaces it.
-// Another process can only suspend it (owner-indexes.ts).
+// Another process can only suspend it. One that differs from the stored index is tentative at first (owner-indexes.ts).
 
 import { noop } from '../../base/empty.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
@@ -21,6 +21,7 @@ interface DeclaringProcess {
   readonly isOwner: boolean
   /** The opens of the directory in this thread, the oldest first. This one is among them (thread-opens.ts). */
   readonly opens: readonly DeclaredIndexes[]
+  readonly outbox: { readonly isNeeded: boolean }
   ask(task: Task): Promise<unknown>
   announceFunctions(functions: SentIndex[], claims: IndexClaim[]): void
 }
@@ -59,6 +60,8 @@ export class DeclaredIndexes implements Declarations {
   /** For each index, the last declaration or drop while it is unanswered. */
   readonly #lastTasks = new Map<string, OwnClaim>()
   readonly #withOtherKeys = new WeakSet<LiveIndex>()
+  /** The declarations that may have given way to another process, and have not taken effect since. */
+  readonly #tentative = new WeakSet<LiveIndex>()
 
   constructor(context: IndexContext, process: DeclaringProcess) {
     this.#context = context
@@ -114,7 +117,11 @@ export class DeclaredIndexes implements Declarations {
   }
 
   #sentClaim({ space, name, live }: OwnClaim): IndexClaim {
-    const declared = live && { index: sentIndex(live), hasOtherKeys: this.#withOtherKeys.has(live) }
+    const declared = live && {
+      index: sentIndex(live),
+      hasOtherKeys: this.#withOtherKeys.has(live),
+      isTentative: this.#tentative.has(live)
+    }
     return { space: space.name, name, ...(space.state !== 'new' && { spaceId: space.id }), ...declared }
   }
 
@@ -125,6 +132,8 @@ export class DeclaredIndexes implements Declarations {
       if (record.definition !== undefined || !this.#isComplete(record)) return false
       const live = this.#live.get(indexKey(record))
       if (live !== undefined && this.#isPending(live)) return false
+      // The last owner may have left so that an unanswered put can make the declaration take effect.
+      if (live !== undefined && this.#tentative.has(live) && this.#process.outbox.isNeeded) return false
       return !functions.some((one) => indexKey(one) === indexKey(record) && isBuiltFor(record, one.fingerprint))
     })
   }
@@ -173,9 +182,24 @@ export class DeclaredIndexes implements Declarations {
     this.#announce(claim)
   }
 
+  // The opens that hot reloads have left behind never close, so a declaration does not give way to those of its thread.
   #send(live: LiveIndex): Promise<void> {
+    const key = indexKey(live.record)
+    const indexed = IndexedSpace.of(this.#context, live.space)
+    const isReplaced = ({ index }: IndexClaim): boolean =>
+      index !== undefined && indexKey(index) === key && indexed.recordFor(index) !== undefined
+    const isTentative =
+      this.#recordFor(live) === undefined &&
+      !this.#process.opens.some((open) => open !== this && open.claims.some(isReplaced))
+    live.isReadyAsked = false
+    if (isTentative) this.#tentative.add(live)
+    return this.#ask(live, isTentative)
+  }
+
+  #ask(live: LiveIndex, isTentative: boolean): Promise<void> {
     const index = sentIndex(live)
-    return this.#claim({ space: live.space, name: index.name, live }, { type: 'declare', index })
+    if (!isTentative) this.#tentative.delete(live)
+    return this.#claim({ space: live.space, name: index.name, live }, { type: 'declare', index, isTentative })
   }
 
   async #claim(claim: OwnClaim, task: Task): Promise<void> {
@@ -210,7 +234,7 @@ export class DeclaredIndexes implements Declarations {
     const { name } = live.record
     let record: IndexRecord | undefined
     do {
-      await this.#process.ask({ type: 'build', index: sentIndex(live) })
+      await this.#askToBuild(live)
       checkNotDropped(live.space)
       record = this.#recordFor(live)
       if (record === undefined || live.failure !== undefined) throw droppedIndexError(name)
@@ -225,6 +249,20 @@ export class DeclaredIndexes implements Declarations {
       this.#announce({ space: live.space, name, live })
     }
     if (!agrees) throw otherKeysError(name)
+  }
+
+  // A tentative declaration takes effect once the program asks for `ready`, also while the owner is being asked.
+  async #askToBuild(live: LiveIndex): Promise<void> {
+    const insists = (): boolean => live.isReadyAsked && this.#tentative.has(live) && live.failure === undefined
+    if (this.#recordFor(live) !== undefined) this.#tentative.delete(live)
+    if (insists()) await this.#ask(live, false)
+    try {
+      await this.#process.ask({ type: 'build', index: sentIndex(live) })
+      this.#tentative.delete(live)
+    } catch (error) {
+      if (!insists()) throw error
+      await this.#askToBuild(live)
+    }
   }
 
   async drop(space: KnownSpace, name: string): Promise<void> {

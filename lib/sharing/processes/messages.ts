@@ -28,6 +28,8 @@ export interface IndexClaim extends IndexName {
   readonly spaceId?: number
   /** Whether the function disagrees with the stored index, although it has the same fingerprint. */
   readonly hasOtherKeys?: boolean
+  /** Whether the declaration gives way to that of another process, until its own process puts into the space. */
+  readonly isTentative?: boolean
 }
 
 /**
@@ -56,7 +58,9 @@ export type Task =
   | { readonly type: 'pin' | 'unpin'; readonly copy: number; readonly givesWay?: boolean }
   /** Releases tables of a pin, and answers with its state. Versions up to 0.6.0 answer with nothing. */
   | { readonly type: 'release'; readonly copy: number; readonly tables: readonly number[] }
-  | { readonly type: 'declare' | 'build'; readonly index: SentIndex }
+  /** Versions up to 0.8.0 neither send nor read `isTentative`. */
+  | { readonly type: 'declare'; readonly index: SentIndex; readonly isTentative?: boolean }
+  | { readonly type: 'build'; readonly index: SentIndex }
   | { readonly type: 'dropIndex'; readonly space: string; readonly name: string }
 
 export interface TaskCall {
@@ -87,7 +91,7 @@ export type NoticeToOwner =
   /** Up to 0.7.0, an owner takes it for a ping. */
   | ({ readonly notice: 'reads' } & ReadReport)
 
-/** `stats` answers a ping, and precedes events and the answers of tasks. varve 0.3.0 gets no `warning`. */
+/** `stats` answers a ping, and precedes events and the answers of tasks. */
 export type News =
   | { readonly notice: 'stats'; readonly stats: unknown }
   | {
@@ -97,7 +101,6 @@ export type News =
       readonly error: SentError | undefined
     }
   | { readonly notice: 'resting' | 'moved' }
-  | { readonly notice: 'warning'; readonly text: string }
   | { readonly notice: 'progress'; readonly index: SentIndex; readonly done: number; readonly total: number }
 
 export type ToOwner = Requests | Question | Question<TaskCall> | NoticeToOwner

@@ -3,7 +3,8 @@
 // Two releases of an application may disagree about an index. So the owner keeps the *claim* of each process: its last
 // declaration or drop of that index.
 //
-// 1. The latest declaration or drop takes effect.
+// 1. The latest declaration or drop takes effect. But a *tentative* declaration displaces none of another process until
+//    its own process puts into the space, or awaits `ready`. So a job that only reads disturbs nobody.
 // 2. A declaration that the owner does not maintain is *suspended*. Its process cannot read the index. If the index is
 //    unique, the process cannot put entries into the space either.
 // 3. A suspended declaration is restored when no connected process claims what is stored in its place.
@@ -18,7 +19,9 @@ import type { Components } from '../../components/components.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { droppedIndexError, IndexedSpace } from '../../indexes/local/indexed-space.ts'
 import { Definition } from '../../indexes/model/definition.ts'
+import type { Requests } from '../rpc/messages.ts'
 import type { Refusals } from '../rpc/owner-calls.ts'
+import { type PutTargets, putTargetsOf } from '../rpc/put-targets.ts'
 import { type DeclaredIndexes, indexKey, otherKeysError } from './declared-indexes.ts'
 import { type IndexClaim, type IndexName, type News, ranks, type SentIndex } from './messages.ts'
 
@@ -37,15 +40,18 @@ export interface Declarer {
 interface Serving {
   readonly peers: Iterable<Declarer>
   announce(news: News): void
+  /** Resolves when the writes that have arrived have begun. */
+  begun(): Promise<void>
   /** Resolves when the writes that have arrived are answered. */
   answered(): Promise<void>
 }
 
-interface Claim extends IndexClaim {
+interface Claim extends Omit<IndexClaim, 'isTentative'> {
   /** A claim ends when its space is dropped. */
   readonly knownSpace: KnownSpace
   /** Why the last attempt to restore it has failed. */
   failure?: Error
+  isTentative?: boolean
 }
 
 type Declaration = Claim & { readonly index: SentIndex }
@@ -62,7 +68,13 @@ export class OwnerIndexes {
   readonly #claims = new WeakMap<Declarer, Map<string, Claim>>()
   /** A process of varve 0.3.0 forgets a declaration that another one replaces, so rules 2 and 3 do not apply to it. */
   readonly #forgetful = new WeakSet<Declarer>()
-  readonly #sentWarnings = new WeakMap<Declarer, readonly string[]>()
+  /** The messages that `beforeWrites` has dealt with. */
+  readonly #prepared = new WeakSet<Requests>()
+  /** The processes that may have a tentative declaration. */
+  readonly #tentative = new WeakSet<Declarer>()
+  /** The spaces with a unique index whose function this owner lacks, while a process that has it may still take over. */
+  #undeclared: IndexedSpace[]
+  readonly #startMs = timers.monotonicMs()
   /** The declarations and drops that wait for earlier writes. */
   readonly #changing = new Map<IndexName, Declarer>()
   /** The processes that had no suspended unique index at their last write, if nothing has changed since. */
@@ -75,6 +87,7 @@ export class OwnerIndexes {
     this.#components = components
     this.#own = own
     this.#serving = serving
+    this.#undeclared = IndexedSpace.withUndeclared(components)
   }
 
   /** Takes the claims of a process that has connected. Its requests have to wait for the result. */
@@ -85,8 +98,9 @@ export class OwnerIndexes {
     for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
       // The program of a new owner may still declare the function of a stored index.
       const isEarly = waitedMs < this.#components.settings.ownerTimeoutMs
-      const isAwaited = ({ index, failure }: Declaration): boolean =>
-        this.#isUndecided(index, from) || (isEarly && !failure && this.#isStored(index) && hasFunction(from, index))
+      const isAwaited = ({ index, failure, isTentative }: Declaration): boolean =>
+        (!isTentative && this.#isUndecided(index, from)) ||
+        (isEarly && !failure && this.#isStored(index) && hasFunction(from, index))
       if (!this.#suspendedOf(from).some(isAwaited)) return
       await pauseFor(from)
     }
@@ -106,13 +120,15 @@ export class OwnerIndexes {
     for (const claim of claims) {
       const knownSpace = this.#of(claim).space
       if ((claim.spaceId ?? knownSpace.id) === knownSpace.id) known.set(indexKey(claim), { ...claim, knownSpace })
+      if (claim.isTentative === true) this.#tentative.add(from)
     }
     this.restore()
   }
 
-  async declare(index: SentIndex, from: Declarer): Promise<void> {
+  async declare(index: SentIndex, from: Declarer, isTentative = false): Promise<void> {
     const claim = { space: index.space, name: index.name, index }
     for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
+      if (isTentative && this.#mayDisplace(index, from)) return this.note(from, [{ ...claim, isTentative }])
       const definition = this.#definitionOf(index)
       if (definition !== undefined) return this.#change(claim, from, () => void this.#of(index).declare(definition))
       // The process has dropped or replaced the index since.
@@ -127,6 +143,60 @@ export class OwnerIndexes {
       }
       await pauseFor(from)
     }
+  }
+
+  // Whether a declaration would suspend that of another process: by replacing it, or by a handover to a process whose
+  // function differs. Before all processes have connected, any of them may have declared what is stored.
+  #mayDisplace(index: SentIndex, from: Declarer): boolean {
+    const isDefended = (named: IndexName): boolean =>
+      !this.#hasGathered || this.#rivalsOf(named).some((rival) => rival !== from)
+    if (this.#isStored(index)) return false
+    if (this.#of(index).names().includes(index.name)) return isDefended(index)
+    const isOtherThere = (one: SentIndex): boolean =>
+      !hasFunction(from, one) && from.functions.some((its) => indexKey(its) === indexKey(one))
+    const replaced = this.#definitionOf(index) === undefined ? this.#neededFunctions().filter(isOtherThere) : []
+    return replaced.some((one) => this.#isStored(one) && isDefended(one))
+  }
+
+  /**
+   * Returns a promise if the requests have to wait: for the tentative declarations of the spaces into which they put, or
+   * for a process that has the function of a unique index.
+   */
+  beforeWrites(from: Declarer, message: Requests, bytes: Buffer): Promise<void> | undefined {
+    if ((this.#undeclared.length === 0 && !this.#tentative.has(from)) || this.#prepared.has(message)) return undefined
+    this.#undeclared = this.#isEarly ? this.#undeclared.filter(({ undeclared }) => undeclared.length > 0) : []
+    if (this.#tentativeOf(from).length === 0) this.#tentative.delete(from)
+    if (this.#undeclared.length === 0 && !this.#tentative.has(from)) return undefined
+    this.#prepared.add(message)
+    return putTargetsOf(this.#components, message, bytes).then((targets) => this.#prepare(from, targets))
+  }
+
+  async #prepare(from: Declarer, { values, hashes }: PutTargets): Promise<void> {
+    const isPutInto = ({ index, knownSpace: { id } }: Declaration): boolean =>
+      values.has(id) || (hashes.has(id) && index.options.hashes !== undefined)
+    for (const claim of this.#tentativeOf(from).filter(isPutInto)) {
+      claim.isTentative = false
+      await this.#serving.begun()
+      // `refusalsFor` and the reads of the index report a failure.
+      await this.declare(claim.index, from).catch(noop)
+    }
+    const mayBeDeclared = ({ space, undeclared }: IndexedSpace): boolean =>
+      values.has(space.id) && undeclared.some((record) => !this.#hasGathered || this.#isOffered(record, from))
+    while (!from.isGone && this.#isEarly && this.#undeclared.some(mayBeDeclared)) await pauseFor(from)
+  }
+
+  get #isEarly(): boolean {
+    return timers.monotonicMs() - this.#startMs < this.#components.settings.ownerTimeoutMs
+  }
+
+  #isOffered(named: IndexName, except: Declarer): boolean {
+    const offers = (one: Declarer): boolean =>
+      one.functions.some((index) => indexKey(index) === indexKey(named) && this.#canOwn(one, index))
+    return this.#present().some((one) => one !== except && offers(one))
+  }
+
+  #tentativeOf(from: Declarer): Declaration[] {
+    return this.#declarationsOf(from).filter(({ isTentative }) => isTentative === true)
   }
 
   drop({ space, name }: IndexName, from: Declarer): Promise<void> {
@@ -180,6 +250,9 @@ export class OwnerIndexes {
         }
       }
     }
+    // A declaration that has taken effect does not take the index back from a later one.
+    for (const from of this.#present())
+      for (const claim of this.#tentativeOf(from)) claim.isTentative = !this.#isStored(claim.index)
   }
 
   #restore(index: SentIndex, from: Declarer): void {
@@ -214,22 +287,15 @@ export class OwnerIndexes {
     return undefined
   }
 
-  /** Returns each warning about the indexes of a space once for each process. The owner logs them by itself. */
-  newWarningsFor(from: Declarer, { derived }: KnownSpace): string[] {
-    if (from.isLocal || this.#forgetful.has(from) || !(derived instanceof IndexedSpace)) return []
-    const sent = this.#sentWarnings.get(from) ?? []
-    const texts = derived.warnings().filter((text) => !sent.includes(text))
-    if (texts.length > 0) this.#sentWarnings.set(from, [...sent, ...texts])
-    return texts
-  }
-
   /** Whether the process has all functions that the owner needs. */
   areMaintainedBy(other: Declarer): boolean {
     return this.#neededFunctions().every((index) => hasFunction(other, index))
   }
 
   #neededFunctions(): SentIndex[] {
-    return this.#own.functions.filter((index) => this.#isStored(index) || this.#claimantsOfStored(index).length === 0)
+    // The owner's own claim of what is stored may be the declaration that it is just replacing.
+    const isFree = (index: SentIndex): boolean => this.#claimantsOfStored(index).every(({ isLocal }) => isLocal)
+    return this.#own.functions.filter((index) => this.#isStored(index) || isFree(index))
   }
 
   #canOwn(from: Declarer, index: SentIndex): boolean {
@@ -248,9 +314,12 @@ export class OwnerIndexes {
 
   // The process whose claim keeps a declaration suspended. A claim that no owner can maintain does not count.
   #rivalOf(wanted: SentIndex): Declarer | undefined {
-    if (this.#isStored(wanted)) return undefined
-    return this.#claimantsOfStored(wanted).find((one) => {
-      const index = this.#claimOf(one, wanted)?.index
+    return this.#isStored(wanted) ? undefined : this.#rivalsOf(wanted)[0]
+  }
+
+  #rivalsOf(named: IndexName): Declarer[] {
+    return this.#claimantsOfStored(named).filter((one) => {
+      const index = this.#claimOf(one, named)?.index
       return index === undefined || this.#of(index).maintains(index) || this.#canOwn(one, index)
     })
   }
@@ -263,7 +332,11 @@ export class OwnerIndexes {
 
   #causeOf(index: SentIndex, from: Declarer): Error {
     const rival = this.#rivalOf(index)
-    if (rival !== undefined) return suspendedError(index, rival, deedOf(this.#claimOf(rival, index)?.index))
+    if (rival !== undefined) {
+      const theirs = this.#claimOf(rival, index)?.index
+      const isTentative = this.#claimOf(from, index)?.isTentative === true
+      return isTentative ? tentativeError(index, rival, theirs) : suspendedError(index, rival, deedOf(theirs), theirs)
+    }
     if (this.#definitionOf(index) !== undefined)
       return this.#claimOf(from, index)?.failure ?? droppedIndexError(index.name)
     const lacking = this.#neededFunctions().find((one) => !hasFunction(from, one))
@@ -318,17 +391,31 @@ const pauseFor = ({ isLocal }: Declarer): Promise<void> => sleep(isLocal ? keepA
 const hasFunction = ({ functions }: Declarer, { space, name, fingerprint }: SentIndex): boolean =>
   functions.some((one) => one.space === space && one.name === name && one.fingerprint === fingerprint)
 
-function deedOf(index: SentIndex | undefined): string {
-  if (index === undefined) return 'has dropped it'
-  const source = index.fields === undefined ? 'a function' : JSON.stringify(index.fields)
-  return `has replaced it with another declaration (${source}, ${JSON.stringify(index.options)})`
-}
+const textOf = ({ fields, options }: SentIndex): string =>
+  `${fields === undefined ? 'a function' : JSON.stringify(fields)}, ${JSON.stringify(options)}`
 
-function suspendedError({ name, options }: SentIndex, { wire }: Declarer, deed: string): VarveError {
-  const refused = options.unique === true ? 'can neither read it nor put entries into its space' : 'cannot read it'
+const deedOf = (index: SentIndex | undefined): string =>
+  index === undefined ? 'has dropped it' : `has replaced it with another declaration (${textOf(index)})`
+
+const versionHint = (ours: SentIndex, theirs: SentIndex | undefined): string =>
+  ours.fields === undefined && theirs !== undefined && theirs.fields === undefined
+    ? ' If both functions return the same keys, as after a bundler has rewritten one, give both the same option version.'
+    : ''
+
+function suspendedError(index: SentIndex, { wire }: Declarer, deed: string, theirs?: SentIndex): VarveError {
+  const refused =
+    index.options.unique === true ? 'can neither read it nor put entries into its space' : 'cannot read it'
   return new VarveError(
     'VARVE_CLOSED',
-    `The index '${name}' is suspended, because process ${wire.peerPid} ${deed}. This process ${refused} until that one has closed the database. End one of the two releases.`
+    `The index '${index.name}' is suspended, because process ${wire.peerPid} ${deed}. This process ${refused} until that one has closed the database. End one of the two releases.${versionHint(index, theirs)}`
+  )
+}
+
+function tentativeError(index: SentIndex, { wire }: Declarer, theirs: SentIndex | undefined): VarveError {
+  const deed = theirs === undefined ? 'has dropped it' : `uses another declaration (${textOf(theirs)})`
+  return new VarveError(
+    'VARVE_CLOSED',
+    `The index '${index.name}' is suspended, because process ${wire.peerPid} ${deed}.${versionHint(index, theirs)} To replace that index, await index.ready or put an entry into its space; it is then suspended in the other process.`
   )
 }
 

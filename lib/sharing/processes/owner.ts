@@ -85,6 +85,7 @@ export class Owner {
     this.#indexes = new OwnerIndexes(components, declared, {
       peers: this.#peers,
       announce: (news) => this.announce(news),
+      begun: () => this.#requests.begun,
       answered: () => this.#requests.answered
     })
     this.#requests = new OwnerRequests(components, {
@@ -94,9 +95,6 @@ export class Owner {
       },
       dismiss: ({ wire }) => wire.destroy(),
       refusalsFor: (peer) => this.#indexes.refusalsFor(peer),
-      afterPuts: (peer, space) => {
-        for (const text of this.#indexes.newWarningsFor(peer, space)) send(peer, { notice: 'warning', text })
-      },
       beforeCommit: (peer, request) => this.#commitLeases.wait(peer, request),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : watchWait(peer, wait))
     })
@@ -197,9 +195,11 @@ export class Owner {
   }
 
   #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
-    const leaseEnded =
-      'calls' in message && peer.held === undefined ? this.#commitLeases.waitToWrite(peer, message, bytes) : undefined
-    if (leaseEnded !== undefined) this.#hold(peer, leaseEnded)
+    const awaited =
+      'calls' in message && peer.held === undefined
+        ? (this.#indexes.beforeWrites(peer, message, bytes) ?? this.#commitLeases.waitToWrite(peer, message, bytes))
+        : undefined
+    if (awaited !== undefined) this.#hold(peer, awaited)
     if ('notice' in message) this.#note(peer, message)
     else if (peer.isGone) return
     else if (peer.held !== undefined) peer.held.push([message, bytes])
@@ -311,7 +311,7 @@ export class Owner {
       case 'unpin':
         return this.#unpin(peer, task.copy)
       case 'declare':
-        return this.#indexes.declare(task.index, peer)
+        return this.#indexes.declare(task.index, peer, task.isTentative === true)
       case 'build':
         return this.#indexes.build(task.index, peer)
       case 'dropIndex':

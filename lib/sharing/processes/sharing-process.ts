@@ -21,7 +21,6 @@ import type { Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { ReadReport } from '../../engine/tree/read-work.ts'
 import { IndexedSpace } from '../../indexes/local/indexed-space.ts'
-import { logWarning } from '../../indexes/local/store.ts'
 import { realEnvironment, type Settings } from '../../options/options.ts'
 import { Link } from '../rpc/link.ts'
 import { receivedError } from '../rpc/messages.ts'
@@ -228,7 +227,6 @@ class SharingProcess implements AccessRules, MirrorUser {
     if (news.notice === 'stats') this.#admin.noteOwnerStats(news.stats as Stats)
     else if (news.notice === 'resting') this.#rest = 'granted'
     else if (news.notice === 'moved') this.#endRest()
-    else if (news.notice === 'warning') callListener(() => logWarning(this.#components.settings, news.text))
     else if (news.notice === 'progress')
       callListener(() => this.declarations.definitionOf(news.index)?.onProgress?.(news.done, news.total))
     else if (news.notice === 'event') {

@@ -49,8 +49,6 @@ export interface ReceivedRequest {
   readonly isShrinking: boolean
   readonly names: Requests['names']
   readonly payload: Uint8Array
-  /** Collects the indexed spaces into which the message puts entries. */
-  readonly indexed: Set<KnownSpace>
 }
 
 /** The spaces into which a sender must not put values, and perhaps hashes, each with the error to answer. */
@@ -103,8 +101,6 @@ export class OwnerCalls {
     if (call.type === 'prepareFormat') return this.#context.prepareFormat(dataFormatOf(call.format))
     const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
     const place = { space: this.#spaceOf(first.space, request), key: first.key }
-    if (call.type !== 'expireAt')
-      notePut(request.indexed, place.space, call.type === 'increment' || first.type === 'put')
     if (call.type === 'increment') {
       const { by, isMsgpack, expiresAtMs } =
         'extended' in call ? call.extended : { by: call.by, isMsgpack: false, expiresAtMs: never }
@@ -143,7 +139,7 @@ export class OwnerCalls {
   }
 
   /** Writes a put or a delete. Those of one log record share their promise. */
-  single(operation: LoggedOperation, sync: boolean, indexed: Set<KnownSpace>, refusals?: Refusals): Promise<void> {
+  single(operation: LoggedOperation, sync: boolean, refusals?: Refusals): Promise<void> {
     const { writer, spaces } = this.#context
     try {
       this.#context.checkWritable()
@@ -151,7 +147,6 @@ export class OwnerCalls {
       if (refusals?.has(space) === true && operation.type === 'put') throw refusals.get(space)?.error
       if (operation.type === 'put' && isPlain(space))
         return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
-      notePut(indexed, space, operation.type === 'put')
       return spaces.write((batch, into) => {
         into(space)
         addOperation(batch, space.id, operation)
@@ -169,7 +164,6 @@ export class OwnerCalls {
     for (const operation of operationsOf(request.payload, true)) {
       const space = this.#spaceOf(operation.space, request)
       copied.spaces.add(space)
-      notePut(request.indexed, space, operation.type === 'put')
       const valueBytes = operation.type === 'put' ? (operation as Put).value.length : 0
       if (valueBytes > sliceBytes) await this.#copyLong(copied.batch, space.id, operation as Put, request.isShrinking)
       else addOperation(copied.batch, space.id, operation, request.isShrinking)
@@ -194,7 +188,6 @@ export class OwnerCalls {
       for (const operation of operationsOf(request.payload, true)) {
         const space = this.#spaceOf(operation.space, request)
         into(space)
-        notePut(request.indexed, space, operation.type === 'put')
         addOperation(batch, space.id, operation, request.isShrinking)
       }
     }, request.sync)
@@ -263,10 +256,6 @@ export class OwnerCalls {
     if (space !== undefined) return space
     throw new VarveError('VARVE_CLOSED', 'The space was dropped. db.space(name) gives a new one of that name.')
   }
-}
-
-function notePut(indexed: Set<KnownSpace>, space: KnownSpace, isPut: boolean): void {
-  if (isPut && space.derived !== undefined) indexed.add(space)
 }
 
 const flagsOf = ({ isTyped }: Pick<Put, 'isTyped'>, isShrinking: boolean): number =>

@@ -3,7 +3,6 @@
 import { noBytes } from '../../base/empty.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { History } from '../../changes/history.ts'
-import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type Operands, operandsInSlices } from './collection-messages.ts'
 import {
   type Answer,
@@ -30,8 +29,6 @@ interface Senders<Sender> {
   /** Returns a promise if a commit of the sender has to wait. */
   beforeCommit?(from: Sender, request: ReceivedRequest): Promise<void> | undefined
   refusalsFor?(from: Sender): Refusals | undefined
-  /** Precedes the replies to a message that has put entries into this indexed space. */
-  afterPuts?(from: Sender, space: KnownSpace): void
   /** The sender's message is not valid. */
   dismiss?(from: Sender): void
   /** Returns `onIdle` for the wait of another process (collections/calls/waits.ts). */
@@ -114,14 +111,13 @@ export class OwnerRequests<Sender> {
   async #start(from: Sender, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
     const results = new Results()
     const refusals = this.#senders.refusalsFor?.(from)
-    const indexed = new Set<KnownSpace>()
     let start = 0
     for (const [call, sync, end, isShrinking] of calls) {
       const payload = bytes.subarray(start, end)
       start = end
       if (call.type === 'singles') {
         for (const operation of operationsOf(payload, true)) {
-          results.add(this.#calls.single(operation, sync, indexed, refusals))
+          results.add(this.#calls.single(operation, sync, refusals))
           const pause = this.#context.turn.spend(2)
           if (pause !== undefined) await pause
         }
@@ -132,7 +128,7 @@ export class OwnerRequests<Sender> {
         results.add(Promise.resolve())
         continue
       }
-      const request = { call, sync, isShrinking, names, payload, indexed }
+      const request = { call, sync, isShrinking, names, payload }
       try {
         if (refusals !== undefined) await this.#calls.checkNotRefused(request, refusals)
         const long = payload.length > shortBatchBytesMax ? call.type : undefined
@@ -151,7 +147,6 @@ export class OwnerRequests<Sender> {
     }
     const replying = results.all().then((settled) => {
       const replies: Replies = { id, results: settled, timeMs: this.#context.time.now() }
-      for (const space of indexed) this.#senders.afterPuts?.(from, space)
       this.#reply(from, replies)
       this.#replying.delete(replying)
     })

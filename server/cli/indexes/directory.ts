@@ -41,7 +41,7 @@ export function hostOf(space: BytesSpace): IndexHost {
     list: async () => statusesIn(sourceOf(space)),
     async create(name, declaration, onProgress) {
       await space.scope.indexed.declare(Definition.of(name, declaration, onProgress)).ready.catch((error: unknown) => {
-        const isRefused = ['VARVE_DUPLICATE_KEY', 'VARVE_TOO_LARGE'].includes(codeOf(error))
+        const isRefused = ['VARVE_DUPLICATE_KEY', 'VARVE_TOO_LARGE', 'VARVE_INVALID_ARGUMENT'].includes(codeOf(error))
         throw isRefused ? exit(exitCodes.failed, messageOf(error)) : error
       })
     },

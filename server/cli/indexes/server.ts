@@ -52,7 +52,7 @@ function hostAt(wire: Wire, target: Target): IndexHost {
         const report = progressReporter(onProgress)
         for (; onProgress !== undefined; await sleep(pollMs)) {
           const [status] = statusesOf(await readAt(member, 'VARVE.INDEX', 'LIST', name))
-          if (status?.state === 'ready') return
+          if (status?.state === 'ready' && status.error === null) return
           if (status?.state !== 'building') throw exit(exitCodes.failed, String(status?.error))
           report(status)
         }

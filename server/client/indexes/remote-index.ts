@@ -105,7 +105,7 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
       throw cause.reply === 'NOINDEX' && this.#declared !== undefined ? droppedError(this.name) : cause
     })
     if (state === 'duplicates') throw new ClientError('DUPLICATE_KEY', error ?? state, { index: this.name })
-    if (state !== 'ready') throw new ClientError('REFUSED', error ?? state)
+    if (state !== 'ready' || error !== null) throw new ClientError('REFUSED', error ?? state)
   }
 
   #checkPresent(): void {

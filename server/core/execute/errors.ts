@@ -6,7 +6,7 @@
 // when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
 
 import { messageOf } from '../../../lib/internal/base.ts'
-import { isRefusal } from '../../../lib/internal/indexes.ts'
+import { isRefusal, RefusedWrite } from '../../../lib/internal/indexes.ts'
 import { keysOf } from '../../base/protocol/description.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { type ErrorCode, errorReply, type Reply, unanswered, unknownOutcome } from '../../base/protocol/reply.ts'
@@ -43,7 +43,8 @@ export function errorReplyTo(request: AdmittedRequest, error: unknown, caller: C
   return errorReply(readsAllKeys(caller.access) ? message : withoutKeys(message), 'DUPLICATE')
 }
 
-export const isRefusedByIndex = (error: unknown): boolean => codeOf(error) === 'VARVE_DUPLICATE_KEY' || isRefusal(error)
+export const isRefusedByIndex = (error: unknown): boolean =>
+  codeOf(error) === 'VARVE_DUPLICATE_KEY' || isRefusal(error) || error instanceof RefusedWrite
 
 /** The message of a duplicate for a user who may not read every key. */
 function withoutKeys(message: string): string {

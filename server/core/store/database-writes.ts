@@ -39,7 +39,11 @@ export class DatabaseWrites implements QueuedDatabase {
     const served = new ServedIndexes(engine, spaceNames)
     this.#served = served
     this.databases = new Databases(engine, () => this.#isSwapping)
-    this.indexes = new StoreIndexes({ databases: this.databases, hasApplied: (name) => served.existIn(name) })
+    this.indexes = new StoreIndexes({
+      databases: this.databases,
+      hasApplied: (name) => served.existIn(name),
+      isEmbedded: library !== undefined
+    })
     this.#sharePositions(databaseIndexes)
   }
 

@@ -201,8 +201,8 @@ test('an index entry follows its vector, and is not written while that stays the
   const writes = [
     () => db.put('a', { at: [1, 2], other: 1 }),
     () => db.put('a', { at: [1, 3] }),
-    () => db.put('a', { at: [1] }),
-    () => db.put('a', { at: 'text' }),
+    () => db.put('a', { at: null }),
+    () => db.put('a', {}),
     () => db.hash('b').set('at', [0, 1])
   ]
   const operations: number[] = []

@@ -1,9 +1,9 @@
 // An index that a process has declared holds for it whatever another release does, or its calls reject with the cause.
 // test/system/library/release-orders.test.ts has all orders of two releases.
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { isStoredAsUnique } from '../../../lib/indexes/local/catalog.ts'
-import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
+import { modes, openAs } from '../support/modes.ts'
 import { openRelease, whenRestored } from '../support/releases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, type Users, users } from '../support/users.ts'
 
@@ -115,6 +115,85 @@ describe('in a shared database', () => {
   })
 })
 
+describe('a declaration that differs from that of another process', () => {
+  const minified = (u: User) => u.email
+
+  async function beside(owner: 'app' | 'job') {
+    const first = await start()
+    const second = await start(first.path)
+    const [app, job] = owner === 'app' ? [first, second] : [second, first]
+    const used = app.index('id', minified, unique)
+    await app.put('ada', ada)
+    return { app, job, used, index: job.index('id', email, unique) }
+  }
+
+  test.each(['app', 'job'] as const)('disturbs nobody while its process puts nothing (%s first)', async (owner) => {
+    const { app, job, used, index } = await beside(owner)
+    await used.ready
+    const { id } = used.live.record
+    await Promise.all([job.del('a'), job.space('other').put('a', ada), job.hash('h').set('a', {})])
+    for (const read of [() => index.get('ada'), () => job.index('id', email, unique).count()])
+      await expect(read()).rejects.toThrow(/'id' is suspended.* version\..*await index.ready/)
+    expect([await outcomeOf(app.put('eve', ada)), await used.get('ada')]).toEqual(['VARVE_DUPLICATE_KEY', ada])
+    expect(used.live.record.id).toBe(id)
+    await app.close()
+    expect(await whenRestored('id', () => index.get('ada'))).toEqual(ada)
+  })
+
+  test.each<[string, (job: Users) => Promise<unknown>]>([
+    ['ready', (job) => job.index('id').ready],
+    ['put', (job) => job.put('bo', { email: 'bo' })],
+    ['putIf', (job) => job.putIf('bo', { email: 'bo' }, { absent: true })],
+    ['a batch', (job) => job.space('other').batch([{ type: 'put', space: job, key: 'bo', value: { email: 'bo' } }])],
+    ['a transaction', (job) => job.transaction((tx) => tx.put('bo', { email: 'bo' }))]
+  ])('takes effect with %s, also after a refused read', async (_, call) => {
+    for (const hasRead of [false, true]) {
+      const { app, job, index } = await beside('app')
+      if (hasRead) await expect(index.get('ada')).rejects.toThrow('version')
+      await call(job)
+      expect([await index.get('ada'), await outcomeOf(job.put('eve', ada))]).toEqual([ada, 'VARVE_DUPLICATE_KEY'])
+      await expect(app.put('cy', { email: 'cy' })).rejects.toThrow(/'id' is suspended.*replaced.* version\./)
+    }
+  })
+
+  test('checks the put that makes it take effect, and takes effect only once', async () => {
+    const { app, job } = await beside('app')
+    expect(await outcomeOf(job.put('eve', ada))).toBe('VARVE_DUPLICATE_KEY')
+    await app.index('id', minified, unique).ready
+    await expect(job.put('bo', { email: 'bo' })).rejects.toThrow('has replaced it')
+  })
+
+  test('does not take the database over for a further index', async () => {
+    const app = await start()
+    const used = app.index('id', minified, unique)
+    await app.put('ada', ada)
+    const job = await start(app.path)
+    const [added] = [job.index('born', born), job.index('id', email, unique)]
+    expect(await outcomeOf(added.count())).toBe('VARVE_OWNER_ONLY')
+    expect(await used.get('ada')).toEqual(ada)
+    await job.put('bo', { email: 'bo', born: 1 })
+    expect([await added.count(), await job.index('id').count()]).toEqual([2, 2])
+  })
+
+  test('by field waits in the same way', async () => {
+    const old = await start()
+    await old.index('id', 'email').ready
+    await old.put('ada', ada)
+    const next = await start(old.path)
+    await expect(next.index('id', 'born').get(1815)).rejects.toThrow('await index.ready')
+    expect(await old.index('id').get('ada')).toEqual(ada)
+    await next.put('bo', { born: 1 })
+    expect(await next.index('id').get(1815)).toEqual(ada)
+  })
+
+  test('takes effect by itself if no running process has declared the stored index', async () => {
+    const { app, job } = await beside('app')
+    await job.close()
+    await app.close()
+    expect(await (await start(app.path)).index('id', born).get(1815)).toEqual(ada)
+  })
+})
+
 test.each([{ readOnly: true }, { attach: true }])(
   'a reader with %j reads only what it has declared',
   async (options) => {
@@ -138,52 +217,62 @@ test.each([{ readOnly: true }, { attach: true }])(
 )
 
 describe('a writer without the function', () => {
-  test.each([false, true])('warns once of a unique index, with shared: %s', async (shared) => {
-    const first = await users(0)
-    await Promise.all([first.index('id', email, unique).ready, first.index('born', born).ready])
-    await first.close()
-    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    onTestFinished(() => warn.mockRestore())
-    await using cron = await openUsers(first.path, { shared })
-    await cron.del('a')
-    expect(warn.mock.calls).toEqual([])
-    for (const key of 'ab') await cron.put(key, ada)
-    expect(warn.mock.calls).toEqual([[expect.stringContaining("The unique index 'id' of the default space")]])
-    await expect(cron.index('id', email, unique).ready).rejects.toThrow("'a' and 'b'")
-  })
+  async function left(): Promise<string> {
+    await using first = await users(0)
+    await Promise.all([
+      first.index('id', email, unique).ready,
+      first.space<string, User>('my people').index('id', email, unique).ready
+    ])
+    await first.space<string, User>('other').index('born', born).ready
+    await first.batch([
+      { type: 'put', key: 'ada', value: ada },
+      { type: 'put', key: 'bo', value: { email: 'bo' } }
+    ])
+    return first.path
+  }
 
-  test('is warned once if another process is the owner', async () => {
-    const first = await users(0)
-    await first.index('id', email, unique).ready
-    await first.close()
-    const logger = () => ({ info: vi.fn(), warn: vi.fn(), error: vi.fn() })
-    await using owner = await openRelease(first.path, { logger: logger() })
-    const writes: ((db: Users) => Promise<unknown>)[] = [
-      (db) => db.put('a', ada),
-      (db) => db.putIf('b', ada, { absent: true }),
-      (db) => db.transaction((tx) => tx.put('a', ada)),
-      (db) => db.batch([{ type: 'put', key: 'a', value: { email: 'a'.repeat(20_000) } }])
+  test.each(modes)('cannot put past a unique index, but deletes (%s)', async (mode) => {
+    const { db, owner } = await openAs(mode, {}, await left())
+    const refused = [
+      () => db.put('a', ada),
+      () => db.putIf('a', ada, { absent: true }),
+      () => db.update('ada', () => ({ email: 'bo' })),
+      () => db.transaction((tx) => tx.put('a', ada)),
+      () => db.load([['a', ada]]),
+      () =>
+        db.space('other').batch([
+          { type: 'put', key: 'a', value: ada },
+          { type: 'put', space: db, key: 'a', value: ada }
+        ])
     ]
-    for (const write of writes) {
-      const log = logger()
-      await using cron = await openRelease<User>(owner.path, { logger: log })
-      await Promise.all([cron.del('a'), cron.space('other').put('a', ada)])
-      expect(log.warn.mock.calls).toEqual([])
-      await write(cron)
-      await write(cron)
-      expect(log.warn.mock.calls).toEqual([[expect.stringContaining("The unique index 'id'")]])
-    }
+    for (const call of refused)
+      await expect(call()).rejects.toThrow(/dropIndex\('id'\).*"varve index drop id --dir <dir>"/)
+    await expect(db.space('my people').put('a', ada)).rejects.toThrow("--dir <dir> --space 'my people'")
+    expect([await db.keys().all(), await db.space('other').count()]).toEqual([['ada', 'bo'], 0])
+    await Promise.all([db.del('bo'), db.hash('h').set('a', 1), db.space('other').put('a', ada)])
+    expect(await outcomeOf(db.put('a', ada))).toBe('VARVE_INVALID_ARGUMENT')
+    void owner.dropIndex('id')
+    await owner.put('a', ada)
+    await db.put('b', ada)
   })
 
-  test('tells the log of a server', async () => {
-    const first = await users(0)
-    await first.index('id', email, unique).ready
-    await first.close()
-    const store = await DatabaseStore.open(first.path)
-    onTestFinished(() => store.close())
-    const reported = new Promise((resolve) => store.database.on('background-error', resolve))
-    await store.write([{ type: 'put', key: Buffer.from('a'), value: Buffer.from('{}') }])
-    expect(await reported).toMatchObject({ what: "maintaining the index 'id'" })
+  test('may put as soon as it has declared the index', async () => {
+    await using db = await openUsers(await left())
+    expect(() => db.putSync('a', ada)).toThrow('dropIndex')
+    await db.del('bo')
+    db.index('id', email, unique)
+    await db.put('cy', { email: 'bo' })
+    expect(await outcomeOf(db.put('a', ada))).toBe('VARVE_DUPLICATE_KEY')
+  })
+
+  test('may put once another process has the function', async () => {
+    const path = await left()
+    await using job = await openUsers(path, { shared: true, ownerTimeoutMs: 600_000 })
+    const app = await start(path)
+    app.index('id', email, unique)
+    await expect.poll(() => outcomeOf(job.put('a', ada))).toBe('VARVE_DUPLICATE_KEY')
+    await job.put('cy', { email: 'cy' })
+    expect(await app.index('id').count()).toBe(3)
   })
 
   test.each([true, false])('recognises unique: %s in an index of 0.3.0', async (unique) => {

@@ -56,6 +56,13 @@ test('a reload takes over from another process that has only the former index', 
   expect([await renamed.get('ada'), await former.get('ada')]).toEqual(['Ada', 'Ada'])
 })
 
+test('a reload that only reads gets its changed index', async () => {
+  const first = await reload(scratch())
+  first.index('mail', lower, unique)
+  await first.put('1', 'Ada')
+  expect(await (await reload(first.path)).index('mail', upper, unique).get('ADA')).toBe('Ada')
+})
+
 test('dropIndex ends an index that the code has lost', async () => {
   const first = await reload(scratch())
   first.index('mail', lower, unique)

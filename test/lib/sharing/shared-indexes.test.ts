@@ -66,7 +66,8 @@ test('a new version of the program replaces an index while it runs', async () =>
   await owner.put('a', 'Ada')
   const old = owner.index('name', lower)
   await old.ready
-  expect(await db.index('name', length).get(3)).toBe('Ada')
+  await db.index('name', length).ready
+  expect(await db.index('name').get(3)).toBe('Ada')
   expect(await codeOf(() => old.get('ada'))).toBe('VARVE_CLOSED')
   await owner.put('b', 'Bo')
   expect([await db.index('name').get(2), isOwner(db)]).toEqual(['Bo', true])

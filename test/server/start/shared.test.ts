@@ -33,6 +33,19 @@ test('the database keeps its encodings, stays open, and can be served again', as
   expect(await redisOf(await served({ db })).get('a')).toBe('5')
 })
 
+test('clients can store strings once the program has declared its unique index by function', async () => {
+  const first = await opened()
+  await first.index('same', (value) => value, { unique: true }).ready
+  await first.close()
+  await using db = await open(first.path)
+  const redis = redisOf(await served({ db }))
+  const replies = await redis.pipeline().set('a', '1').del('a').exec()
+  expect(replies?.map(([error, reply]) => error?.message ?? reply)).toEqual([expect.stringContaining('dropIndex'), 0])
+  db.index('same', (value) => value, { unique: true })
+  expect(await redis.set('a', '1')).toBe('OK')
+  await expect(redis.set('b', '1')).rejects.toThrow('DUPLICATE')
+})
+
 test('clients see the synchronous writes of the program, and their events', async () => {
   const db = await opened()
   const server = await served({ db, config: events })

@@ -36,6 +36,18 @@ function ordersOf(old: readonly Verb[], next: readonly Verb[]): Step[][] {
   ]
 }
 
+/** A unique index by function refuses all puts once no release declares it, and the error says how to remove it. */
+async function dropAbandoned(db: Database<string, Row>, running: readonly { declared?: Declared }[]): Promise<void> {
+  for (const _ of db.indexes()) {
+    const row = newRow()
+    const outcome = String(await db.put(row.a, row).catch((error) => error))
+    const name = /dropIndex\('(.*?)'\)/.exec(outcome)?.[1]
+    if (name === undefined) return
+    expect(running.map(({ declared }) => declared?.name)).not.toContain(name)
+    await db.dropIndex(name)
+  }
+}
+
 async function play(order: readonly Step[], kinds: readonly [Kind, Kind]): Promise<void> {
   const path = scratchInMemory()
   const running = new Map<number, { db: Database<string, Row>; declared?: Declared }>()
@@ -59,6 +71,7 @@ async function play(order: readonly Step[], kinds: readonly [Kind, Kind]): Promi
         await declareIn(db, declared).ready.catch((error) => expect(isSuspension(error, name), error).toBe(true))
       }
       const variants = new Set([...running.values()].map(({ declared }) => JSON.stringify(declared)))
+      for (const one of running.values()) if (one.declared) await dropAbandoned(one.db, [...running.values()])
       for (const one of running.values()) if (one.declared) await checkRule(one.db, one.declared, variants.size > 1)
     }
   } catch (cause) {

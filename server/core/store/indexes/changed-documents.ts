@@ -2,7 +2,7 @@
 
 import { DiskMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
 import { type BeforeNeighbours, Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
-import type { Workspace, Write } from '../../../../lib/internal/workspace.ts'
+import { isHead, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { keysAheadMax, loadEntries, withLoad } from '../load-ahead.ts'
 import { type Key, systemDatabase } from '../store.ts'
 import { indexSourceOf, WorkspaceSink } from './catalog.ts'
@@ -39,15 +39,28 @@ export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounte
   return all
 }
 
+/** Whether the writes that are not indexed yet put a string into the database. */
+export function putsValueInto({ writes, indexedEnd }: Workspace, database: number): boolean {
+  for (let at = indexedEnd; at < writes.length; at++) {
+    const write = writes[at] as Write
+    if (write.space === database && write.type === 'put' && !isHead(write)) return true
+  }
+  return false
+}
+
+/** `isOwn`: the server itself makes the writes, as in a move of slots, so the documents were accepted before. */
 export function derivationOn(
   workspace: Workspace,
   database: number,
   indexes: readonly StoredIndex[],
-  beforeNeighbours: BeforeNeighbours
+  beforeNeighbours: BeforeNeighbours,
+  isOwn: boolean
 ): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
-  return new Derivation(indexes, before, after, new WorkspaceSink(workspace), beforeNeighbours)
+  const derivation = new Derivation(indexes, before, after, new WorkspaceSink(workspace), beforeNeighbours)
+  derivation.acceptsMisfits = isOwn
+  return derivation
 }
 
 export function* deriveAll(

@@ -4,6 +4,7 @@
 //    update, which adds the index entries for the later writes. So these are in the same atomic unit.
 // 2. An update precedes each declaration, so the writes of one update all have the same indexes.
 // 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
+//    Without a program that can declare it, a unique one refuses the puts of clients.
 import {
   assert,
   CacheMiss,
@@ -26,9 +27,11 @@ import {
   type IndexRecord,
   isBuiltFor,
   isOutdatedIn,
+  markIn,
   needsBuild,
   newRecord,
   noteOnlyRanges,
+  noteOrphans,
   noteOutdated,
   putNewIndex,
   rangeOf,
@@ -37,6 +40,7 @@ import {
   stepCounter,
   touchCatalog,
   type Unfinished,
+  undeclaredError,
   workOn
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
@@ -47,7 +51,7 @@ import { tooLong } from '../signals.ts'
 import { type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
-import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
+import { changedIn, changesDocuments, derivationOn, deriveAll, putsValueInto } from './changed-documents.ts'
 import { DeletedRanges } from './deleted-ranges.ts'
 import type { Budget, DocumentWrites, Indexes } from './types.ts'
 
@@ -55,6 +59,8 @@ export interface IndexesContext {
   readonly databases: Databases
   /** Whether the applied state may have an index, in the named space or else in any. It has to be cheap. */
   readonly hasApplied: (spaceName?: string) => boolean
+  /** Whether a program shares the database. It may have declared the functions of indexes. */
+  readonly isEmbedded?: boolean
   /** Only in a cluster. */
   readonly member?: {
     readonly cluster: { readonly version?: number } | undefined
@@ -173,13 +179,13 @@ export class StoreIndexes implements Indexes {
     if (this.#declaredIn.size > 0 || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
   }
 
-  update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
+  update(workspace: Workspace, budget: Budget, isOwn = false): Steps<void> | undefined {
     let steps: Steps<void> | undefined
     try {
-      steps = this.#stepsOf(workspace, budget)
+      steps = this.#stepsOf(workspace, budget, isOwn)
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
-      steps = this.#updateAll(workspace, budget)
+      steps = this.#updateAll(workspace, budget, isOwn)
     }
     return steps === undefined ? void workspace.markIndexed() : allOrNothing(workspace, steps)
   }
@@ -194,7 +200,7 @@ export class StoreIndexes implements Indexes {
   *withUpdate<Result>(workspace: Workspace, writes: DocumentWrites<Result>, counter: WorkCounter): Steps<Result> {
     const outcome = writes(workspace, counter)
     const result = 'result' in outcome ? outcome.result : yield* outcome
-    if (this.mayExist) yield* this.update(workspace, counter) ?? []
+    if (this.mayExist) yield* this.update(workspace, counter, true) ?? []
     workspace.markIndexed()
     return result
   }
@@ -266,28 +272,28 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Returns undefined if there is nothing to derive. Most requests write one document, and need no list of changes. */
-  #stepsOf(workspace: Workspace, budget: Budget): Steps<void> | undefined {
+  #stepsOf(workspace: Workspace, budget: Budget, isOwn: boolean): Steps<void> | undefined {
     const { writes, indexedEnd } = workspace
-    if (writes.length - indexedEnd > fewWrites) return this.#updateAll(workspace, budget)
+    if (writes.length - indexedEnd > fewWrites) return this.#updateAll(workspace, budget, isOwn)
     let only: Extract<Write, { key: Key }> | undefined
     for (let at = indexedEnd; at < writes.length; at++) {
       const write = writes[at] as Write
       if (!changesDocuments(write)) continue
       if (only !== undefined || (write.type !== 'put' && write.type !== 'del'))
-        return this.#updateAll(workspace, budget)
+        return this.#updateAll(workspace, budget, isOwn)
       only = write
     }
     if (only === undefined) return undefined
-    const indexes = this.#maintainedIn(workspace, only.space, budget)
+    const indexes = this.#maintainedIn(workspace, only.space, budget, isOwn)
     if (indexes.length === 0) return undefined
-    return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours).keyInSteps(only.key, budget)
+    return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours, isOwn).keyInSteps(only.key, budget)
   }
 
-  *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
+  *#updateAll(workspace: Workspace, budget: Budget, isOwn: boolean): Steps<void> {
     for (const changed of yield* changedIn(workspace, budget)) {
-      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database, budget))
+      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database, budget, isOwn))
       if (indexes.length === 0) continue
-      const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours)
+      const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours, isOwn)
       yield* deriveAll(workspace, changed, derivation, budget)
       // The snapshot of a dry run may be older than orphans that the index has got since.
       if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans || budget.isDryRun) continue
@@ -312,11 +318,14 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */
-  #maintainedIn(workspace: Workspace, database: number, counter: WorkCounter): readonly StoredIndex[] {
+  #maintainedIn(workspace: Workspace, database: number, counter: WorkCounter, isOwn: boolean): readonly StoredIndex[] {
     const catalog = this.#catalogOf(workspace, counter)
-    if (this.#context.member !== undefined)
-      for (const { id } of catalog.byFunction(database))
-        if (!isOutdatedIn(workspace, systemDatabase, id)) noteOutdated(workspace, systemDatabase, id)
+    const { member, isEmbedded } = this.#context
+    for (const record of catalog.byFunction(database)) {
+      if (member !== undefined) bypass(workspace, database, record, isOwn)
+      // The library would refuse the whole batch, with the requests of other clients.
+      else if (!isEmbedded && record.unique && putsValueInto(workspace, database)) throw undeclaredError(record, true)
+    }
     return catalog.of(database)
   }
 
@@ -330,6 +339,20 @@ export class StoreIndexes implements Indexes {
     }
     return catalog
   }
+}
+
+// A member cannot maintain an index by function. A unique one stays up to date but for orphans, because it admits only
+// deletes. An outdated one, as in a cluster that an earlier release has founded, has stopped to guarantee anything.
+function bypass(workspace: Workspace, database: number, record: IndexRecord, isOwn: boolean): void {
+  const { id, unique } = record
+  if (isOutdatedIn(workspace, systemDatabase, id)) return
+  const hasPuts = unique === true && putsValueInto(workspace, database)
+  if (hasPuts && !isOwn) throw undeclaredError(record, true)
+  if (hasPuts || unique !== true) noteOutdated(workspace, systemDatabase, id)
+  else if (
+    (markIn(workspace, systemDatabase, id, 'swept') ?? markIn(workspace, systemDatabase, id, 'sweep')) !== undefined
+  )
+    noteOrphans(workspace, systemDatabase, id)
 }
 
 /** No step of a build visits more keys. */

@@ -10,7 +10,17 @@ import { levelIn, stateOf } from '../../../support/other-stores.ts'
 import { hashSpace } from './hashes.ts'
 import type { Image } from './host.ts'
 import type { Mirror } from './mirror.ts'
-import { applied, entryOf, lineOf, liveIn, type Operation, type State, type Stored } from './model.ts'
+import {
+  applied,
+  entryOf,
+  functionIndexes,
+  lineOf,
+  liveIn,
+  type Operation,
+  type State,
+  type Stored,
+  spaceIn
+} from './model.ts'
 import { check, checkSame, codeOf } from './promises.ts'
 import type { World } from './world.ts'
 import { someEntry, someKey, someSpace, textOf } from './writes.ts'
@@ -201,7 +211,9 @@ export class Copies {
       writeFileSync(input, lines.join('\n'))
       world.tell(puts.map(textOf).join(', '))
       const next = applied(world.state, puts)
-      const isRefused = world.refuses(next)
+      const { indexes } = spaceIn(world.state, space)
+      const lacksFunction = functionIndexes.some(({ name, unique }) => unique && indexes.includes(name))
+      const isRefused = lacksFunction || world.refuses(next)
       await this.#varve(['import', input, ...place], [isRefused ? 1 : 0])
       if (!isRefused) world.state = next
       if (world.state.has(hashSpace)) {

@@ -13,6 +13,13 @@ import { burst, changeExpiry, clear, somePerson, write } from './writes.ts'
 /** Closes the database, lets two processes share it, and opens it again. The first of them is the owner. */
 async function withProcesses(world: World, use: (processes: [Db, Db]) => Promise<void>): Promise<void> {
   const { host } = world
+  // The processes declare only one index, and any other unique one by function would refuse their puts.
+  for (const [space, indexes] of [...world.declared]) {
+    for (const index of indexes.filter(({ unique }) => unique)) {
+      await host.run(spaceOf(world.db, space).dropIndex(index.name))
+      setMaintained(world, space, index, false)
+    }
+  }
   await world.close()
   const directory = host.realPath(await host.imageOf(world.path))
   await host.really(async () => {

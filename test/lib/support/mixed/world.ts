@@ -16,6 +16,7 @@ import {
   emptyState,
   entryOf,
   fieldIndexes,
+  functionIndexes,
   type Index,
   lineOf,
   liveIn,
@@ -200,6 +201,22 @@ export class World {
     this.state = state ?? this.state
     if (state === undefined)
       await this.checkContent(this.db, `The database has none of ${states.length} possible states`)
+    await this.host.run(this.#declareUnique())
+  }
+
+  /** A stored unique index by function refuses puts until this start has declared it. */
+  async #declareUnique(): Promise<void> {
+    const index = functionIndexes.find(({ unique }) => unique) as Index
+    for (const name of this.state.keys()) {
+      if (!spaceIn(this.state, name).indexes.includes(index.name)) continue
+      const space = spaceOf(this.db, name)
+      const outcome = String(await space.put('unchecked', {}).catch((error) => error))
+      check('a declared index holds or rejects', outcome.includes('dropIndex'), `An unchecked put gets: ${outcome}`)
+      this.tell(`declare '${name}' ${index.name} as ${index.source}`)
+      const { ready } = space.index(index.name, index.source as never, { unique: true })
+      await ready.catch((error) => check('no call fails', codeOf(error) === 'VARVE_DUPLICATE_KEY', String(error)))
+      this.declared.set(name, [index])
+    }
   }
 
   async #crashInOpen(options: OpenOptions): Promise<void> {

@@ -126,6 +126,34 @@ test('a reader may repeat a stored declaration, and a refused one is sent again'
   expect([await born.ready, await born.count()]).toEqual([undefined, 0])
 })
 
+test('writes are refused while the declaration of a unique index fails, and each sends it again', async () => {
+  let isRefusing = true
+  const stored: unknown[] = []
+  const { client } = await faked(({ words }) => {
+    if (words[0] === 'VARVE.INDEX' && isRefusing) return '-NOPERM no permission\r\n'
+    if (words[1] === 'LIST') return statusReply('ready', 10, true)
+    if (words.includes('SET')) stored.push(words)
+    return '+OK\r\n'
+  })
+  client.index('born', 'born', { unique: true })
+  for (const key of 'ab')
+    await expect(client.put(key, {})).rejects.toThrow(/Nothing was sent.*dropIndex\('born'\).*no permission/)
+  expect(stored).toEqual([])
+  isRefusing = false
+  await client.put('c', {})
+  expect(stored).toHaveLength(1)
+})
+
+test('a vector of another length is refused, and ready reports one that was stored before', async () => {
+  const client = await connected({ port: await newServer() })
+  await client.put('old', { v: [1] } as Person)
+  const declared = () => client.index('v', 'v', { vector: { dimensions: 2, metric: 'l2' } })
+  await expect(declared().ready).rejects.toThrow("such as 'old'")
+  await expect(client.put('new', { v: [1] } as Person)).rejects.toThrow('has 1 dimensions, but needs 2')
+  await client.put('old', { v: [1, 2] } as Person)
+  await declared().ready
+})
+
 test('an earlier server is named, also if nothing awaits the declaration', async () => {
   const { client } = await faked(({ words }) => `-ERR unknown command '${words[0]}'\r\n`)
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})

@@ -33,6 +33,8 @@ test('each member merges the results of all shards', async () => {
     expect(await ask('VARVE.COUNT WHERE m = 1')).toMatch(/^-NOINDEX/)
   }
   await until(async () => String(await a('FT.INFO ft')).includes('num_docs,20,'))
+  expect(await follower('SET {b}v {"v":[1,2]}')).toContain('has 2 dimensions, but needs 1')
+  await follower('VARVE.INDEX DROP v')
   expect([await a('SET {a}v {"v":[1,2]}'), await follower('SET {b}v {"v":[1,2]}')]).toEqual(['OK', 'OK'])
   expect(String(await a('FT.INFO ft'))).toMatch(/hash_indexing_failures,2,.*has 2 dimensions, but needs 1.*\{[ab]}v$/)
   const pipeline = ['EXISTS {a}', 'VARVE.COUNT WHERE n < 9', 'MULTI', 'VARVE.COUNT', 'VARVE.INDEX DROP n', 'EXEC']

@@ -81,6 +81,16 @@ test('index entries follow their slots and keep their expiry, although the log t
   expect(await both(shards)).toEqual([{ n: 8 }, { n: 0 }])
 })
 
+test('a vector that was stored before its index moves, although a client cannot store it', async () => {
+  const shards = await Shards.start({ batchLimits })
+  const a = await shards.connect('a')
+  for (const line of ['SET {b}0 {"n":[1]}', 'SET {b}1 {"n":[1,2]}', `HSET {b}2 n [1] ${filler}`]) await a(line)
+  for (const shard of ['a', 'b']) await declare(shards, shard, 'n', { ...byN, vector: { dimensions: 2, metric: 'l2' } })
+  expect(JSON.stringify(await a('SET {b}3 {"n":[1]}').catch(String))).toContain('has 1 dimensions')
+  await shards.move()
+  expect(await both(shards)).toEqual([{ n: 0 }, { n: 3 }])
+})
+
 test('the target and the cleanup handle long documents in slices', async () => {
   const shards = await Shards.start({ batchLimits })
   const a = await shards.connect('a')
