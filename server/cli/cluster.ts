@@ -26,7 +26,7 @@ export const clusterCommand = (): Command => {
 const statusSubcommand = (): Command =>
   addClientFlags(new Command('status'))
     .description(
-      'print the members, the leader and the health of the cluster; asked of the leader, also how many log records each member is behind'
+      'print the members with their releases, the leader and the health of the cluster; asked of the leader, also how many log records each member is behind'
     )
     .addHelpText('after', examples('varve cluster status', 'varve cluster status --port 9001 --json'))
     .action((flags: ClientFlags) =>
@@ -51,6 +51,7 @@ function printStatus(state: ClusterState): void {
     `${host}:${port}`,
     standing === undefined ? role : `${role} (${standing})`,
     `${online ? 'online' : 'offline'}${name === state.drained ? ', drained' : ''}`,
+    releaseText(state, name),
     ...(hasEncrypted ? [encrypted === undefined ? 'encryption unknown' : encrypted ? 'encrypted' : 'plain'] : []),
     lag === null ? '' : `lag ${lag}`
   ])
@@ -71,6 +72,14 @@ function printStatus(state: ClusterState): void {
   }
   for (const { time, user, member, kept } of recoveries)
     print(`recovered at ${time} by ${user}, from member ${member} up to entry ${kept}`)
+}
+
+function releaseText({ members, member: asked }: ClusterState, name: string): string {
+  const [member, answering] = [name, asked].map((wanted) => members.find((one) => one.name === wanted))
+  if (member?.release !== undefined) return `varve ${member.release}`
+  // A member has a `version` after its first handshake. An earlier release passes on nobody's release.
+  const isEarlier = name === asked || (answering?.release !== undefined && member?.version !== undefined)
+  return isEarlier ? 'varve 0.8.0 or earlier' : 'release unknown'
 }
 
 const transferSubcommand = (): Command =>

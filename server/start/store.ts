@@ -6,6 +6,7 @@ import { keyOption } from '../../lib/internal/tools.ts'
 import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
+import { version } from '../base/config/version.ts'
 import { isWildcard } from '../base/net/addresses.ts'
 import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
 import type { ClusterView } from '../base/topology/view.ts'
@@ -151,7 +152,15 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   }
   const engine = { ...options.engine, ...(archive && { archive }) }
   try {
-    const node = await startNode({ ...options, engine, seed, checkData, onOpen, ...(signal && { signal }) })
+    const node = await startNode({
+      ...options,
+      release: version(),
+      engine,
+      seed,
+      checkData,
+      onOpen,
+      ...(signal && { signal })
+    })
     const { store } = node
     log.info({ cluster: node.view.clusterId, member: node.view.ownId, ...node.address }, 'a member of the cluster')
     const { events, stop } = logClusterEvents(node.view, config.cluster.electionTimeoutMs, log)

@@ -35,6 +35,8 @@ export interface ClusterMember {
   readonly standing?: 'joining' | 'replica' | 'leaving' | undefined
   /** The highest cluster version that the member supports, if it is known. */
   readonly version?: number | undefined
+  /** The version of its package, if it has told it. Releases up to 0.8.0 do not. */
+  readonly release?: string | undefined
 }
 
 /** The connection to another member and its progress, as this member sees them. */

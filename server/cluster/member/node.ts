@@ -43,6 +43,8 @@ import { MemberView } from './view.ts'
 export interface NodeOptions extends PeerServiceOptions, JoinOptions {
   readonly directory: string
   readonly name: string
+  /** The version of the package, which the node tells the other members. */
+  readonly release?: string
   /** The address on which the node listens for other members. */
   readonly listen: Address
   /** The parts of the address that other members must use instead, if they differ. */
@@ -171,6 +173,7 @@ class NodeParts {
       tls,
       insecure,
       onNotice,
+      release: this.#options.release,
       payloads: entryPayloads,
       onMessage: (message) => this.#store?.receive([message]),
       onSnapshot: (message, chunks) => this.#receiveSnapshot(message, chunks),
@@ -401,6 +404,7 @@ class NodeParts {
       isConnected: (id) => transport.isConnected(id),
       lookupTroubleOf: (addresses) => transport.lookupTroubleOf(addresses),
       versionOf: (id) => transport.versionOf(id),
+      releaseOf: (id) => (id === this.#id ? this.#options.release : transport.releaseOf(id)),
       catchUpOf: (id) => store.catchUps.of(id),
       shortageOf: (id) => this.#services?.room?.shortageOf(id),
       isEncrypted: (id) => this.#introductions?.isEncrypted(id),

@@ -34,6 +34,7 @@ export interface MemberViewContext {
   /** The member list of the last applied entry. */
   readonly memberList?: () => MemberList
   readonly versionOf?: (id: NodeId) => number | undefined
+  readonly releaseOf?: (id: NodeId) => string | undefined
   readonly isEncrypted?: (id: NodeId) => boolean | undefined
   readonly states?: MemberStates
   readonly catchUpOf?: (id: NodeId) => CatchUp | undefined
@@ -92,7 +93,8 @@ export class MemberView implements ClusterView {
         peer: addresses.peer,
         role,
         standing: role !== 'learner' && standing === 'joining' ? undefined : standing,
-        version: id === this.#context.ownId ? newestClusterVersion : this.#context.versionOf?.(id)
+        version: id === this.#context.ownId ? newestClusterVersion : this.#context.versionOf?.(id),
+        release: this.#context.releaseOf?.(id)
       }
     })
   }

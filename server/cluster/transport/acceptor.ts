@@ -32,6 +32,7 @@ export interface Accepted {
   readonly clusterId: string
   /** The highest cluster version that both sides support. */
   readonly version: number
+  readonly release: string | undefined
   readonly route: ShardRoute | undefined
 }
 
@@ -128,7 +129,7 @@ export class Acceptor {
     const hello = readHello(new ByteReader(payload))
     const { versions, security } = this.#wiring
     const { clusterId, id, name, addresses } = hello.identity
-    const { channel, route } = hello
+    const { channel, route, release } = hello
     const admission =
       route === undefined ? { names: certificateNames(this.#wiring.directory(), name) } : this.#events.admitShard(route)
     if ('sentence' in admission) return this.#refuse(connection, hello, from, admission)
@@ -142,8 +143,16 @@ export class Acceptor {
     if ('sentence' in verdict) return this.#refuse(connection, hello, from, verdict)
     const introduction =
       route === undefined && clusterId === identity.clusterId ? this.#wiring.introductionFor(id) : undefined
-    connection.begin(welcomeFrame({ ...verdict, identity, introduction }))
-    return { connection, channel, route, clusterId, version: versionIn(verdict), peer: { id, name, addresses } }
+    connection.begin(welcomeFrame({ ...verdict, identity, introduction, release: this.#wiring.release }))
+    return {
+      connection,
+      channel,
+      route,
+      clusterId,
+      version: versionIn(verdict),
+      release,
+      peer: { id, name, addresses }
+    }
   }
 
   #refuse(connection: Connection, hello: Hello, from: string, refusal: HandshakeRefusal): undefined {

@@ -59,10 +59,11 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
       const fault = security.handshakeFault(socket, 'listening')
       const { id: recipient = 0, route } = target
       const introduction = isForMembers(channel) ? wiring.introductionFor(recipient) : undefined
+      const { versions, release } = wiring
       if (fault !== undefined) connection?.bye('own', fault)
       else
         connection?.begin(
-          helloFrame({ ...wiring.versions, identity: wiring.identity(), channel, recipient, route, introduction })
+          helloFrame({ ...versions, identity: wiring.identity(), channel, recipient, route, introduction, release })
         )
     }
     const socket = connectTo(wiring, address, onConnect)

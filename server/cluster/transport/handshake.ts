@@ -3,18 +3,19 @@
 //
 //   both sides begin with the eight bytes "varvpeer"
 //   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member ·
-//               channel uint8 · recipient varint · [route | introduction text]
+//               channel uint8 · recipient varint · [route | introduction text · [release text]]
 //   route    := mapId text · fromId text · generation varint · toId text · [memberId text], only in the channel `shard`
-//   welcome  := protocol varint · features varint · clusterId text · member · [introduction text]
+//   welcome  := protocol varint · features varint · clusterId text · member · [introduction text · [release text]]
 //   refusal  := code text · sentence text
 //
 // `clusterId` is empty before a cluster exists. `recipient` is the id of the node that is dialled, 0 for any node. A
 // node is refused if the membership knows its name with another id: it has lost its disk, and with it its votes and
-// acknowledgements, so it must join as a new member. member/membership/introductions.ts defines the introduction.
+// acknowledgements, so it must join as a new member. member/membership/introductions.ts defines the introduction,
+// which is empty if a node has none. `release` is the version of the package. Releases up to 0.8.0 neither send nor read it.
 
 import { newestClusterVersion } from '../../../lib/internal/base.ts'
 import type { NodeId } from '../raft/types.ts'
-import type { ByteReader } from './bytes.ts'
+import type { ByteReader, ByteWriter } from './bytes.ts'
 import { type Channel, channels, isForMembers } from './channels.ts'
 import { badBytes, TransportFault } from './fault.ts'
 import { encodeFrame, type Frame, frameKinds } from './frames.ts'
@@ -69,6 +70,7 @@ export interface Hello extends Versions {
   readonly channel: Channel
   readonly recipient: NodeId
   readonly introduction?: string | undefined
+  readonly release?: string | undefined
   readonly route?: ShardRoute | undefined
 }
 
@@ -80,6 +82,7 @@ export interface Agreement {
 export interface Welcome extends Agreement {
   readonly identity: Identity
   readonly introduction?: string | undefined
+  readonly release?: string | undefined
 }
 
 const refusalCodes = [
@@ -109,6 +112,7 @@ export interface HandshakeRefusal {
 
 const sentenceBytesMax = 2048
 const introductionBytesMax = 4096
+const releaseBytesMax = 256
 
 /** Decides whether a hello is accepted. */
 export function checkHello(
@@ -190,7 +194,8 @@ export function helloFrame({
   channel,
   recipient,
   route,
-  introduction
+  introduction,
+  release
 }: Hello): Frame {
   return encodeFrame(frameKinds.hello, (writer) => {
     writer.varint(protocolMin)
@@ -200,8 +205,7 @@ export function helloFrame({
     writeMember(identity, writer)
     writer.uint8(channels.indexOf(channel))
     writer.varint(recipient)
-    if (introduction !== undefined) writer.text(introduction)
-    if (route === undefined) return
+    if (route === undefined) return writeEnd({ introduction, release }, writer)
     writer.text(route.mapId)
     writer.text(route.fromId)
     writer.varint(route.generation)
@@ -217,19 +221,19 @@ export function readHello(reader: ByteReader): Hello {
   const channel = channels[reader.uint8()]
   if (channel === undefined) throw badBytes('the hello names an unknown lane')
   const hello = { ...versions, identity, channel, recipient: reader.varint() }
-  if (channel !== 'shard') return { ...hello, introduction: readIntroduction(reader) }
+  if (channel !== 'shard') return { ...hello, ...readEnd(reader) }
   const id = (): string => reader.text(clusterIdBytesMax)
   const route = { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() }
   return { ...hello, route: reader.left > 0 ? { ...route, memberId: id() } : route }
 }
 
-export function welcomeFrame({ protocol, features, identity, introduction }: Welcome): Frame {
+export function welcomeFrame({ protocol, features, identity, introduction, release }: Welcome): Frame {
   return encodeFrame(frameKinds.welcome, (writer) => {
     writer.varint(protocol)
     writer.varint(features)
     writer.text(identity.clusterId)
     writeMember(identity, writer)
-    if (introduction !== undefined) writer.text(introduction)
+    writeEnd({ introduction, release }, writer)
   })
 }
 
@@ -238,7 +242,7 @@ export function readWelcome(reader: ByteReader): Welcome {
     protocol: reader.varint(),
     features: reader.varint(),
     identity: readIdentity(reader),
-    introduction: readIntroduction(reader)
+    ...readEnd(reader)
   }
 }
 
@@ -256,10 +260,22 @@ export function readRefusal(reader: ByteReader): HandshakeRefusal {
   return { code: known ?? 'protocol', sentence: reader.text(sentenceBytesMax) }
 }
 
-/** Undefined if no text follows, as before version 0.4.0. */
-function readIntroduction(reader: ByteReader): string | undefined {
+type End = Pick<Welcome, 'introduction' | 'release'>
+
+function writeEnd({ introduction, release }: End, writer: ByteWriter): void {
+  if ((introduction ?? release) !== undefined) writer.text(introduction ?? '')
+  if (release !== undefined) writer.text(release)
+}
+
+function readEnd(reader: ByteReader): End {
+  const introduction = readOptionalText(reader, introductionBytesMax)
+  if (introduction === undefined) return {}
+  return { introduction: introduction || undefined, release: readOptionalText(reader, releaseBytesMax) }
+}
+
+function readOptionalText(reader: ByteReader, bytesMax: number): string | undefined {
   try {
-    return reader.text(introductionBytesMax)
+    return reader.text(bytesMax)
   } catch {
     return undefined
   }

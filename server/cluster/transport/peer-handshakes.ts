@@ -5,7 +5,7 @@ import { isForMembers } from './channels.ts'
 import { type HandshakeRefusal, type Hello, versionIn, type Welcome } from './handshake.ts'
 
 export class PeerHandshakes {
-  readonly #versions = new Map<NodeId, number>()
+  readonly #versions = new Map<NodeId, Pick<Accepted, 'version' | 'release'>>()
   /** What each member stated when this node last dialled it. */
   readonly #welcomes = new Map<NodeId, Welcome>()
   #clusterVersion = 1
@@ -21,12 +21,16 @@ export class PeerHandshakes {
   }
 
   versionOf(id: NodeId): number | undefined {
-    return this.#versions.get(id)
+    return this.#versions.get(id)?.version
+  }
+
+  releaseOf(id: NodeId): string | undefined {
+    return this.#versions.get(id)?.release
   }
 
   welcomed(welcome: Welcome): void {
     const { id } = welcome.identity
-    this.#versions.set(id, versionIn(welcome))
+    this.#versions.set(id, { version: versionIn(welcome), release: welcome.release })
     this.#welcomes.set(id, welcome)
   }
 
@@ -34,8 +38,8 @@ export class PeerHandshakes {
     return this.#welcomes.get(id)
   }
 
-  accepted({ peer, version }: Accepted): void {
-    this.#versions.set(peer.id, version)
+  accepted({ peer, version, release }: Accepted): void {
+    this.#versions.set(peer.id, { version, release })
   }
 
   versionFault(handshake: Pick<Welcome, 'features' | 'identity'>): string | undefined {

@@ -89,6 +89,8 @@ export interface TransportOptions extends TransportEvents {
   readonly payloads?: PayloadCodec | undefined
   readonly limits?: Partial<TransportLimits> | undefined
   readonly versions?: Versions | undefined
+  /** The version of the package, which the handshakes tell. */
+  readonly release?: string | undefined
   /** Replaces the lookups of the system. */
   readonly lookup?: LookupFunction | undefined
 }
@@ -136,6 +138,7 @@ export class Transport {
       random: options.random,
       limits: { ...defaultTransportLimits, ...options.limits },
       versions: options.versions ?? ownVersions,
+      release: options.release,
       security,
       tlsFailures: new TlsFailures(options.clock, (peer, fault) => options.onNotice?.({ peer, kind: 'tls', fault })),
       codec,
@@ -262,6 +265,11 @@ export class Transport {
   /** The highest cluster version that a member supported in its last handshake; undefined before the first one. */
   versionOf(id: NodeId): number | undefined {
     return this.#handshakes.versionOf(id)
+  }
+
+  /** The release that a member told in its last handshake; undefined before the first one, and up to 0.8.0. */
+  releaseOf(id: NodeId): string | undefined {
+    return this.#handshakes.releaseOf(id)
   }
 
   /** The handshake of this node's connection to a member; undefined while there is none. */

@@ -29,6 +29,7 @@ export interface Wiring {
   readonly random: () => number
   readonly limits: TransportLimits
   readonly versions: Versions
+  readonly release: string | undefined
   readonly security: Security
   readonly tlsFailures: TlsFailures
   readonly codec: MessageCodec

@@ -42,6 +42,8 @@ export interface MemberState {
   readonly catchUp?: CatchUpState | undefined
   readonly standing: string | undefined
   readonly version: number | undefined
+  /** The version of its package. Undefined if it has not been reached, or it or the member that answered runs 0.8.0 or earlier. */
+  readonly release: string | undefined
   /** Undefined if the member is offline, or runs a version that does not say. */
   readonly encrypted: boolean | undefined
   /** How long a sync of its log takes. Undefined if it has not synced for a minute, is offline, or does not say. */
@@ -147,6 +149,7 @@ function memberIn(reply: ReplyValue): MemberState {
     catchUp: fields.has('catch_up') ? catchUpIn(mapIn(fields.get('catch_up'))) : undefined,
     standing: textIn(fields.get('standing')),
     version: numberIn(fields.get('version')),
+    release: textIn(fields.get('release')),
     encrypted: fields.has('encrypted') ? fields.get('encrypted') === 1 : undefined,
     syncMs: numberIn(fields.get('sync_ms')),
     slowDisk: fields.has('slow_disk') ? fields.get('slow_disk') === 1 : undefined

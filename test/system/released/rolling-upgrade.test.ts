@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { Relay } from '../../../scripts/support/relay.mjs'
 import { type Release, releases } from '../../../scripts/support/releases.mjs'
+import { version } from '../../../server/base/config/version.ts'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { clusterScratch } from '../../server/support/stalls.ts'
@@ -18,6 +19,7 @@ import { lead } from './support/members.ts'
 import { ServedSamples, serveAlone } from './support/served-samples.ts'
 
 const finalized = { code: 0, stdout: `the cluster has version ${newestClusterVersion}\n` }
+const [own, earlier, unknown] = [`varve ${version()}`, 'varve 0.8.0 or earlier', 'release unknown']
 const tooEarly = { code: 1, stderr: expect.stringContaining('2 runs an older varve') }
 
 /** A receiver writes the bytes of a table in parts of 2 MiB, so it has stored some of them after this many. */
@@ -82,6 +84,14 @@ async function upgrade(release: Release): Promise<void> {
     await samples.write(leader)
     for (const node of cluster.nodes) await expect.poll(() => samples.read(node)).toEqual(samples.expected)
   }
+  const expectReleases = async (asked: Node, shown: readonly string[]): Promise<void> => {
+    const status = async (...flags: string[]) =>
+      (await varve(['cluster', 'status', '--port', String(asked.port), ...flags])).stdout
+    const texts = async () => [...(await status()).matchAll(/online +(\S+(?: \S+)*)/g)].map(([, text]) => text)
+    await expect.poll(texts).toEqual(shown)
+    const { members } = JSON.parse(await status('--json')) as { members: { release?: string }[] }
+    expect(members.map(({ release }) => release)).toEqual(shown.map((text) => (text === own ? version() : undefined)))
+  }
   const losesData = !isFirst
   const isRaised = release.clusterVersion < newestClusterVersion
 
@@ -91,8 +101,11 @@ async function upgrade(release: Release): Promise<void> {
     await restart(third, program, { losesData })
     await restart(first, program)
     for (const leader of [second, first]) await writeUnder(leader)
+    await expectReleases(third, [own, earlier, own])
+    await expectReleases(second, [unknown, earlier, unknown])
     // The leader and the follower that sends have different versions.
     await restart(third, released, { losesData })
+    await expectReleases(first, [own, earlier, earlier])
     await lead(cluster, second)
     await restart(third, program, { losesData })
     expect(await command('upgrade', 'finalize')).toMatchObject(isRaised ? tooEarly : finalized)

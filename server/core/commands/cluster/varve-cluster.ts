@@ -317,6 +317,7 @@ function memberReply(cluster: ServedCluster, member: ClusterMember): Reply {
     ['catch_up', catchUpReply(cluster.view, cluster.view.catchUpOf?.(member.id))],
     ['standing', member.standing && textValue(member.standing)],
     ['version', member.version === undefined ? undefined : integerReply(member.version)],
+    ['release', member.release === undefined ? undefined : textValue(member.release)],
     ['encrypted', isEncrypted === undefined ? undefined : integerReply(isEncrypted ? 1 : 0)],
     ['sync_ms', disk && integerReply(Math.round(disk.syncMs))],
     ['slow_disk', disk && integerReply(disk.isSlow ? 1 : 0)]
