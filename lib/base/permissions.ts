@@ -1,8 +1,7 @@
-// Node's permission model (--permission). Node.js checks only its own modules, so the addon can use any file. Programs of
-// released versions may rely on that, so a forbidden directory causes a warning, and an error only if node:fs needs it.
+// Node's permission model (--permission). Node.js checks only its own modules, so varve checks each directory before the
+// addon uses it.
 
 import { VarveError } from './errors.ts'
-import { warnOfOption } from './known-options.ts'
 
 const flags: Readonly<Record<string, string>> = {
   FileSystemRead: '--allow-fs-read',
@@ -17,20 +16,14 @@ const refusal = (what: string, flag: string): string =>
 
 type Access = 'read' | 'write'
 
-const isForbidden = (access: Access, path: string): boolean => process.permission?.has(`fs.${access}`, path) === false
+export const isForbidden = (access: Access, path: string): boolean =>
+  process.permission?.has(`fs.${access}`, path) === false
 
-/** For a directory that the addon is about to use. */
-export function warnIfForbidden(access: Access, path: string): void {
-  if (!isForbidden(access, path)) return
-  const flag = `--allow-fs-${access}=${path}`
-  const rest = `Node's permission model, which does not allow it to ${access} ${path}. Start Node.js with ${flag}`
-  warnOfOption('the addon', flag, () => rest)
-}
-
-/** For a directory that node:fs is about to use. Throws VARVE_IO_ERROR if the model forbids the access. */
+/** Throws VARVE_IO_ERROR if the model forbids the access to a directory. */
 export function checkPermission(access: Access, path: string): void {
   if (!isForbidden(access, path)) return
-  const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}=${path}`)
+  // Without the wildcard, the right to a directory that does not exist yet leaves out its content.
+  const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}="${path}/*"`)
   throw new VarveError('VARVE_IO_ERROR', text, { file: path })
 }
 

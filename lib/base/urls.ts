@@ -1,4 +1,4 @@
-// Tells URLs from paths. A file system takes "s3://bucket" for the folder "bucket" in a folder named "s3:".
+// Tells URLs and SQLite's ":memory:" from paths. A file system takes "s3://bucket" for the folder "bucket" in a folder named "s3:".
 
 import { invalid } from './errors.ts'
 
@@ -7,8 +7,13 @@ const schemePattern = /^\s*(file(?=:)|[a-z][a-z\d+.:-]+(?=:[/\\]))/i
 
 export const isUrl = (text: string): boolean => schemePattern.test(text)
 
+const memoryFault =
+  "':memory:' would be a directory, whose data stays on disk. For a database that close removes, call " +
+  "open({ temporary: true }). If a directory really has this name, give './:memory:'."
+
 /** Why a text is no path; undefined if it is one. The message has only the scheme, because a URL may hold a password. */
 export function urlFault(text: string): string | undefined {
+  if (text === ':memory:') return memoryFault
   const scheme = schemePattern.exec(text)?.[1]
   if (scheme === undefined) return undefined
   const advice =
@@ -18,7 +23,7 @@ export function urlFault(text: string): string | undefined {
   return `A path is needed, not a URL (${scheme}:…). ${advice}`
 }
 
-/** Throws VARVE_INVALID_ARGUMENT if the path is a URL. */
+/** Throws VARVE_INVALID_ARGUMENT if the path is a URL or ':memory:'. */
 export function refuseUrl(path: string): void {
   const fault = urlFault(path)
   if (fault !== undefined) throw invalid(fault)

@@ -6,6 +6,7 @@
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { VarveError } from '../base/errors.ts'
+import { refuseBuildOutput } from '../disk/build-output.ts'
 import { wrap } from '../disk/data-key.ts'
 import { incompleteRestore, lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {
@@ -113,22 +114,25 @@ export async function recover(
 }
 
 const restoresIfMissing = ({ archive, readOnly }: Settings): boolean => archive?.restoreIfMissing === true && !readOnly
+const mayCreate = (settings: Settings): boolean =>
+  !settings.readOnly && (settings.createIfMissing || restoresIfMissing(settings))
 
 // Opens the directory before it is locked, so that the lock and all files are in the same directory even if it is
 // renamed.
 export async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
   const isThere = (await outside.statIfThere(directory)) !== undefined
   if (!isThere) {
-    if (settings.readOnly || !(settings.createIfMissing || restoresIfMissing(settings))) throw noDatabase(directory)
+    if (!mayCreate(settings)) throw noDatabase(directory)
     await makeDirectories(outside, directory)
   }
   const disk = await outside.hold(directory)
   return settings.encryptionKey === undefined ? disk : disk.encrypted()
 }
 
-/** Refuses another store and a wrong key. It has to come before the lock, which writes to LOCK. */
+/** Refuses another store, a wrong key, and a new database that a build would delete. It has to come before the lock, which writes to LOCK. */
 export async function checkDirectory(outside: Disk, directory: string, settings: Settings): Promise<void> {
   const names = await refuseOtherStore(outside, directory)
+  if (mayCreate(settings) && !names.includes(currentName) && !names.some(holdsData)) refuseBuildOutput(directory)
   if (mayHaveKey(names, settings)) await findKey(outside, directory, names, settings.encryptionKey)
 }
 

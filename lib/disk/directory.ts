@@ -4,7 +4,7 @@ import { hostname } from 'node:os'
 import native from '#native'
 import { sleep } from '../base/clock.ts'
 import { invalid, lockAdvice, VarveError } from '../base/errors.ts'
-import { warnIfForbidden } from '../base/permissions.ts'
+import { checkPermission } from '../base/permissions.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
@@ -14,7 +14,7 @@ import type { Disk } from './fs.ts'
  * outermost first.
  */
 export async function makeDirectories(disk: Disk, directory: string): Promise<string[]> {
-  warnIfForbidden('write', directory)
+  checkPermission('write', directory)
   return makeWithParents(disk, directory)
 }
 
@@ -49,7 +49,7 @@ export async function lockDirectory(
   exclusive: boolean,
   timeoutMs = 0
 ): Promise<native.Lock> {
-  if (exclusive) warnIfForbidden('write', directory)
+  if (exclusive) checkPermission('write', directory)
   const owner = `process ${process.pid} on ${hostname()}`
   const endMs = timers.monotonicMs() + timeoutMs
   for (;;) {

@@ -3,7 +3,7 @@
 import { constants } from 'node:os'
 import native from '#native'
 import { nativeCode, toVarveError, VarveError } from '../base/errors.ts'
-import { warnIfForbidden } from '../base/permissions.ts'
+import { checkPermission } from '../base/permissions.ts'
 import { refuseUrl } from '../base/urls.ts'
 import type { DataKey } from './data-key.ts'
 import { outcome } from './jobs.ts'
@@ -57,13 +57,13 @@ export class Disk {
   }
 
   /**
-   * Returns an absolute path, which stays valid if the process changes its working directory. Refuses a URL, and warns of
+   * Returns an absolute path, which stays valid if the process changes its working directory. Refuses a URL, and
    * a path that the permission model does not let the process read.
    */
   absolute(path: string): string {
     refuseUrl(path)
     const absolute = callNative(() => native.makeAbsolute(this.fs, path))
-    warnIfForbidden('read', absolute)
+    checkPermission('read', absolute)
     return absolute
   }
 

@@ -3,7 +3,7 @@
 
 import { resolve } from 'node:path'
 import type { Database } from '../../lib/index.ts'
-import { invalid, isUrl } from '../../lib/internal/base.ts'
+import { invalid, isUrl, urlFault } from '../../lib/internal/base.ts'
 import { lookupVerb, systemResolver } from '../../lib/internal/names.ts'
 import { checkNoOtherStore } from '../../lib/internal/tools.ts'
 import type { Peer, ServerConfig } from '../base/config/config.ts'
@@ -78,7 +78,7 @@ interface ServerComponents {
 export async function runServer(host: Host): Promise<void> {
   const { log, names, signal, onShutdown, configFile } = host
   const config = checkedConfig(host)
-  const dataDir = resolve(config.storage.dataDir)
+  const dataDir = absoluteDirectory(config.storage.dataDir)
   const components: ServerComponents = {}
   const waiting = (): string => waitingReason(config.peers, components.served?.store.cluster, components.restoredShare)
   const stopLoggingWaits = logWaiting(waiting, log)
@@ -295,4 +295,10 @@ function drainAtRemoval(server: Server, log: Log): void {
     log.info('this member is being removed: its clients move to the others')
     void server.drain().then(() => server.stop())
   })
+}
+
+function absoluteDirectory(path: string): string {
+  const fault = urlFault(path)
+  if (fault !== undefined) throw invalid(fault)
+  return resolve(path)
 }

@@ -5,7 +5,7 @@ import native from '#native'
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
 import type { Cancel } from '../../base/clock.ts'
 import { VarveError } from '../../base/errors.ts'
-import { warnIfForbidden } from '../../base/permissions.ts'
+import { checkPermission } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { Disk } from '../../disk/fs.ts'
 import { type BucketOptions, checkBucketOptions, parseLocation } from '../../options/bucket.ts'
@@ -84,7 +84,7 @@ export function openBucket(
   checkBucketOptions(url, options)
   const location = parseLocation(url)
   const key = options.encryptionKey === undefined ? undefined : parseKey(options.encryptionKey)
-  if (location.kind === 'file') warnIfForbidden('read', location.path)
+  if (location.kind === 'file') checkPermission('read', location.path)
   const environment = environmentOf()
   const { random } = environment
   const disk = new Disk(environment.fs, environment.executor)

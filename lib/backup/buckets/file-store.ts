@@ -5,7 +5,8 @@
 
 import { dirname, join } from 'node:path'
 import { nativeCode, VarveError } from '../../base/errors.ts'
-import { warnIfForbidden } from '../../base/permissions.ts'
+import { checkPermission } from '../../base/permissions.ts'
+import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { makeDirectories } from '../../disk/directory.ts'
 import { type Disk, isLinkRefused, isNotFound } from '../../disk/fs.ts'
 import type { Environment } from '../../options/options.ts'
@@ -93,7 +94,7 @@ export class FileStore implements ObjectStore {
   }
 
   async delete(name: string): Promise<void> {
-    warnIfForbidden('write', this.#root)
+    checkPermission('write', this.#root)
     const path = join(this.#root, name)
     try {
       await this.#disk.unlink(path)
@@ -116,7 +117,7 @@ export class FileStore implements ObjectStore {
     { signal }: Call,
     publish: (from: string, to: string) => Promise<Result>
   ): Promise<Result> {
-    warnIfForbidden('write', this.#root)
+    checkPermission('write', this.#root)
     const disk = this.#disk
     const path = join(this.#root, name)
     const upload = join(this.#root, uploadsName, Buffer.from(this.#random(12)).toString('hex'))
@@ -143,6 +144,7 @@ export class FileStore implements ObjectStore {
   async #withFolder<Result>(path: string, work: () => Promise<Result>): Promise<Result> {
     for (let attempt = 1; ; attempt++) {
       try {
+        if (attempt === 2 && (await this.#disk.statIfThere(this.#root)) === undefined) refuseBuildOutput(this.#root)
         if (attempt > 1) await makeDirectories(this.#disk, dirname(path))
         return await work()
       } catch (error) {

@@ -5,6 +5,7 @@
 // flushed together with earlier ones.
 
 import { timers } from '../../base/timers.ts'
+import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
@@ -37,6 +38,7 @@ export async function checkpoint(
   checkPath('checkpoint', directory)
   checkOptions('checkpoint', options)
   const path = source.outside.absolute(directory)
+  refuseBuildOutput(path)
   const cancellation = new Cancellation('The checkpoint', source.closing, options.signal)
   cancellation.check()
   const startMs = timers.monotonicMs()

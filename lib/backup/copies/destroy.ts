@@ -2,7 +2,7 @@
 
 import { checkArguments } from '../../base/arguments.ts'
 import { VarveError } from '../../base/errors.ts'
-import { warnIfForbidden } from '../../base/permissions.ts'
+import { checkPermission } from '../../base/permissions.ts'
 import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
 import {
   clusterFileName,
@@ -32,7 +32,7 @@ export async function destroy(directory: string, ...further: []): Promise<void> 
   checkPath('destroy', directory)
   await withDisk(async (disk) => {
     const path = disk.absolute(directory)
-    warnIfForbidden('write', path)
+    checkPermission('write', path)
     await refuseOtherStore(disk, path)
     if ((await disk.statIfThere(path)) === undefined) return
     if (filesOf(await disk.list(path)).length > 0) await removeFiles(disk, path)

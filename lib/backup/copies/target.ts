@@ -9,6 +9,7 @@
 
 import native from '#native'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { type DataKey, type Random, wrappedAtStart } from '../../disk/data-key.ts'
 import { lockDirectory, makeDirectories, removeLock } from '../../disk/directory.ts'
 import {
@@ -41,7 +42,7 @@ import type { Keyring } from './keyring.ts'
  * record above the flushed ones can be missing.
  */
 export function versionOfCopy(version: Version): Version {
-  const { levels, flushed, options, dataFormat } = version
+  const { levels, flushed, options, timeAnchor, dataFormat } = version
   const lineage = lineageOfCopy(version)
   return {
     levels,
@@ -49,6 +50,7 @@ export function versionOfCopy(version: Version): Version {
     syncedIndex: flushed.index,
     options,
     lineage,
+    timeAnchor,
     dataFormat
   }
 }
@@ -162,6 +164,7 @@ export class Target {
 
   /** Like `make`, but it also takes over the directory of an interrupted restore, with its tables. */
   static async forRestore(outside: Disk, directory: string, keys: RestoreKeys): Promise<Target> {
+    refuseBuildOutput(directory)
     const target = await Target.make(outside, directory, 'restore')
     target.#isRestore = true
     try {

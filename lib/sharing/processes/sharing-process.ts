@@ -7,7 +7,7 @@ import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Ownership } from '../../base/events.ts'
 import { features } from '../../base/features.ts'
-import { warnIfForbidden } from '../../base/permissions.ts'
+import { checkPermission } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
 import { Components } from '../../components/components.ts'
@@ -49,7 +49,7 @@ export async function openSharingProcess(path: string, settings: Settings, candi
   try {
     const outside = new Disk(environment.fs, environment.executor)
     const directory = outside.absolute(path)
-    warnIfForbidden('write', directory)
+    checkPermission('write', directory)
     await checkDirectory(outside, directory, settings)
     const disk = await enter(outside, directory, settings)
     const place = await disk.stat(directory).catch((error: unknown) => {

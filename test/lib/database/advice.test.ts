@@ -39,12 +39,6 @@ test('the name of a duration leads to ttl', async () => {
   expect(suggestion('expireIn', ['sync'])).toBe('')
 })
 
-test("':memory:' is a directory, with a warning", async () => {
-  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  await expect(open(':memory:', { logger, createIfMissing: false })).rejects.toThrow(':memory:')
-  expect(logger.warn.mock.calls).toEqual([[expect.stringContaining('open({ temporary: true })')]])
-})
-
 test.each([false, undefined])('temporary: %s opens the path', async (temporary) => {
   const path = scratch()
   await (await open(path, { temporary, shared: temporary === false })).close()

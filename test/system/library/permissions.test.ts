@@ -85,24 +85,32 @@ test('errors name the flag for what Node.js refuses', async () => {
   )
 })
 
-test('a directory that the model forbids works as in 0.4.0, and one warning names each flag', async () => {
-  const [readable, hidden] = [scratch(), scratch()]
-  const [read, data, copy, bucket] = ['read', 'data', 'copy', 'bucket'].map((name) => join(readable, name))
+test('a directory that the model forbids is refused before anything changes, and the named flag allows it', async () => {
+  const [own, readable, hidden] = [scratch(), scratch(), scratch()]
+  const [read, data, copy, backups] = ['read', 'data', 'copy', 'backups'].map((name) => join(readable, name))
   await (await open(read as string)).close()
+  const names = readdirSync(read as string)
   const calls = [
-    `{ globalThis.warnings = []; process.on('warning', ({ message }) => warnings.push(message)) }`,
     using(`varve.open(${q(read)}, { readOnly: true })`, `db.has('a')`),
     using(`varve.open(${q(hidden)})`, `db.increment('n')`),
-    using(`varve.open(${q(data)})`, `db.checkpoint(${q(copy)}).then(() => db.increment('n'))`),
-    using(`varve.open(${q(data)})`, `db.backup(${q(`file://${bucket}`)}).then(() => db.increment('n'))`),
-    `warnings.flatMap((text) => /Start Node.js with (.*)\\.$/.exec(text)?.[1] ?? []).join('\\n')`
+    using(`varve.open(${q(read)})`, `db.increment('n')`),
+    using(`varve.open(${q(data)})`, `db.increment('n')`),
+    using(`varve.open(${q(own)})`, `db.checkpoint(${q(copy)}).then(() => 1)`),
+    using(`varve.open(${q(own)})`, `db.backup(${q(`file://${backups}`)}).then(() => 1)`),
+    `varve.destroy(${q(read)}).then(() => 1)`
   ]
-  const results = await outcomes(['--allow-addons', `--allow-fs-read=${readable}`], calls)
-  expect(results.slice(1, -1)).toEqual(['false', '1', '1', '2'])
-  const named = (results.at(-1) as string).split('\n')
-  const expected = [
-    `--allow-fs-read=${hidden}`,
-    ...[hidden, data, copy, bucket].map((path) => `--allow-fs-write=${path}`)
-  ]
-  expect(named.filter((flag) => expected.includes(flag) || flag.endsWith(`=${read}`))).toEqual(expected)
+  const flags = ['--allow-addons', ...both(own), `--allow-fs-read=${readable}`]
+  const results = await outcomes(flags, calls)
+  const named = results.slice(1).map((text) => /Start Node.js with (.*)\.$/.exec(text)?.[1] ?? text)
+  expect([results[0], ...named]).toEqual([
+    'false',
+    `--allow-fs-read="${hidden}/*"`,
+    ...[read, data, copy, backups, read].map((path) => `--allow-fs-write="${path}/*"`)
+  ])
+  expect([readdirSync(hidden), readdirSync(readable), readdirSync(read as string)]).toEqual([[], ['read'], names])
+  const granted = [...new Set(named)].map((flag) => flag.replaceAll('"', ''))
+  expect(await outcomes([...flags, ...granted, `--allow-fs-write=${hidden}`], calls)).toEqual([
+    'false',
+    ...named.map(() => '1')
+  ])
 })

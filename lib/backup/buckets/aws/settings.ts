@@ -2,6 +2,7 @@
 
 import { homedir } from 'node:os'
 import { invalid } from '../../../base/errors.ts'
+import { isForbidden } from '../../../base/permissions.ts'
 import { type Disk, isPermanent } from '../../../disk/fs.ts'
 import { type BucketOptions, isRegion, parseEndpoint } from '../../../options/bucket.ts'
 import { bucketError } from '../store.ts'
@@ -21,10 +22,12 @@ export interface AwsSettings {
 export const variable = (name: string): string | undefined => process.env[name]?.trim() || undefined
 
 export async function readText(disk: Disk, path: string): Promise<string> {
-  const bytes = await disk.readFile(disk.absolute(path.replace(/^~(?=[/\\])/, home)), 16 << 20)
+  const bytes = await disk.readFile(disk.absolute(withHome(path)), 16 << 20)
   // Windows PowerShell writes UTF-16.
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8').replace(/^\ufeff/, '')
 }
+
+const withHome = (path: string): string => path.replace(/^~(?=[/\\])/, home)
 
 function home(): string {
   try {
@@ -39,7 +42,7 @@ export async function readSettings(disk: Disk, options: BucketOptions): Promise<
   // A service often may not enter its home directory.
   const read = (path: string): Promise<string> =>
     readText(disk, path).catch((error: Error) => {
-      if (isPermanent(error)) return ''
+      if (isPermanent(error) || isForbidden('read', withHome(path))) return ''
       throw bucketError(`The settings of AWS cannot be read: ${error.message}`)
     })
   const sections = new Map<string, Map<string, string>>()

@@ -3,6 +3,7 @@
 
 import native from '#native'
 import { invalid } from '../../../base/errors.ts'
+import { refuseBuildOutput } from '../../../disk/build-output.ts'
 import { lockDirectory, makeDirectories } from '../../../disk/directory.ts'
 import { join, parseName, tableName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
 import { type Disk, isNotFound } from '../../../disk/fs.ts'
@@ -30,7 +31,10 @@ export class DirectoryFiles implements RepositoryFiles {
   /** The path must be absolute. */
   static async open(outside: Disk, path: string, access: Access, signal?: AbortSignal): Promise<DirectoryFiles> {
     await checkPlace(outside, path)
-    if (access !== 'add' && (await outside.statIfThere(join(path, 'backups'))) === undefined) throw noBackups(path)
+    if ((await outside.statIfThere(join(path, 'backups'))) === undefined) {
+      if (access !== 'add') throw noBackups(path)
+      refuseBuildOutput(path)
+    }
     if (access === 'add' && (await outside.statIfThere(path)) === undefined) await makeDirectories(outside, path)
     const disk = await outside.hold(path)
     const files = new DirectoryFiles(disk, path, signal)
