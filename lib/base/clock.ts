@@ -16,6 +16,13 @@ export interface Clock {
   after(ms: number, call: () => void): Cancel
 }
 
+/** A moment at which the time of a database was ahead of the date: see engine/log/time.ts. */
+export interface TimeAnchor {
+  readonly timeMs: number
+  readonly dateMs: number
+  readonly monotonicMs: number
+}
+
 type TimerSource = Pick<Clock, 'after'>
 
 /** The longest delay that a timer accepts, about 25 days. */

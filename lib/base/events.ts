@@ -82,8 +82,8 @@ export interface Events {
   /** Only with `shared`: the database has reached its first or its next owner. */
   readonly 'owner-changed': Ownership
   /**
-   * At `open`: the time of the database is ahead of the clock, so expiry stands still. `resetTime` sets it back. Only a
-   * listener in the option `events` is early enough.
+   * At `open`: the time of the database is ahead of the clock, so `expiresAt` comes too early. `resetTime` sets it back.
+   * Only a listener in the option `events` is early enough.
    */
   readonly 'time-ahead': { readonly aheadMs: number; readonly message: string }
   /** Expired entries wait for the log's time to advance. The server proposes an entry for that. @internal */
@@ -161,7 +161,7 @@ interface Audience {
 }
 
 /**
- * Neither a backup nor expiry may stop without notice.
+ * A failing archive and a wrong time must not go unnoticed.
  * @internal
  */
 export function warnIfUnheard({ settings, events }: Audience, event: EventName, detail: unknown): void {

@@ -104,9 +104,6 @@ export function suggestion(name: string, names: readonly string[]): string {
   return near === undefined ? '' : `; did you mean '${near}'`
 }
 
-export const ttlSuggestion = (name: string, names: readonly string[]): string =>
-  names.includes('ttl') && durationNames.test(name) ? "; did you mean 'ttl', in milliseconds" : ''
-
 /** For each call, the options that were reported. */
 export const warned = new Map<string, Set<string>>()
 /** A program may pass its data as options, with ever new names. */
@@ -118,9 +115,4 @@ export function warnOnce(call: string, option: string, type: string, sentence: (
   if (options.has(option) || options.size === warningsPerCallMax) return
   warned.set(call, options.add(option))
   process.emitWarning(`varve: ${sentence()}.`, type)
-}
-
-/** `rest` continues the sentence. */
-export function warnOfOption(call: string, option: string, rest: () => string): void {
-  warnOnce(call, option, 'IgnoredOptionWarning', () => `${call} ignores ${rest()}`)
 }

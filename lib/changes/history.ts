@@ -12,6 +12,7 @@ import { join, parseName } from '../disk/files.ts'
 import { callNative, type Disk, isFull, isNotFound, isWriteDenied } from '../disk/fs.ts'
 import { entriesOf, firstSequenceOf, type LogEntry } from '../engine/log/entry.ts'
 import type { Log } from '../engine/log/log.ts'
+import type { Time } from '../engine/log/time.ts'
 import type { Turn } from '../engine/read/turn.ts'
 import { gapMin, type Lineage, lineageOf, notInHistory, sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
@@ -25,6 +26,7 @@ export interface HistoryContext {
   readonly log: Log
   readonly tree: Pick<LsmTree, 'version'>
   readonly writer: Writer
+  readonly time: Time
   readonly restClock: RestClock
   readonly turn: Turn
   readonly emit: Emit

@@ -23,6 +23,7 @@ async function closeOnce(components: Components): Promise<void> {
   beginDeadline(components)
   await Promise.allSettled([...components.copies, components.damage.close()])
   await components.spaceCompressions.store()
+  await components.anchorStore?.close()
   if (components.usedCaches !== undefined) await components.usedCaches.close()
   await components.shortRun.finish()
   if (components.evictors !== undefined) await components.evictors.close()

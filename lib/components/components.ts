@@ -57,6 +57,7 @@ import type { Recovered } from './recovery.ts'
 import { ShortRun } from './short-run.ts'
 import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
 import { SpaceCompressions } from './space-compressions.ts'
+import { AnchorStore } from './time-anchor.ts'
 
 export class Components {
   readonly directory: string
@@ -83,6 +84,8 @@ export class Components {
   /** Only in a cluster member: applies entries that the group has committed. Direct writes are refused there. */
   readonly applier: Applier | undefined
   readonly time: Time
+  /** Undefined if the database writes no files. */
+  readonly anchorStore: AnchorStore | undefined
   readonly restClock: RestClock
   readonly entries: EntryReader
   readonly order: WriteOrder
@@ -166,8 +169,7 @@ export class Components {
     this.layout = new Layout(settings, recovered.role === 'standalone', options?.spaces)
     this.health = this.#makeHealth()
     this.log = this.#makeLog()
-    const { timeMs } = this.#isMember ? recovered.version.flushed : this.log.state()
-    this.time = new Time(settings.clock, timeMs, this.#isMember)
+    this.time = this.#makeTime()
     this.restClock = restClockOf(this.time, settings)
     this.pins = factories.pins({
       clock: this.time.local,
@@ -181,6 +183,7 @@ export class Components {
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer, this)
+    this.anchorStore = recovered.manifest && new AnchorStore(this.time, this.installer)
     this.damage = this.#makeDamage()
     this.scheduler = this.#makeScheduler()
     this.idleMaintenance = this.#makeIdleMaintenance()
@@ -202,6 +205,13 @@ export class Components {
     else this.scheduler.wakeSoon()
     this.idleMaintenance.wake()
     this.shortRun.begin()
+  }
+
+  #makeTime(): Time {
+    const { clock, attach } = this.settings
+    const { flushed, timeAnchor } = this.recovered.version
+    if (this.#isMember) return new Time(clock, flushed.timeMs, undefined, 'member')
+    return new Time(clock, this.log.state().timeMs, timeAnchor, attach ? 'follower' : 'owner')
   }
 
   #makeLog(): Log {
@@ -364,7 +374,7 @@ export class Components {
     const snapshot = (): Snapshot => this.snapshot(this.snapshot)
     const lastSequence = (): number => native.visibleSequence(engine)
     const entriesMax = settings.limits.checkedEntriesMax
-    return { writer, spaces, decisions, snapshot, lastSequence, now: time.now, turn, emit: this.emit, entriesMax }
+    return { writer, spaces, decisions, snapshot, lastSequence, time, turn, emit: this.emit, entriesMax }
   }
 
   get #isMember(): boolean {

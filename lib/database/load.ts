@@ -11,7 +11,7 @@ import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
 import { type Encodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../bytes/encodings.ts'
 import type { Components } from '../components/components.ts'
 import { Loader } from '../engine/load/loader.ts'
-import { type ExpiryOptions, expiresAtOf } from '../engine/write/expiry.ts'
+import { type ExpiryOptions, type ExpiryTime, expiresAtOf } from '../engine/write/expiry.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { entryOptions, type LoadOptions } from './space-options.ts'
 
@@ -27,7 +27,7 @@ export class EntryLoad {
   readonly #encodings: Encodings
   readonly #expiresAtMs: number
   /** The time of the call. */
-  readonly #start: () => number
+  readonly #start: ExpiryTime
   readonly #signal: AbortSignal | undefined
   readonly #loader: Loader
   #batch = new Batch()
@@ -42,7 +42,7 @@ export class EntryLoad {
     this.#space = space
     this.#encodings = encodingsOf(options, encodings)
     const startMs = components.time.now()
-    this.#start = () => startMs
+    this.#start = { now: () => startMs, leadMs: components.time.leadMs }
     this.#expiresAtMs = expiresAtOf(options, this.#start)
     this.#signal = options.signal
     this.#loader = new Loader(components, () => this.#check())

@@ -16,9 +16,9 @@ import { shrinkAtOpen } from '../components/shrinking.ts'
 import { checkPath } from '../disk/directory.ts'
 import { Disk } from '../disk/fs.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
-import { aheadMsMax } from '../engine/log/time.ts'
+import { aheadAdvice, aheadMsMax } from '../engine/log/time.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
-import { IndexStore, logWarning } from '../indexes/local/store.ts'
+import { IndexStore } from '../indexes/local/store.ts'
 import { warnOfKeysAtOpen } from '../options/key-warnings.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
 import { flag } from '../options/values.ts'
@@ -101,7 +101,6 @@ export async function open(
   if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
   checkPath('open', path)
   if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
-  if (path === ':memory:') logWarning({ logger: options?.logger }, memoryAdvice)
   warnOfKeysAtOpen(path, options)
   if (options?.shared === true) return withTimeChecked(await openShared(path, options, false))
   const components = await openMaintained(path, options, realEnvironment)
@@ -109,19 +108,18 @@ export async function open(
   return withTimeChecked(new Database<unknown, unknown>(components))
 }
 
-// The owner has told an attached thread's program, and a cluster keeps expiring while its time is ahead.
+// The owner has told an attached thread's program, and a cluster converts the times of its clients.
 async function withTimeChecked(database: Database<unknown, unknown>): Promise<Database<unknown, unknown>> {
   const components = Database.componentsOf(database)
   const { time, settings, tree, directory } = components
   if (settings.given.attach === true || tree.version.member !== undefined) return database
   await closingOnError(components, async () => {
-    const timeMs = time.now()
-    const aheadMs = timeMs - Math.floor(settings.clock())
-    if (!(aheadMs > aheadMsMax)) return
+    time.now()
+    const aheadMs = time.leadMs
+    if (aheadMs <= aheadMsMax) return
     const message =
-      `The time of ${directory} is ${Math.round(aheadMs / 1000)} s ahead of the clock, and stands still until ${new Date(timeMs).toJSON()}. ` +
-      'Until then no ttl runs out, and an entry with an earlier expiry is gone at once. If the clock is wrong, correct it. ' +
-      'If it was wrong in an earlier run, close the database, and call resetTime(path) or run "varve reset-time".'
+      `The time of ${directory} is ${Math.round(aheadMs / 1000)} s ahead of the clock. A ttl runs out as usual, ` +
+      `but an expiresAt comes that much too early, and is refused if the entry would be gone at once. ${aheadAdvice}`
     warnIfUnheard(components, 'time-ahead', { aheadMs, message })
     components.emit('time-ahead', { aheadMs, message })
   })
@@ -130,9 +128,6 @@ async function withTimeChecked(database: Database<unknown, unknown>): Promise<Da
 
 const temporaryUsage =
   'A temporary database has no path. Call open({ temporary: true }), with all options in that object.'
-
-const memoryAdvice =
-  "':memory:' is the name of a directory here, whose data stays on disk. For a database that close removes, call open({ temporary: true })."
 
 function withoutTemporary({ temporary, ...options }: OpenOptions & NotTemporary = {}): OpenOptions {
   if (flag('temporary', temporary, false)) throw invalid(temporaryUsage)
@@ -229,6 +224,7 @@ export async function openComponents(
   await closingOnError(components, () => components.mode.load())
   if (components.recovered.manifest !== undefined) {
     await shrinkAtOpen(components)
+    if (components.time.leadMs > 0) await components.anchorStore?.store()
     components.health.check()
     components.orphanGc.start()
     const { archive } = settings

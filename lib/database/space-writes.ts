@@ -71,7 +71,7 @@ export class SpaceWrites {
       if (runningUpdates.length > 0) checkNotUpdating(this.#space, keyed)
       const valued = encodeValue(valueEncoding, value)
       const sync = options?.sync === true
-      const expiresAtMs = options === undefined ? never : expiresAtOf(options, components.time.now)
+      const expiresAtMs = options === undefined ? never : expiresAtOf(options, components.time)
       const { id } = this.#space
       if (isPlain(this.#space)) return components.writer.put(id, keyed, valued, sync, expiresAtMs)
       return this.#write((batch) => batch.put(id, keyed, valued, expiresAtMs), sync)
@@ -89,7 +89,7 @@ export class SpaceWrites {
     const keyed = encodeKey(keyEncoding, key)
     if (runningUpdates.length > 0) checkNotUpdating(knownSpace, keyed)
     const valued = encodeValue(valueEncoding, value)
-    const expiresAtMs = expiresAtOf(options, components.time.now)
+    const expiresAtMs = expiresAtOf(options, components.time)
     components.spaces.writeSync((batch, into) => {
       into(knownSpace)
       batch.put(knownSpace.id, keyed, valued, expiresAtMs)
@@ -187,7 +187,7 @@ export class SpaceWrites {
     checkArguments(ofSpace.putIf, options, next)
     const encodings = encodingsOf(options, this.#encodings)
     const encoded = kept(encodeValue(encodings.valueEncoding, value))
-    const expiresAtMs = expiresAtOf(options, this.#components.time.now)
+    const expiresAtMs = expiresAtOf(options, this.#components.time)
     const place = this.#place(key, encodings)
     return writeIf(condition, encodings, (expected) =>
       this.#components.conditional.putIf(place, expected, encoded, expiresAtMs, options?.sync === true)
@@ -207,7 +207,7 @@ export class SpaceWrites {
     this.#components.checkWritable()
     checkArguments(ofSpace.increment, options, next)
     const encodings = encodingsOf(options, this.#encodings)
-    const expiresAtMs = expiresAtOf(options, this.#components.time.now)
+    const expiresAtMs = expiresAtOf(options, this.#components.time)
     const increment = { by, codec: counterCodecOf(encodings.valueEncoding), expiresAtMs }
     return this.#components.conditional.increment(this.#place(key, encodings), increment, options?.sync === true)
   }
@@ -215,7 +215,7 @@ export class SpaceWrites {
   async touch(key: unknown, options: AnyPutOptions, next?: unknown): Promise<boolean> {
     this.#components.checkWritable()
     checkArguments(ofSpace.touch, options, next)
-    const expiresAtMs = touchedExpiryOf(options, this.#components.time.now)
+    const expiresAtMs = touchedExpiryOf(options, this.#components.time)
     const place = this.#place(key, encodingsOf(options, this.#encodings))
     return this.#components.conditional.expireAt(place, expiresAtMs, options.sync === true)
   }
@@ -275,7 +275,7 @@ export class SpaceWrites {
     checkUpdater(change, invalid)
     checkArguments(ofSpace.update, options, next)
     const encodings = encodingsOf(options, this.#encodings)
-    const expiresAtMs = givenExpiryOf(options, components.time.now)
+    const expiresAtMs = givenExpiryOf(options, components.time)
     const place = this.#place(key, encodings)
     const { space } = place
     this.#points.noteUse(place.key)
@@ -356,7 +356,7 @@ export class SpaceWrites {
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
       if (runningUpdates.length > 0) checkNotUpdating(writes.#space, key)
-      batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.#components.time.now))
+      batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.#components.time))
     } else if (operation.type === 'del') {
       const key = encodeKey(keyEncoding, operation.key)
       if (runningUpdates.length > 0) checkNotUpdating(writes.#space, key)

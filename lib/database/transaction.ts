@@ -152,7 +152,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     const entry = await this.#stored(bytes, textOf(bytes))
     if (entry === undefined) return undefined
     const expiresAt = keyExpiryOf(entry) ?? never
-    return expiresAt === never ? Number.POSITIVE_INFINITY : Math.max(1, expiresAt - this.#attempt.now())
+    return expiresAt === never ? Number.POSITIVE_INFINITY : Math.max(1, expiresAt - this.#attempt.time.now())
   }
 
   async #stored(key: Uint8Array, text: string): Promise<StoredEntry | undefined> {
@@ -189,7 +189,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     const encoded = encodeValue(valueEncoding, value)
     // A copy, because the caller may change the bytes before the commit.
     const kept = typeof encoded === 'string' ? encoded : Uint8Array.prototype.slice.call(encoded)
-    const expiresAtMs = expiresAtOf(options, this.#attempt.now)
+    const expiresAtMs = expiresAtOf(options, this.#attempt.time)
     const keyed = encodeKey(keyEncoding, key)
     if (runningUpdates.length > 0) checkNotUpdating(this.#pending, keyed)
     this.#pending.set(textOfKey(keyed), { type: 'put', value: kept, expiresAtMs })
@@ -236,7 +236,11 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     checkAddend(by)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
-    const increment = { by, codec: counterCodecOf(valueEncoding), expiresAtMs: expiresAtOf(options, this.#attempt.now) }
+    const increment = {
+      by,
+      codec: counterCodecOf(valueEncoding),
+      expiresAtMs: expiresAtOf(options, this.#attempt.time)
+    }
     return this.#update(bytes, (entry) => {
       const { sum, value, expiresAtMs } = incremented(bytes, entry, increment)
       return { result: sum, put: { value, expiresAtMs, flags: 0 } }
@@ -272,7 +276,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     checkArguments(ofTransaction.update, options, ...further)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
-    const expiresAtMs = givenExpiryOf(options, this.#attempt.now)
+    const expiresAtMs = givenExpiryOf(options, this.#attempt.time)
     this.#access.space.usage?.touch(encodedKeyHash(bytes))
     let paged: Buffer | undefined
     const readPages = async () => (paged = (await this.#access.entry(bytes))?.value)
@@ -297,7 +301,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
     checkArguments(ofTransaction.touch, options, ...further)
     return this.#expireAt(
       keyBytes(this.#encodings(options).keyEncoding, key),
-      touchedExpiryOf(options, this.#attempt.now)
+      touchedExpiryOf(options, this.#attempt.time)
     )
   }
 

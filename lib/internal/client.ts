@@ -1,6 +1,7 @@
 // The classes of collections and streams, which `varve/client` offers with a backend of its own, and the types and checks
 // of indexes. None needs the addon.
 
+export { refuseSeconds } from '../base/expiry-unit.ts'
 export type {
   Answers,
   Backend,

@@ -19,7 +19,7 @@ import { join, parseName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
 import { hasExpired } from '../engine/compaction/expiry.ts'
 import { replay } from '../engine/log/replay.ts'
-import { aheadMsMax } from '../engine/log/time.ts'
+import { aheadMsMax, Time } from '../engine/log/time.ts'
 import { lineageOf, withNewLineage } from '../engine/tree/lineage.ts'
 import { Manifest } from '../engine/tree/manifest.ts'
 import { type FlushedState, keyLevelsOf, type Version, withoutMembership } from '../engine/tree/version.ts'
@@ -71,7 +71,9 @@ export async function resetTimeIn(
       const text = `The time of ${path} was not changed, because expired entries are left. Stop all programs that open it, run compact, and repeat the call.`
       throw new VarveError('VARVE_LOCKED', text, { file: path })
     }
-    const db = await openIn(path, { createIfMissing: false, encryptionKey, clock }, environmentOf)
+    // With a clock that stands still, no further entries expire during the removal.
+    const dateMs = clock()
+    const db = await openIn(path, { createIfMissing: false, encryptionKey, clock: () => dateMs }, environmentOf)
     cleanSequence = await removeExpired(db, cancellation)
   }
 }
@@ -120,12 +122,12 @@ async function setBack(locked: Locked, cleanSequence: number | undefined): Promi
   const timeMs = Math.floor(clock())
   if (!Number.isSafeInteger(timeMs) || timeMs < 0)
     throw invalid(`The time of ${path} was not changed. clock must return milliseconds since 1970, not ${timeMs}.`)
-  const aheadMs = end.timeMs - timeMs
+  const aheadMs = new Time(() => timeMs, end.timeMs, version.timeAnchor).leadMs
   if (aheadMs <= aheadMsMax) return { aheadMs: 0 }
   if (end.sequence !== cleanSequence || end.sequence !== version.flushed.sequence) return undefined
-  if (holdsExpired(version, end.timeMs)) return undefined
+  if (holdsExpired(version, Math.max(end.timeMs, version.timeAnchor?.timeMs ?? 0))) return undefined
   const lineage = { ...lineageOf(version), ended: 'repaired' } as const
-  const next = withNewLineage({ ...version, flushed: { ...end, timeMs }, lineage }, random)
+  const next = withNewLineage({ ...version, flushed: { ...end, timeMs }, lineage, timeAnchor: undefined }, random)
   const number = names.reduce((most, name) => Math.max(most, parseName(name).number + 1), nextNumber)
   await (await Manifest.create(disk, path, number, next, number + 1)).close()
   for (const name of names) if (['wal', 'manifest'].includes(parseName(name).kind)) await disk.unlink(join(path, name))

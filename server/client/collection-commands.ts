@@ -2,7 +2,14 @@
 // operations.
 
 import { noop } from '../../lib/internal/base.ts'
-import type { Answers, CollectionRequest, Elements, Item, KeyType } from '../../lib/internal/client.ts'
+import {
+  type Answers,
+  type CollectionRequest,
+  type Elements,
+  type Item,
+  type KeyType,
+  refuseSeconds
+} from '../../lib/internal/client.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'
@@ -82,13 +89,18 @@ function range(request: CollectionRequest): Command<Elements> {
     : elements(request, [...args, 'WITHSCORES'])
 }
 
+function checkedMs({ ms, isRelative }: NonNullable<CollectionRequest['flags']['expiry']>): number {
+  if (!isRelative) refuseSeconds(ms, Date.now())
+  return ms
+}
+
 function add(request: CollectionRequest): Command<number> {
   const { type, flags } = request
   if (flags.expiry !== undefined) {
     const options = [
       flags.only === 'new' ? 'FNX' : 'COUNTNEW',
       flags.expiry.isRelative ? 'PX' : 'PXAT',
-      flags.expiry.ms
+      checkedMs(flags.expiry)
     ]
     return [withItems('HSETEX', request, ...options, 'FIELDS', request.items.length / 2), numberOf]
   }
@@ -154,7 +166,7 @@ const commands: Commands = {
     const args =
       expiry === undefined
         ? withItems('HPERSIST', request, 'FIELDS', 1)
-        : withItems(expiry.isRelative ? 'HPEXPIRE' : 'HPEXPIREAT', request, expiry.ms, 'FIELDS', 1)
+        : withItems(expiry.isRelative ? 'HPEXPIRE' : 'HPEXPIREAT', request, checkedMs(expiry), 'FIELDS', 1)
     return [args, (reply) => ttlOf(reply) !== undefined]
   },
   find(request) {

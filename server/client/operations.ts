@@ -1,6 +1,7 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
 
 import { checkOperation } from '../../lib/internal/base.ts'
+import { refuseSeconds } from '../../lib/internal/client.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { ifWithEpoch } from '../base/protocol/shard-scopes.ts'
 import { type CallEncodings, type Encodings, encodingsOf, ofOperation } from './call-options.ts'
@@ -106,6 +107,7 @@ export function expiryOf({ ttl, expiresAt }: ExpiryOptions): Expiry | undefined 
   if (ttl !== undefined && expiresAt !== undefined) throw invalid('Give either ttl or expiresAt, not both.')
   if (expiresAt !== undefined) {
     const ms = Math.floor(expiresAt instanceof Date ? expiresAt.getTime() : expiresAt)
+    refuseSeconds(ms, Date.now())
     if (Number.isSafeInteger(ms) && ms >= 1 && ms <= timeMsMax) return { word: 'PXAT', ms }
     throw invalid(`expiresAt must be a time in milliseconds since 1970 or a Date, not ${String(expiresAt)}.`)
   }

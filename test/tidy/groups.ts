@@ -112,7 +112,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/base.ts': lib('base bytes'),
   'lib/internal/workspace.ts': lib('engine/write'),
   'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
-  'lib/internal/client.ts': lib('collections/api indexes'),
+  'lib/internal/client.ts': lib('base collections/api indexes'),
   'lib/internal/store.ts': lib('base bytes disk engine/write changes database'),
   'lib/internal/eviction.ts': lib('eviction database'),
   'lib/internal/names.ts': lib('names'),

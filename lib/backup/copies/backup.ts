@@ -128,13 +128,14 @@ class BackupRun implements TableSink {
       await base.beforeCatalogue?.(version)
       const database = await readIdentity(disk, directory)
       cancellation.check()
-      const { flushed, options, lineage, dataFormat } = versionOfCopy(version)
+      const { flushed, options, lineage, timeAnchor, dataFormat } = versionOfCopy(version)
       const described = {
         createdMs: clock(),
         database,
         flushed,
         options,
         lineage,
+        timeAnchor,
         dataFormat,
         tables,
         dataKey: disk.key

@@ -40,7 +40,7 @@ export interface CataloguedTable {
 
 export const storedOf = ({ table, stored }: CataloguedTable): TableFile => stored ?? table
 
-export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'dataFormat'> {
+export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'timeAnchor' | 'dataFormat'> {
   readonly id: number
   readonly createdMs: number
   /** The id of the database, from its file IDENTITY. */
@@ -157,7 +157,7 @@ export const narrowed = (catalogue: Catalogue, key: Buffer | undefined): Catalog
     : { ...catalogue, tables: catalogue.tables.filter(({ table }) => overlaps(table, key, key)) }
 
 /** The version of the database that the backup contains. */
-export const versionOf = ({ tables, flushed, options, lineage, dataFormat }: Catalogue): Version =>
+export const versionOf = ({ tables, flushed, options, lineage, timeAnchor, dataFormat }: Catalogue): Version =>
   applyEdit(emptyVersion, {
     add: tables,
     remove: [],
@@ -165,6 +165,7 @@ export const versionOf = ({ tables, flushed, options, lineage, dataFormat }: Cat
     syncedIndex: flushed.index,
     options,
     lineage,
+    timeAnchor,
     dataFormat
   })
 

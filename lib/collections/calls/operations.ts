@@ -213,7 +213,7 @@ const combined = (operation: SetOperation) =>
   }
 
 const expiryOf = (store: CollectionStore, { flags: { expiry } }: CollectionRequest): number | undefined =>
-  expiry && expiry.ms + (expiry.isRelative ? Math.floor(store.nowMs) : 0)
+  expiry && (expiry.isRelative ? expiry.ms + Math.floor(store.nowMs) : (store.checkedExpiry?.(expiry.ms) ?? expiry.ms))
 
 function add(store: CollectionStore, request: CollectionRequest): Outcome<number> {
   const collection = open(store, request)
@@ -288,8 +288,9 @@ const operations: Operations = {
   expire(store, request) {
     const hash = open<StoredHash>(store, request)
     const field = bytesAt(request, 0)
+    const atMs = expiryOf(store, request)
     if (!hash.has(field)) return false
-    hash.expire(field, expiryOf(store, request))
+    hash.expire(field, atMs)
     return saved(hash, true)
   },
   find(store, request) {

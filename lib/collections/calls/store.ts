@@ -7,6 +7,7 @@ import { noBytes } from '../../base/empty.ts'
 import { keyHash } from '../../base/hash.ts'
 import { CacheMiss, type Entry, type Steps } from '../../base/source.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
+import { checkedExpiry } from '../../engine/write/expiry.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type SourceOptions, StoredSource } from '../../engine/write/workspace/stored-source.ts'
@@ -49,6 +50,10 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
 
   get isSliceOver(): boolean {
     return this.units >= callSliceUnits
+  }
+
+  checkedExpiry(expiresAtMs: number): number {
+    return checkedExpiry(expiresAtMs, this.#context.time)
   }
 
   spend(units: number): void {

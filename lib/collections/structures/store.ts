@@ -47,6 +47,8 @@ export interface CollectionStore extends WorkCounter {
   readonly nowMs: number
   /** In a cluster: how far log time, by which timers are due, is ahead of `nowMs`. */
   readonly leadMs?: number
+  /** Only in the library: the time to store for an `expiresAt`. It throws if that is refused. */
+  checkedExpiry?(expiresAtMs: number): number
   /** A number from 0 to below 1. */
   random(): number
   /** Bytes that no other call returns, in any database. */

@@ -5,7 +5,7 @@
 //   5d3c9f10 {"format":1,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
 //
 // It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
-// manifests that they write.
+// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`.
 //
 // CURRENT names the current manifest. Each open writes a new manifest: create → write → sync → CURRENT.tmp → sync →
 // rename → sync the directory. An invalid last line is a torn append and is ignored; any other invalid line is damage.
@@ -76,7 +76,7 @@ export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'
   readonly keyLast: string
 }
 
-interface EditLine extends Pick<VersionEdit, 'options' | 'lineage'> {
+interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'timeAnchor'> {
   /** 'encrypted' is that of a key line, which an encrypted disk does not show. */
   readonly format?: number | 'encrypted'
   readonly add?: readonly TableLine[]
@@ -123,7 +123,8 @@ function encodeEdit(edit: VersionEdit, format?: number): Pausing<Buffer> {
     ...(edit.nextNumber === undefined ? {} : { nextNumber: edit.nextNumber }),
     ...(edit.member === undefined ? {} : { member: edit.member }),
     options: edit.options,
-    lineage: edit.lineage
+    lineage: edit.lineage,
+    timeAnchor: edit.timeAnchor
   }
   return encodeListLine(line, 'add', edit.add, lineOfTable)
 }
@@ -151,6 +152,7 @@ function editOf({ line, add }: DecodedLine): VersionEdit {
     ...(line.member === undefined ? {} : { member: line.member }),
     options: line.options,
     lineage: line.lineage,
+    timeAnchor: line.timeAnchor,
     dataFormat: dataFormatOf(Number(line.format))
   }
 }
@@ -260,14 +262,17 @@ export const encodeState = (version: Version, nextNumber: number): Buffer =>
   atOnce(encodeStateSteps(version, nextNumber))
 
 export function* encodeStateSteps(version: Version, nextNumber: number, format?: Format): Pausing<Buffer> {
-  const { levels, flushed, syncedIndex, member, options, lineage } = version
+  const { levels, flushed, syncedIndex, member, options, lineage, timeAnchor } = version
   const add: PlacedTable[] = []
   for (const [level, tables] of levels.entries()) {
     for (const table of tables) if (add.push({ level, table }) % (8 * tablesPerStep) === 0) yield
   }
   const of = member === undefined ? {} : { member }
   const stated = format ?? (yield* formatSteps(add, version.dataFormat))
-  return yield* encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage }, stated)
+  return yield* encodeEdit(
+    { add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage, timeAnchor },
+    stated
+  )
 }
 
 interface Location {

@@ -6,6 +6,7 @@
 
 import type native from '#native'
 import { assert } from '../../base/assert.ts'
+import type { TimeAnchor } from '../../base/clock.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { features, firstFormat } from '../../base/features.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
@@ -121,6 +122,7 @@ export interface VersionEdit {
   /** The options that change. */
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
+  readonly timeAnchor?: TimeAnchor | undefined
   readonly dataFormat?: DataFormat | undefined
 }
 
@@ -131,6 +133,7 @@ export interface Version {
   readonly member?: MemberIdentity
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
+  readonly timeAnchor?: TimeAnchor | undefined
   /** Missing means 1. */
   readonly dataFormat?: DataFormat | undefined
 }
@@ -309,6 +312,7 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     ...(member === undefined ? {} : { member }),
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
     lineage: edit.lineage ?? version.lineage,
+    timeAnchor: edit.timeAnchor ?? version.timeAnchor,
     dataFormat: dataFormatAfter(version, edit)
   }
 }

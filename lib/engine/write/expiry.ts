@@ -1,6 +1,8 @@
 // Converts the expiry options of a call to a point in time. The log contains only points in time, never durations.
 
 import { invalid } from '../../base/errors.ts'
+import { refuseSeconds } from '../../base/expiry-unit.ts'
+import { aheadAdvice, aheadMsMax, type Time } from '../log/time.ts'
 
 /** When an entry expires. At most one of the options may be given; without them the entry does not expire. */
 export interface ExpiryOptions {
@@ -9,6 +11,9 @@ export interface ExpiryOptions {
   /** When the entry expires, as milliseconds since 1970 or a Date. */
   readonly expiresAt?: number | Date
 }
+
+/** @internal */
+export type ExpiryTime = Pick<Time, 'now' | 'leadMs'>
 
 /**
  * The expiry of an entry that does not expire.
@@ -20,35 +25,62 @@ export const never = 0
  * The time at which an entry with these options expires.
  * @internal
  */
-export function expiresAtOf(options: ExpiryOptions | undefined, now: () => number): number {
+export function expiresAtOf(options: ExpiryOptions | undefined, time: ExpiryTime): number {
   if (options === undefined || options === null) return never
   const { ttl, expiresAt } = options
   if (ttl === undefined && expiresAt === undefined) return never
   if (ttl !== undefined && expiresAt !== undefined) throw invalid('Give either ttl or expiresAt, not both.')
-  if (expiresAt !== undefined) return momentOf(expiresAt)
+  if (expiresAt !== undefined) return checkedExpiry(momentOf(expiresAt), time)
   if (typeof ttl !== 'number' || !(ttl > 0)) {
     throw invalid(`ttl must be a number of milliseconds above 0, not ${String(ttl)}.`)
   }
   if (ttl === Number.POSITIVE_INFINITY) return never
-  return momentOf(now() + Math.ceil(ttl))
+  return momentOf(time.now() + Math.ceil(ttl))
 }
 
 /**
  * `expiresAtOf` for `update`; undefined if the options give no expiry, so that the entry keeps its own.
  * @internal
  */
-export function givenExpiryOf(options: ExpiryOptions | undefined, now: () => number): number | undefined {
-  return options?.ttl === undefined && options?.expiresAt === undefined ? undefined : expiresAtOf(options, now)
+export function givenExpiryOf(options: ExpiryOptions | undefined, time: ExpiryTime): number | undefined {
+  return options?.ttl === undefined && options?.expiresAt === undefined ? undefined : expiresAtOf(options, time)
 }
 
 /**
  * `expiresAtOf` for `touch`, which needs one of the options.
  * @internal
  */
-export function touchedExpiryOf(options: ExpiryOptions | undefined, now: () => number): number {
-  const expiresAtMs = givenExpiryOf(options, now)
+export function touchedExpiryOf(options: ExpiryOptions | undefined, time: ExpiryTime): number {
+  const expiresAtMs = givenExpiryOf(options, time)
   if (expiresAtMs !== undefined) return expiresAtMs
   throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
+}
+
+/**
+ * The time to store for the `expiresAt` of a call.
+ * @internal
+ */
+export function checkedExpiry(expiresAtMs: number, time: ExpiryTime): number {
+  const nowMs = time.now()
+  if (expiresAtMs > nowMs) return expiresAtMs
+  refuseSeconds(expiresAtMs, nowMs - time.leadMs)
+  return expiryDespiteLead(expiresAtMs, time)
+}
+
+/**
+ * The time to store for a date. It differs only if the date has passed by the time of the database, but not by the clock.
+ * After a small step of the clock, such an entry gets the duration that was meant. Otherwise the call throws.
+ * @internal
+ */
+export function expiryDespiteLead(expiresAtMs: number, time: ExpiryTime): number {
+  const nowMs = time.now()
+  const { leadMs } = time
+  if (expiresAtMs > nowMs || expiresAtMs <= nowMs - leadMs) return expiresAtMs
+  if (leadMs <= aheadMsMax) return expiresAtMs + leadMs
+  throw invalid(
+    `An entry that expires at ${new Date(expiresAtMs).toJSON()} would be gone at once, because the time of the database ` +
+      `is ${Math.round(leadMs / 1000)} s ahead of the clock. ${aheadAdvice} Until then, give a duration instead of a date.`
+  )
 }
 
 function momentOf(moment: number | Date): number {

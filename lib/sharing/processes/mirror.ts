@@ -92,6 +92,7 @@ export class Mirror {
       [...this.#users].at(-1)?.reportReads(report)
     )
     user.time.reach(Math.max(this.#context.tree.version.flushed.timeMs, this.#applied[1] as number))
+    user.time.resume(this.#context.tree.version.timeAnchor)
   }
 
   /** The last user closes the mirror. Returns whether there are others. */
@@ -218,6 +219,7 @@ export class Mirror {
     for (const { pins } of this.#users) for (const pinned of pins.live()) pinned.keep(view)
     view.endIfFree()
     this.#reach(flushed.timeMs)
+    for (const { time } of this.#users) time.resume(version.timeAnchor)
     const isContinued = this.#isContinuedBy(version)
     const ends = [tree.version.flushed, ...tree.frozen.map(({ upTo }) => upTo)]
     if (isContinued && ends.some(({ index }) => index === flushed.index)) {

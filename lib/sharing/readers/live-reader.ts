@@ -102,6 +102,7 @@ class LiveReader {
     adoptLog(engine, state)
     tree.follow(state.version, state.tables, [], state.memtable)
     time.reach(log.state().timeMs)
+    time.resume(state.version.timeAnchor)
     spaces.follow()
     IndexedSpace.follow(this.#components)
   }

@@ -173,7 +173,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
         new ReadSet(request.keys.length),
         snapshot,
         context.spaces,
-        () => snapshot.timeMs,
+        { now: () => snapshot.timeMs, leadMs: 0 },
         context.turn
       )
       const result = await TransactionCalls.of(context, attempt).run(space, request, true)

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../lib/internal/base.ts'
 import { defaultThresholds, type Thresholds } from '../../../lib/internal/collections.ts'
+import { expiryNowMs } from '../store/expiry-time.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import { ClosedConnections } from './closed-connections.ts'
 import { CrossSlots } from './cross-slots.ts'
@@ -52,7 +53,7 @@ export class Activity {
     this.pause = new Pause(clock)
     this.closedConnections = new ClosedConnections(store, statistics)
     this.crossSlots = new CrossSlots(clock.monotonicMs)
-    this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
+    this.expiries = new Expiries(store, { ...clock, dateMs: () => expiryNowMs(store, clock.dateMs) })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
     this.fieldExpiry = new FieldExpiry(store, clock, this.notifications, this.pause)
     this.#indexBuilds = new IndexBuilds(store, this.pause)

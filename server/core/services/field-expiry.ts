@@ -1,5 +1,6 @@
 // FieldExpiry: a stand-alone server, or the leader of a cluster, removes the expired fields of hashes
 // (lib/collections/calls/field-removal.ts). Its steps are decisions, so watches and tracking see them like any write.
+
 import {
   type Cancel,
   type Clock,
@@ -20,6 +21,7 @@ import {
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { isInTransit, ownsKey } from '../../base/topology/shards/move-steps.ts'
 import { leads } from '../../base/topology/view.ts'
+import { expiryNowMs } from '../store/expiry-time.ts'
 import { type Decision, databaseIndexes, type Key, type Store, systemDatabase } from '../store/store.ts'
 import type { Notifications } from './notifications/notifications.ts'
 import type { ObservedKeyspace } from './observers.ts'
@@ -61,7 +63,7 @@ export class FieldExpiry {
     const pass = new RemovalPass({
       decide: (from) => this.#decide(from),
       logPosition: () => store.status().commitIndex,
-      nowMs: () => (time === undefined ? this.#clock.dateMs() : time.clientMs() + time.leadMs)
+      nowMs: () => expiryNowMs(store, this.#clock.dateMs) + (time?.leadMs ?? 0)
     })
     this.#pass = pass
     this.#stopWatchingSlots = store.shard?.onChange(() => pass.restart())

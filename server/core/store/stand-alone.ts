@@ -12,6 +12,7 @@ import {
   type Stats
 } from '../../../lib/index.ts'
 import type { Spans } from '../../../lib/internal/base.ts'
+import type { ExpiryTime } from '../../../lib/internal/store.ts'
 import { turn } from '../../base/net/turn.ts'
 import { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
@@ -80,6 +81,7 @@ export class DatabaseStore implements Store {
   readonly library: LibraryWrites | undefined
   readonly reads: Reads
   readonly isAlwaysSynced: boolean
+  readonly expiryTime: ExpiryTime
   readonly #queue: DecisionQueue
 
   private constructor(database: Database<Buffer, Buffer>, isAlwaysSynced: boolean, library?: LibraryWrites) {
@@ -96,6 +98,7 @@ export class DatabaseStore implements Store {
     this.reads = readsOf(this.databases)
     this.writeObservers = new Set([this.watches])
     const { history, dispatcher } = database
+    this.expiryTime = history.context.time
     this.changeLog = new ChangeLog({
       history,
       dispatcher,

@@ -21,7 +21,7 @@ import type {
 } from '../../../lib/internal/base.ts'
 import type { Waiters } from '../../../lib/internal/collections.ts'
 import type { Evictor, EvictorOptions } from '../../../lib/internal/eviction.ts'
-import type { CrashGuard } from '../../../lib/internal/store.ts'
+import type { CrashGuard, ExpiryTime } from '../../../lib/internal/store.ts'
 import type { Workspace, Write } from '../../../lib/internal/workspace.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import type { ShardRecord } from '../../base/topology/shards/record.ts'
@@ -341,6 +341,8 @@ export interface Store extends BasicStore {
   readonly shard?: ShardState | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
+  /** Only without a cluster: the time by which entries expire. */
+  readonly expiryTime?: ExpiryTime
   /** Each write waits for a sync, or for the commit of a cluster. */
   readonly isAlwaysSynced?: boolean
   /** A sliced execution holds the write lock, so a write would have to wait. */

@@ -1,7 +1,7 @@
 // What errors and warnings tell a developer who has the habits of another store.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { suggestion } from '../../../lib/base/known-options.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'

@@ -23,7 +23,6 @@ export interface DatesContext {
   readonly end: () => Position
   /** Whether a record has its date, but is not in the log yet. */
   readonly isWriting: () => boolean
-  readonly isMember: boolean
 }
 
 const jumpsMax = 16
@@ -129,8 +128,8 @@ export class Dates {
     // A writer that has lost or changed its archive uploads records from before the start of the new one.
     const readMs = Math.min(clockOf(tail).readMs, this.#isJoined ? dateMs : timeMsMax)
     const wasAhead = last.timeMs > readMs + toleranceMs
-    // The log time of a cluster also runs while it is ahead. Otherwise only a reading of the clock raises the time.
-    const isReading = sequence > last.sequence && timeMs > last.timeMs && !(wasAhead && this.#context.isMember)
+    // The time also runs while it is ahead. Otherwise only a reading of the clock raises it.
+    const isReading = sequence > last.sequence && timeMs > last.timeMs && !wasAhead
     const shownMs = Math.max(readMs, isReading ? timeMs : 0)
     this.#jumps.unshift(...jumpBetweenWriters(sequence, shownMs, dateMs))
     if (sequence === last.sequence || !(wasAhead || timeMs > dateMs + toleranceMs)) return

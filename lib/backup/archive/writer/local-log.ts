@@ -40,8 +40,7 @@ export class LocalLog {
     this.dates = new Dates({
       clock: () => Math.floor(settings.clock()),
       end: () => this.end,
-      isWriting: () => writer.isWriting,
-      isMember: this.isMember
+      isWriting: () => writer.isWriting
     })
   }
 

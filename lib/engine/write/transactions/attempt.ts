@@ -11,6 +11,7 @@ import { limits } from '../../../options/options.ts'
 import type { StoredEntry } from '../../read/entry.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import type { Turn } from '../../read/turn.ts'
+import type { ExpiryTime } from '../expiry.ts'
 import { foreignSpaceError, type KnownSpace, type Spaces } from '../spaces/spaces.ts'
 import type { Access, Accessible } from './access.ts'
 import type { TransactionReads } from './iterator.ts'
@@ -25,7 +26,7 @@ export class TransactionAttempt implements TransactionReads {
   readonly readSet: ReadSet
   readonly sequence: number
   readonly timeMs: number
-  readonly now: () => number
+  readonly time: ExpiryTime
   readonly turn: Turn
   readonly snapshot: Snapshot
   /** Whether the function needs an index that the snapshot lacks. It runs again then, whatever its outcome is. */
@@ -35,14 +36,14 @@ export class TransactionAttempt implements TransactionReads {
   readonly #iterators = new Set<{ close(): Promise<void> }>()
   #isOver = false
 
-  constructor(readSet: ReadSet, snapshot: Snapshot, spaces: Spaces, now: () => number, turn: Turn) {
+  constructor(readSet: ReadSet, snapshot: Snapshot, spaces: Spaces, time: ExpiryTime, turn: Turn) {
     this.#spaces = spaces
     this.turn = turn
     this.readSet = readSet
     this.snapshot = snapshot
     this.sequence = snapshot.sequence
     this.timeMs = snapshot.timeMs
-    this.now = now
+    this.time = time
   }
 
   accessOf(space: Accessible): Access {

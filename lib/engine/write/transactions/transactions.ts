@@ -14,6 +14,7 @@ import { tiers } from '../../read/reader.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { Decisions } from '../decisions.ts'
+import type { ExpiryTime } from '../expiry.ts'
 import type { KnownSpace, Spaces } from '../spaces/spaces.ts'
 import type { Writer } from '../writer.ts'
 import { Admission } from './admission.ts'
@@ -47,7 +48,7 @@ export interface TransactionsContext {
   readonly decisions: Decisions
   readonly snapshot: () => Snapshot
   readonly lastSequence: () => number
-  readonly now: () => number
+  readonly time: ExpiryTime
   readonly turn: Turn
   readonly emit: Emit
   /** The maximum number of entries that a transaction may read. */
@@ -175,7 +176,7 @@ export class Transactions {
   ): Promise<Committed<Result> | undefined> {
     // The function never runs within the call of `transaction`.
     await undefined
-    const { writer, spaces, now, entriesMax, turn } = this.#context
+    const { writer, spaces, time, entriesMax, turn } = this.#context
     if (spaces.blocked.isGated) await spaces.blocked.afterHeldWrites(undefined, () => Promise.resolve())
     if (spaces.blocked.slicedWork !== undefined) await spaces.blocked.slicedWork
     for (let waiting = writer.drain(); waiting !== undefined; waiting = writer.drain()) {
@@ -188,7 +189,7 @@ export class Transactions {
     let startMs = onConflict === undefined ? 0 : timers.monotonicMs()
     let hasReturned = false
     try {
-      const attempt = new TransactionAttempt(new ReadSet(entriesMax), snapshot, spaces, now, turn)
+      const attempt = new TransactionAttempt(new ReadSet(entriesMax), snapshot, spaces, time, turn)
       let result: Result | undefined
       try {
         result = await work(attempt)

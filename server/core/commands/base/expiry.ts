@@ -1,13 +1,14 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
-import { putFlags } from '../../../../lib/internal/base.ts'
+import { messageOf, putFlags } from '../../../../lib/internal/base.ts'
 import { deleteSubkeysAt, keyExpiryOf, withKeyExpiry } from '../../../../lib/internal/collections.ts'
+import { expiryDespiteLead } from '../../../../lib/internal/workspace.ts'
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import { isShifted } from '../../store/import-record.ts'
 import type { Entry, Key } from '../../store/store.ts'
 import { trueTime } from '../../store/true-times.ts'
-import { notANumber } from './arguments.ts'
+import { notANumber, refuse } from './arguments.ts'
 import type { Keyspace } from './keyspace.ts'
 import { isInt64, smallNumberOf, wholeNumberOf } from './number.ts'
 
@@ -17,9 +18,20 @@ export interface Expiry {
   readonly isRelative: boolean
 }
 
-/** The expiry time in milliseconds since 1970; at most `latestMs`. */
-export const timeOf = ({ ms, isRelative }: Expiry, nowMs: number): number =>
-  Math.min(isRelative ? nowMs + ms : ms, latestMs)
+/** The expiry time in milliseconds since 1970; at most `latestMs`. @throws CommandRefusal */
+export const timeOf = ({ ms, isRelative }: Expiry, db: Keyspace): number =>
+  Math.min(isRelative ? db.nowMs + ms : timeOfDate(ms, db), latestMs)
+
+/** The time to store for an absolute expiry time of a client. @see expiryDespiteLead @throws CommandRefusal */
+export function timeOfDate(dateMs: number, db: Keyspace): number {
+  const time = db.caller.server.store.expiryTime
+  if (time === undefined || dateMs > db.nowMs) return dateMs
+  try {
+    return expiryDespiteLead(dateMs, time)
+  } catch (error) {
+    return refuse(messageOf(error))
+  }
+}
 
 /** The expiry time of the key itself, from an entry that may have been read without its value. */
 export function ownExpiryOf(db: Keyspace, key: Key, entry: Entry | undefined): number | undefined {

@@ -9,7 +9,7 @@ import { ArgumentReader } from '../base/argument-reader.ts'
 import { atLeast, integerAt, refuse } from '../base/arguments.ts'
 import { hashes, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { type ExpiryWord, invalidExpiry, isExpiryWord } from '../base/expiry.ts'
+import { type ExpiryWord, invalidExpiry, isExpiryWord, timeOfDate } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { removeExpired } from './hash.ts'
 
@@ -36,10 +36,11 @@ function readFields(reader: ArgumentReader, width: number, badCount: string): Ar
 }
 
 /** In milliseconds since 1970. */
-function timeAt(args: Arguments, at: number, unit: ExpiryWord, nowMs: number, command: string): number {
+function timeAt(args: Arguments, at: number, unit: ExpiryWord, db: Keyspace, command: string): number {
   const given = integerAt(args, at)
   if (given < 0) refuse('invalid expire time, must be >= 0')
-  const atMs = given * (unit.startsWith('E') ? 1_000 : 1) + (unit.endsWith('AT') ? 0 : Math.floor(nowMs))
+  const ms = given * (unit.startsWith('E') ? 1_000 : 1)
+  const atMs = unit.endsWith('AT') ? timeOfDate(ms, db) : ms + Math.floor(db.nowMs)
   return atMs <= fieldExpiryMax ? atMs : refuse(invalidExpiry(command.toLowerCase()))
 }
 
@@ -71,7 +72,7 @@ interface AccessOptions {
   countsNew?: true
 }
 
-function accessOptionsOf(args: Arguments, command: 'HGETEX' | 'HSETEX', nowMs: number): AccessOptions {
+function accessOptionsOf(args: Arguments, command: 'HGETEX' | 'HSETEX', db: Keyspace): AccessOptions {
   const isSet = command === 'HSETEX'
   const keyword = isSet ? 'KEEPTTL' : 'PERSIST'
   const options: AccessOptions = { fields: [] }
@@ -86,7 +87,7 @@ function accessOptionsOf(args: Arguments, command: 'HGETEX' | 'HSETEX', nowMs: n
         refuse(`Only one of EX, PX, EXAT, PXAT or ${keyword} arguments can be specified`)
       if (!isExpiryWord(option)) options.hasKeyword = true
       else if (reader.isAtEnd) refuse('missing expire time')
-      else options.atMs = timeAt(args, reader.skip(), option, nowMs, command)
+      else options.atMs = timeAt(args, reader.skip(), option, db, command)
     } else if (isSet && (option === 'FNX' || option === 'FXX')) {
       if (options.condition !== undefined) refuse('Only one of FXX or FNX arguments can be specified')
       options.condition = option
@@ -141,7 +142,7 @@ const expireCommand = (name: string, unit: ExpiryWord, time: string, summary: st
   usage: `key ${time} [NX | XX | GT | LT] ${fieldsUsage}`,
   run: (db, args) => {
     const hash = hashes.get(db, argument(args, 0))
-    const atMs = timeAt(args, 1, unit, db.nowMs, name)
+    const atMs = timeAt(args, 1, unit, db, name)
     const { fields, condition } = expireOptionsOf(args)
     const event = eventOf(db, atMs)
     const expire = (field: Buffer): Reply => {
@@ -225,7 +226,7 @@ const hgetex: Command = {
   usage: `key [${timesUsage} | PERSIST] ${fieldsUsage}`,
   run: (db, args) => {
     const hash = hashes.get(db, argument(args, 0))
-    const { fields, atMs, hasKeyword } = accessOptionsOf(args, 'HGETEX', db.nowMs)
+    const { fields, atMs, hasKeyword } = accessOptionsOf(args, 'HGETEX', db)
     const get = (field: Buffer): Reply => {
       const value = hash.get(field)
       if (value !== undefined && (atMs !== undefined || hasKeyword)) hash.expire(field, atMs)
@@ -245,7 +246,7 @@ const hsetex: Command = {
   summary: 'Sets fields of a hash with an expiry time.',
   usage: `key [FNX | FXX] [${timesUsage} | KEEPTTL] FIELDS numfields field value [field value ...]`,
   *run(db, args) {
-    const { fields, atMs, hasKeyword, condition, countsNew } = accessOptionsOf(args, 'HSETEX', db.nowMs)
+    const { fields, atMs, hasKeyword, condition, countsNew } = accessOptionsOf(args, 'HSETEX', db)
     const hash = hashes.get(db, argument(args, 0))
     removeExpired(db, hash)
     const count = fields.length / 2

@@ -61,7 +61,7 @@ export const restore: Command = {
     const payload = argument(args, 2)
     const exists = db.get(key, false) !== undefined
     if (exists && !options.has('REPLACE')) return errorReply('Target key name already exists.', 'BUSYKEY')
-    const expiresAt = expiresAtOf(argument(args, 1), options.has('ABSTTL'), db.nowMs)
+    const expiresAt = expiresAtOf(argument(args, 1), options.has('ABSTTL'), db)
     if (typeof expiresAt === 'object') return expiresAt
     const value = decoded.get(payload) ?? (yield* decodeDump(payload, valueBytesMax(db.caller)))
     if ('kind' in value) return value
@@ -109,12 +109,12 @@ function* restoreCollection(
   return fault ?? ok
 }
 
-function expiresAtOf(ttl: Buffer, isAbsolute: boolean, nowMs: number): number | undefined | Reply {
+function expiresAtOf(ttl: Buffer, isAbsolute: boolean, db: Keyspace): number | undefined | Reply {
   const number = wholeNumberOf(ttl)
   if (number === 0n) return undefined
   if (number !== undefined && number < 0n) return errorReply('Invalid TTL value, must be >= 0')
   const expiry = expiryOf(isAbsolute ? 'PXAT' : 'PX', ttl, 'restore')
-  return 'kind' in expiry ? expiry : timeOf(expiry, nowMs)
+  return 'kind' in expiry ? expiry : timeOf(expiry, db)
 }
 
 function optionsOf(args: Arguments): Options {

@@ -40,7 +40,7 @@ function expireCommand({ name, unitMs, isRelative, summary, argument: shown }: E
       const number = wholeNumberOf(argument(args, 1))
       if (number === undefined) return notANumber
       const expiry = expiryAfter(number * unitMs, isRelative)
-      return expiry === undefined ? invalid : expireIf(db, argument(args, 0), timeOf(expiry, db.nowMs), conditions)
+      return expiry === undefined ? invalid : expireIf(db, argument(args, 0), timeOf(expiry, db), conditions)
     }
   }
 }

@@ -105,7 +105,7 @@ export const getex: Command = {
     if (isCollection(entry)) return wrongType
     if (expiry !== undefined && 'kind' in expiry) return expiry
     const { value } = db.whole(key, entry)
-    if (expiry !== undefined) expireAt(db, key, entry, timeOf(expiry, db.nowMs))
+    if (expiry !== undefined) expireAt(db, key, entry, timeOf(expiry, db))
     else if (options.hasKeyword && entry.expiresAt !== undefined) expireAt(db, key, entry, undefined)
     return valueReply(value)
   }

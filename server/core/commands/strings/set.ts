@@ -51,7 +51,7 @@ export const set: Command = {
       }
     }
     if (expiry === undefined) db.put(key, argument(args, 1), keepsExpiry ? ownExpiryOf(db, key, before) : undefined)
-    else setExpiring(db, key, argument(args, 1), timeOf(expiry, db.nowMs))
+    else setExpiring(db, key, argument(args, 1), timeOf(expiry, db))
     return reply
   }
 }
@@ -123,7 +123,7 @@ function setWithExpiry(name: string, word: ExpiryWord, unit: string): Command {
     run: (db, args) => {
       const expiry = expiryOf(word, argument(args, 1), command)
       if ('kind' in expiry) return expiry
-      setExpiring(db, argument(args, 0), argument(args, 2), timeOf(expiry, db.nowMs))
+      setExpiring(db, argument(args, 0), argument(args, 2), timeOf(expiry, db))
       return ok
     }
   }
@@ -199,7 +199,7 @@ export const msetex: Command = {
     if (condition !== undefined)
       yield* eachKey(db, keys, (key) => (holds &&= (db.get(key, false) === undefined) === (condition === 'NX')))
     if (!holds) return integerReply(0)
-    const expiresAt = expiry && timeOf(expiry, db.nowMs)
+    const expiresAt = expiry && timeOf(expiry, db)
     yield* eachKey(db, keys, (key, i) => {
       const value = argument(args, 2 + 2 * i)
       if (expiresAt === undefined)

@@ -25,7 +25,7 @@ import type { Key, Range, StoreOperation } from '../../store/store.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { expireAt, setExpiring } from '../base/expiry.ts'
+import { expireAt, setExpiring, timeOfDate } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { lacksSlots, onlyWith, slotsReply } from '../base/slots.ts'
@@ -140,7 +140,9 @@ export const apply: Command = {
     const refusal = ownership === undefined && parsed.epoch === undefined ? undefined : shardRefusal(parsed, db)
     if (refusal !== undefined) return refusal
     if (!parsed.checks.every((check) => holds(check, db))) return missing
-    for (const operation of parsed.operations) {
+    // A refusal has to precede the first write.
+    const operations = parsed.operations.map((operation) => withStoredTime(operation, db))
+    for (const operation of operations) {
       if (db.isSliceOver) yield
       if (operation.type === 'increment') return increment(operation, db)
       perform(operation, db)
@@ -163,6 +165,13 @@ function holds(check: Check, db: Keyspace): boolean {
   const entry = db.get(check.key, check.value !== undefined)
   if (check.value !== undefined) return entry?.value.equals(check.value) === true
   return check.sequence === 'any' ? entry !== undefined : (entry?.sequence ?? 0) === check.sequence
+}
+
+function withStoredTime(operation: ApplyOperation, db: Keyspace): ApplyOperation {
+  if (operation.type === 'increment')
+    return operation.isRelative ? operation : { ...operation, ms: timeOfDate(operation.ms, db) }
+  if (!('expiresAt' in operation) || operation.expiresAt === undefined) return operation
+  return { ...operation, expiresAt: timeOfDate(operation.expiresAt, db) }
 }
 
 function increment({ key, by, ms, isRelative }: Increment, db: Keyspace): Reply {

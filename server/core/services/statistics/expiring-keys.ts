@@ -12,6 +12,7 @@ import type { Write } from '../../../../lib/internal/workspace.ts'
 import { spells } from '../../../base/protocol/request.ts'
 import { leads } from '../../../base/topology/view.ts'
 import { isZeroCopy } from '../../store/databases.ts'
+import { expiryNowMs } from '../../store/expiry-time.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'
 import { RangeSerials } from '../notifications/range-serials.ts'
 
@@ -58,7 +59,7 @@ export class ExpiringKeys implements WriteObserver {
 
   /** Returns a function that ends the watch. */
   watch(store: Store, nowMs: () => number): () => void {
-    this.#nowMs = () => store.cluster?.time?.clientMs() ?? nowMs()
+    this.#nowMs = () => expiryNowMs(store, nowMs)
     this.#isLeader = () => store.cluster === undefined || leads(store.cluster)
     store.writeObservers.add(this)
     return () => void store.writeObservers.delete(this)

@@ -2,7 +2,6 @@
 // while a batch is stored. Like SET, it does not read what a key held, and leaves the subkeys of a collection to
 // the orphan GC.
 import { setImmediate } from 'node:timers/promises'
-import type { Database } from '../../../../lib/index.ts'
 import type { Steps } from '../../../../lib/internal/base.ts'
 import {
   type AnyElement,
@@ -12,11 +11,12 @@ import {
   each,
   earliestExpiryOf,
   fetched,
+  fieldOf,
   type StoredStream,
   type StreamElement
 } from '../../../../lib/internal/collections.ts'
-import type { Mark } from '../../../../lib/internal/store.ts'
-import { type ExclusiveWriter, exclusiveWriterOf, type LocalStore } from '../../../../lib/internal/tools.ts'
+import { type ExpiryTime, expiryDespiteLead, type Mark } from '../../../../lib/internal/store.ts'
+import { Database, type ExclusiveWriter, exclusiveWriterOf, type LocalStore } from '../../../../lib/internal/tools.ts'
 import { Databases } from '../../../core/store/databases.ts'
 import type { Part } from '../../../tooling/connection/collections.ts'
 import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'
@@ -39,6 +39,7 @@ export class DirectoryTarget implements Target {
   readonly #database: Database<Buffer, Buffer>
   readonly #writer: ExclusiveWriter
   readonly #databases: Databases
+  readonly #time: ExpiryTime
   /** The name of the space for entries that name none. */
   readonly #space: string
   readonly #storesByNumber: LocalStore[] = []
@@ -60,6 +61,7 @@ export class DirectoryTarget implements Target {
 
   constructor(database: Database<Buffer, Buffer>, { space, db }: Place) {
     this.#database = database
+    this.#time = Database.componentsOf(database as Database<unknown, unknown>).time
     this.#writer = exclusiveWriterOf(database as Database<unknown, unknown>)
     this.#isShared = database.stats().shared !== undefined
     this.#writer.readsHeads = false
@@ -85,14 +87,15 @@ export class DirectoryTarget implements Target {
     const store = this.#storeOf(item)
     const mark = this.#writer.batch.mark()
     try {
-      if (item.part === undefined) {
-        store.putHead(bufferOf(item.key), bufferOf(item.value), item.expiresAt, 0)
+      const entry = this.#withStoredTimes(item)
+      if (entry.part === undefined) {
+        store.putHead(bufferOf(entry.key), bufferOf(entry.value), entry.expiresAt, 0)
         this.#keys++
         return
       }
       this.#writer.readsMembers = item.isChecked !== true
       this.#adding = this.#writer
-        .run(store, this.#addPart(store, item, item.part))
+        .run(store, this.#addPart(store, entry, entry.part))
         ?.catch((error: unknown) => this.#refuse(item, error, mark))
         .finally(() => {
           this.#adding = undefined
@@ -110,6 +113,18 @@ export class DirectoryTarget implements Target {
     this.#writer.close()
     this.#resumeOrphanGc?.()
     this.#resumeOrphanGc = undefined
+  }
+
+  /** @see expiryDespiteLead */
+  #withStoredTimes(entry: FileEntry): FileEntry {
+    const time = this.#time
+    if (time.leadMs === 0) return entry
+    const expiresAt = entry.expiresAt && expiryDespiteLead(entry.expiresAt, time)
+    if (entry.part?.type !== 'hash') return { ...entry, expiresAt }
+    const elements = entry.part.elements.map((field) =>
+      'expiresAt' in field ? fieldOf(field[0], field[1], expiryDespiteLead(field.expiresAt, time)) : field
+    )
+    return { ...entry, expiresAt, part: { ...entry.part, elements } }
   }
 
   /** The entries before it are stored all the same. */

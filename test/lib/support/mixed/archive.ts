@@ -8,10 +8,10 @@ import { openIn } from '../../../../lib/database/open.ts'
 import { type OpenOptions, open, type RestoreOptions, restore } from '../../../../lib/index.ts'
 import { keyOption } from '../../../../lib/options/values.ts'
 import { resetTimeIn } from '../../../../lib/repair/reset-time.ts'
-import { type State, withoutExpired } from './model.ts'
+import { liveIn, type State, withoutExpired } from './model.ts'
 import { check } from './promises.ts'
 import type { World } from './world.ts'
-import { burst, write } from './writes.ts'
+import { burst, someOperation, someSpace, write } from './writes.ts'
 
 interface Moment {
   readonly time: number
@@ -30,7 +30,7 @@ export class Archiving {
   #directory = ''
   #moments: Moment[] = []
   #hasJumped = false
-  /** How far the writer's clock is behind the host's date, which is the time of expiry and so never goes back. */
+  /** How far the writer's clock is behind the host's date, by which the model expires entries. */
   #behindMs = 0
   readonly #clock = (): number => this.#world.host.nowMs - this.#behindMs
 
@@ -78,13 +78,23 @@ export class Archiving {
   async #write(): Promise<Moment> {
     const world = this.#world
     // A unique index may refuse the whole burst, but some record has to carry this time.
-    await world.host.run(Promise.all([burst(world), write(world, [{ type: 'del', space: '', key: 'absent' }])]))
+    await world.host.run(Promise.all([this.#burst(), write(world, [{ type: 'del', space: '', key: 'absent' }])]))
     const moment = { time: this.#clock(), sequence: world.db.stats().log.lastSequence, state: world.state }
     world.tell(`the moment ${moment.time} has the sequence ${moment.sequence}`)
     this.#moments.push(moment)
     if (this.#behindMs > 0) this.#behindMs -= stepMs
     else world.host.nowMs += stepMs
     return moment
+  }
+
+  // While the clock is behind, the time of expiry also depends on the timers, which the model does not know. So no
+  // entry expires meanwhile.
+  #burst(): Promise<unknown> {
+    const world = this.#world
+    if (this.#behindMs === 0) return burst(world)
+    const operations = Array.from({ length: 8 }, () => someOperation(world, someSpace(world)))
+    const lasting = operations.filter((one) => one.type !== 'put' || one.entry.expiresAt === undefined)
+    return Promise.all(lasting.map((one) => write(world, [one])))
   }
 
   async flush(): Promise<void> {
@@ -167,6 +177,8 @@ export class Archiving {
     const world = this.#world
     const ms = world.oneOf([20 * 60_000, 86_400_000])
     await this.flush()
+    const entries = [...world.state.keys()].flatMap((space) => liveIn(world.state, space))
+    world.moveDate(Math.max(0, ...entries.map(([, { expiresAt = 0 }]) => expiresAt - world.host.nowMs)))
     world.tell(`the clock jumps ${direction} by ${ms} ms`)
     this.#hasJumped = true
     if (direction === 'ahead') world.host.nowMs += ms
@@ -178,6 +190,12 @@ export class Archiving {
     await this.#write()
     await this.#check({ time: moment.time }, moment.state)
     this.#behindMs = 0
+    for (let leadMs = this.#leadMs(); leadMs > 0; leadMs = this.#leadMs()) world.moveDate(leadMs)
+  }
+
+  #leadMs(): number {
+    using snapshot = this.#world.db.snapshot()
+    return snapshot.timeMs - this.#world.host.nowMs
   }
 
   /** The database runs with a date in the future. What has expired then must not come back when its time is reset. */

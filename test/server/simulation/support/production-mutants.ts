@@ -102,7 +102,7 @@ export const productionMutants: readonly Mutant[] = [
   {
     name: 'reads by its own clock',
     seedClass: 'clocks',
-    edits: [{ file: 'lib/engine/log/time.ts', find: 'isMember ? () => 1 : clock', replace: 'clock' }]
+    edits: [{ file: 'lib/engine/log/time.ts', find: "if (this.#role === 'member') return this.#lastMs", replace: '' }]
   },
   {
     name: 'lets a read report an expiry that no record has committed',
