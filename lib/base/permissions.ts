@@ -1,6 +1,7 @@
 // Node's permission model (--permission). Node.js checks only its own modules, so varve checks each directory before the
 // addon uses it.
 
+import { join } from 'node:path'
 import { VarveError } from './errors.ts'
 
 const flags: Readonly<Record<string, string>> = {
@@ -21,7 +22,8 @@ export const isForbidden = (access: Access, path: string): boolean =>
 
 /** Throws VARVE_IO_ERROR if the model forbids the access to a directory. */
 export function checkPermission(access: Access, path: string): void {
-  if (!isForbidden(access, path)) return
+  // If two rights with a wildcard share a prefix, Node.js 20 denies their directories, but allows the files in them.
+  if (!isForbidden(access, path) || !isForbidden(access, join(path, 'LOCK'))) return
   // Without the wildcard, the right to a directory that does not exist yet leaves out its content.
   const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}="${path}/*"`)
   throw new VarveError('VARVE_IO_ERROR', text, { file: path })

@@ -118,7 +118,7 @@ async function withTimeChecked(database: Database<unknown, unknown>): Promise<Da
     const aheadMs = time.leadMs
     if (aheadMs <= aheadMsMax) return
     const message =
-      `The time of ${directory} is ${Math.round(aheadMs / 1000)} s ahead of the clock. A ttl runs out as usual, ` +
+      `The time of ${directory} is ${Math.round(aheadMs / 1000)} s ahead of the clock. A ttl still runs out, ` +
       `but an expiresAt comes that much too early, and is refused if the entry would be gone at once. ${aheadAdvice}`
     warnIfUnheard(components, 'time-ahead', { aheadMs, message })
     components.emit('time-ahead', { aheadMs, message })

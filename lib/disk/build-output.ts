@@ -29,7 +29,7 @@ function isInBuildOutput(path: string): boolean {
 export function refuseBuildOutput(directory: string): void {
   if (!isInBuildOutput(directory)) return
   throw invalid(
-    `${directory} is inside ${outputName}, so the next build of Next.js would delete its data. Give an absolute path ` +
+    `${directory} is inside ${outputName}, which Next.js replaces in a build or a deployment. Give an absolute path ` +
       `outside of ${outputName}, for example from an environment variable.`
   )
 }

@@ -17,7 +17,8 @@ export const aheadAdvice: string =
   'If the clock is wrong, correct it. If it was wrong earlier, close the database or stop its server, and call ' +
   'resetTime(path) or run "varve reset-time".'
 
-const slowSpeed = 0.9
+/** The speed of a time that is ahead of the clock. */
+export const slowSpeed = 0.9
 
 /** A follower gets the time of its owner by `reach`, and should not get ahead of it. */
 export type TimeRole = 'owner' | 'follower' | 'member'
@@ -32,6 +33,8 @@ export class Time {
   readonly #clock: () => number
   readonly #role: TimeRole
   #lastMs = 0
+  /** The newest time that the directory has stored. Reads move only `#lastMs`. */
+  #storedMs = 0
   /** The last reading of the clock, and the monotonic time to which `#lastMs` belongs. */
   #dateMs = 0
   #readAtMs = 0
@@ -59,10 +62,10 @@ export class Time {
     return this.#anchor === undefined ? 0 : this.#lastMs - this.#dateMs
   }
 
-  /** An anchor for the present moment; undefined unless the time is ahead of the clock. */
+  /** The anchor to store; undefined unless the directory is ahead of the clock. A read under a wrong date leaves no trace. */
   get anchor(): TimeAnchor | undefined {
     if (this.#anchor !== undefined) this.#readQuietly()
-    return this.#anchor && this.#lastReading()
+    return this.#anchor !== undefined && this.#storedMs > this.#dateMs ? this.#lastReading() : undefined
   }
 
   /** Runs a synchronous read as if the time had reached `timeMs`. REQUIRES: the role is 'member'. */
@@ -78,6 +81,7 @@ export class Time {
 
   /** An entry with this time was applied, so the clock must not be behind it. */
   reach(timeMs: number): void {
+    if (timeMs > this.#storedMs) this.#storedMs = timeMs
     if (timeMs <= this.#lastMs) return
     if (this.#role !== 'member') this.#readQuietly()
     if (timeMs <= this.#lastMs) return
@@ -102,6 +106,7 @@ export class Time {
   /** `now` for a new record. */
   readonly stamp = (): number => {
     const timeMs = this.now()
+    this.#storedMs = timeMs
     this.onRecord?.(timeMs, this.#dateMs)
     return timeMs
   }

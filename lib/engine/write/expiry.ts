@@ -2,7 +2,7 @@
 
 import { invalid } from '../../base/errors.ts'
 import { refuseSeconds } from '../../base/expiry-unit.ts'
-import { aheadAdvice, aheadMsMax, type Time } from '../log/time.ts'
+import { aheadAdvice, aheadMsMax, slowSpeed, type Time } from '../log/time.ts'
 
 /** When an entry expires. At most one of the options may be given; without them the entry does not expire. */
 export interface ExpiryOptions {
@@ -62,21 +62,23 @@ export function touchedExpiryOf(options: ExpiryOptions | undefined, time: Expiry
  */
 export function checkedExpiry(expiresAtMs: number, time: ExpiryTime): number {
   const nowMs = time.now()
-  if (expiresAtMs > nowMs) return expiresAtMs
   refuseSeconds(expiresAtMs, nowMs - time.leadMs)
-  return expiryDespiteLead(expiresAtMs, time)
+  return time.leadMs === 0 ? expiresAtMs : expiryDespiteLead(expiresAtMs, time)
 }
 
 /**
- * The time to store for a date. It differs only if the date has passed by the time of the database, but not by the clock.
- * After a small step of the clock, such an entry gets the duration that was meant. Otherwise the call throws.
+ * The time to store for a date. After a small step of the clock, that is the time which the database will have at that
+ * date. With a large lead, a date that the database has passed is refused. A later one stays as it is, because it may
+ * be the `expiresAt` of a stored entry, which is by the time of the database.
  * @internal
  */
 export function expiryDespiteLead(expiresAtMs: number, time: ExpiryTime): number {
   const nowMs = time.now()
   const { leadMs } = time
-  if (expiresAtMs > nowMs || expiresAtMs <= nowMs - leadMs) return expiresAtMs
-  if (leadMs <= aheadMsMax) return expiresAtMs + leadMs
+  const leftMs = expiresAtMs - (nowMs - leadMs)
+  if (leftMs <= 0) return expiresAtMs
+  if (leadMs <= aheadMsMax) return Math.max(expiresAtMs, nowMs + Math.ceil(slowSpeed * leftMs))
+  if (expiresAtMs > nowMs) return expiresAtMs
   throw invalid(
     `An entry that expires at ${new Date(expiresAtMs).toJSON()} would be gone at once, because the time of the database ` +
       `is ${Math.round(leadMs / 1000)} s ahead of the clock. ${aheadAdvice} Until then, give a duration instead of a date.`

@@ -169,10 +169,28 @@ test('small steps back refuse nothing and leave no lead', async () => {
     await db.put('before', 'v')
     now.dateMs -= 2_000
     await db.put('lock', 'held', { expiresAt: now.dateMs + 900 })
-    expect(await db.ttl('lock')).toBe(900)
+    await db.put('later', 'held', { expiresAt: now.dateMs + 2_200 })
+    pass(890)
+    expect(await db.hasMany(['lock', 'later'])).toEqual([true, true])
+    pass(1_300)
+    expect(await db.hasMany(['lock', 'later'])).toEqual([false, true])
     pass(20_000)
-    expect([await db.has('lock'), timeOf(db)]).toEqual([false, now.dateMs])
+    expect([await db.has('later'), timeOf(db)]).toEqual([false, now.dateMs])
   }
+})
+
+test('a read under a wrong date expires nothing for later runs', async () => {
+  const { now, start } = machine()
+  {
+    await using db = await start()
+    await db.put('session', 'v', { ttl: hourMs })
+    now.dateMs += yearMs
+    await db.get('session')
+    now.dateMs -= yearMs
+    await db.get('session')
+  }
+  await using db = await start()
+  expect([await db.get('session'), timeOf(db)]).toEqual(['v', now.dateMs])
 })
 
 test('the lead does not grow while the clock of a test stands still', async () => {

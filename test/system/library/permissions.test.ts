@@ -114,3 +114,9 @@ test('a directory that the model forbids is refused before anything changes, and
     ...named.map(() => '1')
   ])
 })
+
+test('two rights with a wildcard may share a prefix', async () => {
+  const [data, backups] = [join(scratch(), 'data')].flatMap((path) => [path, `${path}-backups`])
+  const flags = ['--allow-addons', ...both(`${data}/*`), ...both(`${backups}/*`)]
+  expect(await outcomes(flags, [using(`varve.open(${q(data)})`, `db.increment('n')`)])).toEqual(['1'])
+})

@@ -25,7 +25,7 @@ export const timeOf = ({ ms, isRelative }: Expiry, db: Keyspace): number =>
 /** The time to store for an absolute expiry time of a client. @see expiryDespiteLead @throws CommandRefusal */
 export function timeOfDate(dateMs: number, db: Keyspace): number {
   const time = db.caller.server.store.expiryTime
-  if (time === undefined || dateMs > db.nowMs) return dateMs
+  if (time === undefined || time.leadMs === 0) return dateMs
   try {
     return expiryDespiteLead(dateMs, time)
   } catch (error) {
