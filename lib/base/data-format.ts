@@ -2,7 +2,7 @@ import { type Format, features, firstFormat, newestFormat, supports } from './fe
 
 /**
  * The format version that the entries of a database need (features.ts). The manifest states it before the first such
- * entry is logged (indexes/local/batch-changes.ts has one exception), and it never falls. Format 2 concerns only files.
+ * entry is logged (indexes/model/records.ts has the exceptions), and it never falls. Format 2 concerns only files.
  */
 export type DataFormat = Exclude<Format, typeof features.valueFilesAndCompression.format>
 

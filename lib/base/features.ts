@@ -43,16 +43,19 @@ export const features = {
   importSourceFacts: { format: 1, clusterVersion: 6 },
 
   /** Members report the times of their syncs and the state of their snapshots. Two members that have it use it at once. */
-  progressReports: { format: 1, clusterVersion: 7 }
+  progressReports: { format: 1, clusterVersion: 7 },
+
+  /** Index entries for null and absent fields. */
+  storedNulls: { format: 6, clusterVersion: 8 }
 } as const
 
 /** The format version of a manifest or catalogue. */
 export type Format = (typeof features)[keyof typeof features]['format']
 
 export const firstFormat = 1
-export const newestFormat = 5
+export const newestFormat = 6
 export const firstClusterVersion = 1
-export const newestClusterVersion = 7
+export const newestClusterVersion = 8
 
 /**
  * Whether a cluster or a member with this cluster version has the feature. It is true without a version: a single server

@@ -96,6 +96,31 @@ export interface TableShare {
   readonly bytes: number
 }
 
+/** A position in the log, for the writes of one space. */
+export interface LogMark {
+  readonly space: number
+  readonly index: number
+  readonly sequence: number
+  readonly lineage: object
+}
+
+export interface WrittenKey {
+  /** As latin1 text. */
+  readonly key: string
+  readonly sequence: number
+  readonly expires: boolean
+}
+
+/** A part of the log. */
+export interface WrittenKeys {
+  /** The sequence of the state that the source shows. */
+  readonly shown: number
+  /** The end of the part. Without `keys`, it is not before `shown`. */
+  readonly mark: LogMark
+  /** Undefined if the log cannot tell them, as after a flush or the delete of a range. */
+  readonly keys: readonly WrittenKey[] | undefined
+}
+
 export interface Source {
   /** The time by which entries have expired, in milliseconds since 1970. */
   readonly nowMs: number
@@ -115,6 +140,11 @@ export interface Source {
   countUpTo?(space: number, range: Range, keysMax: number): number | undefined
   /** `count` at once, from what earlier counts have found. Undefined if the range is new to them, or has changed. */
   recallCount?(space: number, range: Range): number | undefined
+  /**
+   * Reads the next part of the log, unless the mark has reached the state of this source. Undefined if that state is not
+   * one of the log, as with writes that are not stored. It may throw a CacheMiss. @internal
+   */
+  writtenKeys?(space: number, after: LogMark | undefined): WrittenKeys | undefined
   /** A position in the range with about `rank` keys before it, or fewer. It is a guess from the last `count`, and reads nothing. */
   boundNear?(space: number, range: Range, rank: number): Uint8Array | undefined
   /** An estimate, which reads nothing. @internal */

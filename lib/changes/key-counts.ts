@@ -6,7 +6,7 @@
 // 3. Snapshots may come in any order: each range has the sequence of its last write.
 
 import { textOf } from '../base/key-text.ts'
-import type { Range } from '../base/source.ts'
+import type { LogMark, Range, WrittenKey, WrittenKeys } from '../base/source.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
   boundNear,
@@ -79,6 +79,27 @@ export class KeyCounts implements KeyCounter {
   boundNear(space: number, range: Range, rank: number): Uint8Array | undefined {
     const known = this.#spaces.get(space)?.known
     return known && boundNear(known.sections, range, rank)
+  }
+
+  writtenKeys(space: number, after: LogMark | undefined): Omit<WrittenKeys, 'shown'> {
+    const { end, lineage, context } = this.#history
+    const lost = { mark: { space, index: end.index, sequence: end.sequence, lineage }, keys: undefined }
+    if (after?.space !== space || after.lineage !== lineage || context.log.longIndex > after.index) return lost
+    let { index, sequence } = after
+    const keys: WrittenKey[] = []
+    for (const record of index < end.index ? (this.#recordsAfter(index) ?? []) : []) {
+      index = record.index
+      if (record.kind !== 'batches') continue
+      // A bulk load takes sequences without a record.
+      if (record.sequence !== sequence + 1) return lost
+      for (const operation of operationsOf(record.payload)) {
+        sequence++
+        if (operation.space !== space) continue
+        if (operation.type === 'deleteRange') return lost
+        keys.push({ key: textOf(operation.key), sequence, expires: 'expiresAt' in operation })
+      }
+    }
+    return index === after.index ? lost : { mark: { space, index, sequence, lineage }, keys }
   }
 
   /** The tables were replaced. */

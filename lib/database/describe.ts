@@ -28,7 +28,8 @@ const tableLine = (table: TableFile): string =>
 const formatReasons: Readonly<Record<Exclude<DataFormat, typeof firstFormat>, string>> = {
   [features.collections.format]: 'collections',
   [features.fieldExpiry.format]: 'hash fields with an expiry',
-  [features.neighbours.format]: 'neighbouring long integers in a unique index'
+  [features.neighbours.format]: 'neighbouring long integers in a unique index',
+  [features.storedNulls.format]: 'an index that stores nulls'
 }
 
 export function describeVersion(version: Version): string[] {

@@ -64,7 +64,7 @@ export {
   type StreamTrim
 } from '../collections/api/streams/stream.ts'
 export type { TypedHash } from '../collections/api/typed-hash.ts'
-export { asksForMissing, isRange, warnOfNull } from '../indexes/model/conditions.ts'
+export { asksForMissing, isRange } from '../indexes/model/conditions.ts'
 export { declarationOf, type FieldDeclaration } from '../indexes/model/declaration.ts'
 export type { DeclaredIndexes, HashesDeclaration, IndexDeclarations } from '../indexes/model/inferred-types.ts'
 export { cursorBefore, includesPosition, pageFor, positionIn, readsBackwards } from '../indexes/model/page-cursors.ts'

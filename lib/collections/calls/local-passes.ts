@@ -5,6 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { mixed } from '../../base/hash.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
+import type { Batch } from '../../bytes/batch.ts'
 import { tiers } from '../../engine/read/reader.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
@@ -19,11 +20,15 @@ import { LocalStore, sourceOf } from './store.ts'
 /** The result of a step. `written` resolves when its writes are stored, and `spentMs` is its time on the event loop. */
 type Decided<Step> = Step & { readonly written: Promise<void> | undefined; readonly spentMs: number }
 
+/** Adds the index writes of a step to its batch. */
+type Derive = (workspace: Workspace, batch: Batch) => void
+
 /** Runs a step as a decision, and writes its workspace. Resolves to undefined if the step may not run at present. */
 function decide<Step>(
   context: CollectionsContext,
   mayRun: () => boolean,
-  step: (workspace: Workspace, mayBlock: boolean) => Step
+  step: (workspace: Workspace, mayBlock: boolean) => Step,
+  derive?: Derive
 ): Promise<Decided<Step> | undefined> {
   let spentMs = 0
   return context.decisions.run([], (tier) => {
@@ -32,7 +37,11 @@ function decide<Step>(
     const mayBlock = tier === tiers.mayBlock
     try {
       const workspace = new Workspace(sourceOf(context, undefined, mayBlock ? 'blocking' : undefined))
-      return { ...step(workspace, mayBlock), written: write(context, workspace), spentMs: spentMs + since(startMs) }
+      return {
+        ...step(workspace, mayBlock),
+        written: write(context, workspace, derive),
+        spentMs: spentMs + since(startMs)
+      }
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
       spentMs += since(startMs)
@@ -43,10 +52,11 @@ function decide<Step>(
 
 const since = (startMs: number): number => timers.monotonicMs() - startMs
 
-function write({ spaces }: CollectionsContext, workspace: Workspace): Promise<void> | undefined {
+function write({ spaces }: CollectionsContext, workspace: Workspace, derive?: Derive): Promise<void> | undefined {
   if (workspace.writes.length === 0) return undefined
   return spaces.write((batch) => {
     for (const each of workspace.logged()) addWrite(batch, each.space, each)
+    derive?.(workspace, batch)
   }, false)
 }
 
@@ -216,15 +226,28 @@ export class LocalRemovalPass {
 
   async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {
     const { spaces, transactions, crashGuard } = this.#context
+    const names = new Map<unknown, string>()
     const spaceOf = (name: string, key: Buffer): number | undefined | 'unknown' => {
+      names.set(spaces.idOf(name), name)
       // A long write or a slow transaction would have to begin again after each removal.
       const isInUse = spaces.isBlocked(name, key) || transactions.isContested(name, key)
       return this.#owner.isServed(name) || isInUse ? 'unknown' : spaces.idOf(name)
     }
     const work = spaces.hasAnyDerived ? removalWorkOf(crashGuard) : undefined
-    const step = await decide(this.#context, this.#owner.mayRun, (workspace) =>
-      removalStep({ workspace, systemSpace, leadMs: 0, spaceOf, work }, from)
-    )
+    // A hash that loses its last expiring field gets other index entries (indexes/model/nulls.ts).
+    let changed: [name: string, key: Buffer][] = []
+    const onRemoved = (space: number, key: Buffer): void => void changed.push([names.get(space) as string, key])
+    const remove = (workspace: Workspace): RemovalStep => {
+      changed = []
+      return removalStep({ workspace, systemSpace, leadMs: 0, spaceOf, work, onRemoved }, from)
+    }
+    const derive: Derive = (workspace, batch) => {
+      for (const [name, key] of changed) {
+        const { derived } = name === '' ? spaces.default : spaces.of(name)
+        if (derived?.coversHashes === true) derived.deriveHash(workspace, key, batch, true)
+      }
+    }
+    const step = await decide(this.#context, this.#owner.mayRun, remove, work && derive)
     if (step?.written !== undefined) {
       step.written.catch(noop)
       this.#unstored.push(step.written)

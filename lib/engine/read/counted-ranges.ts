@@ -9,7 +9,7 @@
 
 import native from '#native'
 import { bytesOf, textOf } from '../../base/key-text.ts'
-import type { Range } from '../../base/source.ts'
+import type { LogMark, Range, WrittenKeys } from '../../base/source.ts'
 import { storedKey } from '../../bytes/codec.ts'
 import { type CountContext, countNext, withCountScan } from './counting.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -37,6 +37,8 @@ export interface KeyCounter {
   count(request: CountRequest): Promise<KeyCount>
   countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined>
   recall(space: number, range: Range, moment: Moment): Recalled | undefined
+  /** @see Source.writtenKeys. REQUIRES: the writer is free. */
+  writtenKeys(space: number, after: LogMark | undefined): Omit<WrittenKeys, 'shown'>
   /** @see Source.boundNear */
   boundNear(space: number, range: Range, rank: number): Uint8Array | undefined
 }

@@ -20,6 +20,7 @@ import { buildStateIn, isOutdatedIn } from '../model/catalog.ts'
 import { coversHashes } from '../model/declaration.ts'
 import { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
+import { formatOfRecord } from '../model/logged-format.ts'
 import {
   eraseIndex,
   hasOnlyRanges,
@@ -86,9 +87,9 @@ export class IndexedSpace implements Derived {
   static async maintainAll(context: IndexContext): Promise<void> {
     for (const indexed of IndexedSpace.#all(context)) {
       for (const name of indexed.names()) {
-        // The process may have ended between the first neighbour and the manifest (batch-changes.ts).
-        if (indexed.#records.get(name)?.neighbours === true)
-          await context.prepareFormat(features.neighbours.format).catch(noop)
+        // The process may have ended between the record and the manifest (`#create`, batch-changes.ts).
+        const record = indexed.#records.get(name)
+        if (record?.definition !== undefined) await context.prepareFormat(formatOfRecord(record)).catch(noop)
         indexed.#maintain(name)
         await context.turn.spend(sampleWeight)
       }
@@ -391,13 +392,16 @@ export class IndexedSpace implements Derived {
     const hasFormat = store.context.dataFormat >= definition.format
     const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
     const isComplete = hasFormat && this.#needsNoBuild(definition)
-    const { isWritten, done } = store.writeNow((batch, into) => {
+    const { isWritten, done: written } = store.writeNow((batch, into) => {
       into(space)
       if (old !== undefined) eraseIndex(sinkOf(batch), byIds, old.id)
       record.id = space.owner.allocate(batch)
       if (hasFormat) putNewIndex(sinkOf(batch), systemSpace, record)
       if (isComplete) noteComplete(sinkOf(batch), systemSpace, record.id)
     })
+    // This record precedes the manifest, so that a synchronous put can follow. Its "+" protects it meanwhile (records.ts).
+    const raised = isWritten && record.laterNulls && store.context.prepareFormat(formatOfRecord(record)).catch(noop)
+    const done = raised ? written.then(() => raised) : written
     const live = new LiveIndex(store, space, record, definition)
     if (!isComplete || !isWritten) live.build(hasFormat ? done : live.storeLater(done))
     if (!isWritten) return live

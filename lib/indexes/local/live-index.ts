@@ -79,7 +79,7 @@ export class LiveIndex implements StoredIndex {
     this.store = store
     this.space = space
     this.record = record
-    this.definition = definition
+    this.definition = definition.storedAs(record)
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
     this.leftOut = new LeftOutWarnings((text) => warnOfLeftOut(context, text))
@@ -137,7 +137,7 @@ export class LiveIndex implements StoredIndex {
 
   /** Accepts a repeated declaration with the same terms. The next use of `ready` looks for duplicates and misfits again. */
   redeclare(definition: Definition): void {
-    this.definition = definition
+    this.definition = definition.storedAs(this.record)
     if (this.#hasReported) this.#ready = undefined
   }
 
@@ -231,6 +231,7 @@ export class LiveIndex implements StoredIndex {
     // A `ready` that has not waited for this build concerns the former index.
     if (this.isComplete) this.#ready = undefined
     this.record = record
+    this.definition = this.definition.storedAs(record)
     this.indexReader = this.store.reader(record.id)
     this.spaceReader = this.store.reader(record.spaceId)
     this.isComplete = true

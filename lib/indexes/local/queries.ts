@@ -10,7 +10,6 @@ import { encodingsOf } from '../../bytes/encodings.ts'
 import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
 import type { CollectionsOption } from '../../engine/read/iterator.ts'
 import type { LiveIndex } from '../local/live-index.ts'
-import { warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
 import { pageFor } from '../model/page-cursors.ts'
 import { everything, intersection, keySpanOf } from '../model/spans.ts'
@@ -64,7 +63,6 @@ function read<Result>(
   const named = (name: string): LiveIndex => {
     const live = scope.indexed.named(name)
     indexes.push(live)
-    warnOfNull(name, query.where?.[name], live.definition.fields !== undefined)
     return live
   }
   const encodings = encodingsOf(query, scope.encodings)
@@ -92,7 +90,13 @@ function read<Result>(
 function isDecidedByIndex({ where, order, nearest }: PlannedQuery): boolean {
   const conjuncts = conjunctsOf(where)
   const [only] = conjuncts
-  return conjuncts.length === 1 && only instanceof Condition && !only.isRounded && (order ?? nearest) === undefined
+  return (
+    conjuncts.length === 1 &&
+    only instanceof Condition &&
+    only.isStored &&
+    !only.isRounded &&
+    (order ?? nearest) === undefined
+  )
 }
 
 const onDecoded =
@@ -129,12 +133,13 @@ function* pageOf(
   return pageFor(cursor, { entries: yield* decodeAll(reader, matches.slice(0, limit)), first, last })
 }
 
-function* decodeAll(reader: LocalReader, matches: readonly Match[]): Steps<Decoded[]> {
+/** `isUse`: a cache counts the entries as used. */
+export function* decodeAll(reader: LocalReader, matches: readonly Match[], isUse = true): Steps<Decoded[]> {
   const entries: Decoded[] = []
   for (const { key, document, distance } of matches) {
     const entry =
       document.kind === 'value' ? reader.decoded(document) : yield* fetched(reader, () => reader.decoded(document))
-    reader.noteUse(key)
+    if (isUse) reader.noteUse(key)
     if (reader.isInTransaction) yield* fetched(reader, () => reader.noteResult(key))
     // The overloads for nearest give users the longer type.
     entries.push(distance === undefined ? entry : (entry.concat(distance) as Decoded))

@@ -5,7 +5,7 @@ import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
-import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
+import { CacheMiss, type Entry, type LogMark, type Source, type Steps, type WrittenKeys } from '../../base/source.ts'
 import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { RangeCheck } from '../../engine/write/checks.ts'
@@ -35,6 +35,7 @@ import {
   type Stored
 } from '../query/reader.ts'
 import { entriesOfDocument } from '../write/entries.ts'
+import { keysWrittenByOwner } from './owner-writes.ts'
 import { QueryReads } from './query-reads.ts'
 import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
 import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
@@ -232,11 +233,11 @@ export class LocalReader implements QueryReader {
     return { space: this.#space, span, reverse, snapshot, values: false, collections: this.#readsHashes }
   }
 
-  track(extent: Extent, reverse: boolean): TrackedScan | undefined {
+  track(extent: Extent, reverse: boolean, isOfAllPlans = false): TrackedScan | undefined {
     if (this.#transaction === undefined) return undefined
     const index = extent.index && scannedIndex(this.store, this.#knownSpace, extent.index, this.snapshot)
     const tracked = new TrackedScan(this.#scanOf(extent, reverse), this.snapshot.sequence, index)
-    const reads = this.#queryReads ?? this.#transaction.attempt.readSet
+    const reads = (isOfAllPlans ? undefined : this.#queryReads) ?? this.#transaction.attempt.readSet
     reads.noteScan(tracked)
     return tracked
   }
@@ -273,6 +274,12 @@ export class LocalReader implements QueryReader {
 
   count({ record }: StoredIndex, span: Span): Steps<number> {
     return awaited(this.store.countAt(record.id, span, this.snapshot, this.signal))
+  }
+
+  writtenKeys(after: LogMark | undefined): Steps<WrittenKeys | undefined> {
+    const { context } = this.store
+    if (!context.settings.attach) return fetched(this, () => this.source.source.writtenKeys?.(this.#space, after))
+    return awaited(keysWrittenByOwner(context.dispatcher.source, this.#space, this.snapshot.sequence, after))
   }
 
   ownKeys(): Iterable<string> {

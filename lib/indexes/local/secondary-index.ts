@@ -19,19 +19,21 @@ import {
 } from '../../bytes/encodings.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
-import { isNull, warnOfNull } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
 import { needsDigits } from '../model/exact-terms.ts'
+import { hasNull } from '../model/nulls.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
 import { keptLength, mayMeetStandIn } from '../model/stand-ins.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
 import { ExactScan } from '../query/exact-scan.ts'
+import { mayLack } from '../query/lacked.ts'
 import { readNames } from '../query/options.ts'
-import { Condition, rangeNames } from '../query/query.ts'
+import { Condition, type IndexPosition, rangeNames } from '../query/query.ts'
 import { fetched, type Stored } from '../query/reader.ts'
+import { runQuery } from '../query/run.ts'
 import type { LiveIndex } from './live-index.ts'
-import { countMatches } from './queries.ts'
+import { countMatches, decodeAll } from './queries.ts'
 import type { Decoded } from './read-entry.ts'
 import { LocalReader, type Scope, theRead } from './reader.ts'
 
@@ -106,14 +108,13 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     return live.spaceReader.get(primary as string | Buffer, valueEncoding, -1, 0, tiers.noWait) ?? diskNeeded
   }
 
-  // Returns the term of an index key; undefined if it needs an iterator, to check the document, or to report an error or null.
+  // Returns the term of an index key; undefined if it needs an iterator, to check the document, to find nulls, or to report an error.
   #termOf(key: unknown): string | Buffer | undefined {
     try {
       this.#live.definition.checkWanted(key)
       const ascii = asciiTermOf(key)
       if (ascii !== undefined && ascii.length <= keptLength) return ascii
-      const isByField = this.#live.definition.fields !== undefined
-      return isNull(key, isByField) || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
+      return hasNull(key) || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
     } catch {
       return undefined
     }
@@ -205,14 +206,16 @@ export class IndexIterator<Key, Value> {
   constructor(scope: Scope, live: LiveIndex, options: AnyIndexOptions, isLookup = false) {
     checkOptions(`A read of the index '${live.record.name}'`, options, optionNames)
     const condition = new Condition(live, options)
-    warnOfNull(live.record.name, options, live.definition.fields !== undefined)
     const encodings = encodingsOf(options, scope.encodings)
-    this.#answers = this.#read(condition, options.reverse === true)
+    const reverse = options.reverse === true
+    const isQuery = mayLack(condition)
+    this.#answers = isQuery ? this.#query(condition, reverse) : this.#read(condition, reverse)
     this.#signal = options.signal
     this.#isLookup = isLookup
     this.#loopEntries = scope.transaction === undefined ? 16 : 1
     this.#left = limitOf(options.limit)
-    this.#reader = LocalReader.open(scope, [live], { snapshot: options.snapshot, signal: options.signal, encodings })
+    const { snapshot, signal } = options
+    this.#reader = LocalReader.open(scope, [live], { snapshot, signal, encodings, isQuery })
     // The first read reports the error.
     this.#reader.catch(noop)
   }
@@ -249,6 +252,34 @@ export class IndexIterator<Key, Value> {
       for (const { document } of own.reverse().slice(0, this.#left))
         if (this.#add(await decode(document))) yield this.#answer
       return this.#answer
+    } finally {
+      reader.close()
+    }
+  }
+
+  // `#read` for a range whose entries the index may lack. Each page may need a scan, so the pages grow.
+  async *#query(condition: Condition, reverse: boolean): AsyncGenerator<Pairs, Pairs> {
+    const reader = await this.#reader
+    const all = { where: condition, order: condition, eachTerm: true, reverse }
+    try {
+      let after: IndexPosition | undefined
+      for (let taken = 0; this.#left > 0; ) {
+        const limit = Math.min(this.#left, Math.max(this.#wanted - this.#answer.length, taken))
+        const { matches } = await reader.run(runQuery(reader, { ...all, after, limit }))
+        const entries = await reader.run(decodeAll(reader, matches, this.#isLookup))
+        await reader.endQuery(false)
+        reader.abandonPlan()
+        for (const entry of entries) if (this.#add(entry)) yield this.#answer
+        const last = matches[limit - 1]
+        if (last === undefined) break
+        after = { term: last.rank.slice(0, last.rank.length - last.key.length), key: last.key }
+        taken += limit
+      }
+      return this.#answer
+    } catch (error) {
+      // The function of a transaction may go on after the error, which tells it something about the entries.
+      await reader.endQuery(false)?.catch(noop)
+      throw error
     } finally {
       reader.close()
     }
@@ -327,7 +358,7 @@ export class IndexIterator<Key, Value> {
   }
 }
 
-// Returns the document of an index entry; undefined if the entry is an orphan, or the transaction has written the key.
+// Returns the document of an index entry; undefined if it does not match, is an orphan, or the transaction has written the key.
 function documentWith(
   reader: LocalReader,
   condition: Condition,
@@ -335,7 +366,7 @@ function documentWith(
   term: string,
   ahead?: Stored
 ): Document | undefined {
-  const document = reader.isOwn(key) ? undefined : reader.document(key, ahead)
+  const document = reader.isOwn(key) || !condition.accepts(term) ? undefined : reader.document(key, ahead)
   return document !== undefined && termsOf(reader, document, condition).has(term) ? document : undefined
 }
 

@@ -26,6 +26,7 @@ import { type SourceContext, StoredSource } from '../../engine/write/workspace/s
 import type { WriteOrder } from '../../engine/write/write-order.ts'
 import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
+import type { OwnerLog } from './owner-writes.ts'
 
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
   readonly turn: Turn
@@ -36,6 +37,7 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGcPasses: Set<Promise<void>>
   readonly skipsUnbuiltIndexes: boolean
   readonly emit: Emit
+  readonly dispatcher: { readonly source: OwnerLog }
   /** The orphan GC of collections. It and the steps of indexes pause while a server holds its write lock. */
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat

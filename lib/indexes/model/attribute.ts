@@ -9,7 +9,7 @@ import type { VectorOptions } from './vector.ts'
 /** An attribute of an index. Its functions may throw a CacheMiss. REQUIRES: the index covers the document. */
 export interface Attribute {
   readonly name: string
-  /** The first bytes of each term. No other prefix begins with them. It is empty if the index has one attribute. */
+  /** The first bytes of each term. It is empty for the first attribute of an index that is no schema. */
   readonly prefix: string
   /** Returns the terms of a document. For a vector, the only term is the prefix. */
   termsOf(document: Document): ReadonlySet<string>

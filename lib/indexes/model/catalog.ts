@@ -60,6 +60,6 @@ export function readCatalog(
     const { definition: kept, leftOut = warn && new LeftOutWarnings(warn) } = known.get(id) ?? {}
     const definition =
       kept?.name === name && isBuiltFor(record, kept.fingerprint) ? kept : Definition.of(name, declaration)
-    return { record, definition, isComplete, isOrphanFree, progress, leftOut }
+    return { record, definition: definition.storedAs(record), isComplete, isOrphanFree, progress, leftOut }
   })
 }

@@ -20,15 +20,18 @@ export interface FieldDeclaration {
   /** The fields whose text in a hash is read as a number. */
   readonly numeric?: readonly string[]
   readonly vector?: VectorOptions
+  /** Whether the index also stores the documents that lack its first field (nulls.ts). */
+  readonly nulls?: true
 }
 
 export type Declaration = FieldDeclaration | { readonly schema: Schema }
 
-const fieldOptions = ['hashes', 'numeric', 'vector'] as const
+const fieldOptions = ['hashes', 'numeric', 'vector', 'nulls'] as const
 
 /** Returns the data format that a directory needs for the record. An index by function has no declaration. */
 export function formatOfDeclaration(declaration: Declaration | undefined): DataFormat {
   if (declaration === undefined) return 1
+  if ('nulls' in declaration) return features.storedNulls.format
   return 'schema' in declaration || declaration.hashes !== undefined || declaration.vector !== undefined
     ? features.hashAndVectorIndexes.format
     : 1
@@ -41,7 +44,7 @@ export const coversHashes = (declaration: Declaration | undefined): boolean =>
 function checkCommon(name: string, options: IndexOptions): void {
   if (typeof name !== 'string' || name === '') throw invalid('The name of an index must be a string that is not empty.')
   checkOptions(`The index '${name}'`, options, ['unique', 'version', 'onProgress', ...fieldOptions])
-  for (const option of ['unique', 'hashes'] as const) {
+  for (const option of ['unique', 'hashes', 'nulls'] as const) {
     if (options[option] !== undefined && typeof options[option] !== 'boolean')
       throw invalid(`${option} of the index '${name}' must be true or false, not ${describeType(options[option])}.`)
   }
@@ -65,7 +68,7 @@ export function declarationOf(
 ): FieldDeclaration {
   checkCommon(name, options)
   checkFields(name, fields)
-  const { unique = false, version, hashes = false, vector } = options
+  const { unique = false, version, hashes = false, vector, nulls = false } = options
   const isJson = valueEncoding.kind === 'json'
   if (hashes && valueEncoding.name === 'msgpack')
     throw invalid(
@@ -77,15 +80,16 @@ export function declarationOf(
     )
   }
   const numeric = numericOf(name, fields, options)
-  if (vector !== undefined && (unique || numeric.length > 0 || typeof fields !== 'string'))
-    throw invalid(`The vector index '${name}' takes one field, and can be neither unique nor numeric.`)
+  if (vector !== undefined && (unique || nulls || numeric.length > 0 || typeof fields !== 'string'))
+    throw invalid(`The vector index '${name}' takes one field, and none of the options unique, numeric and nulls.`)
   return {
     fields: typeof fields === 'string' ? fields : [...fields],
     unique,
     ...(version !== undefined && { version }),
     ...(hashes && { hashes: isJson ? 'json' : true }),
     ...(numeric.length > 0 && { numeric }),
-    ...(vector !== undefined && { vector: vectorOptionsOf(vector) })
+    ...(vector !== undefined && { vector: vectorOptionsOf(vector) }),
+    ...(nulls && { nulls })
   }
 }
 

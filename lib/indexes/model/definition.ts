@@ -24,8 +24,17 @@ import {
 } from './declaration.ts'
 import type { Document } from './document.ts'
 import { needsDigits } from './exact-terms.ts'
-import { type FieldProblem, type KeySource, keysOfFields, problemsOfFields, vectorAttribute } from './fields.ts'
+import {
+  expiringAttribute,
+  type FieldProblem,
+  type KeySource,
+  keysOfFields,
+  otherValuesOf,
+  problemsOfVector,
+  vectorAttribute
+} from './fields.ts'
 import { checkTermCount, DocumentTooLarge } from './heap-bound.ts'
+import { expiringTerm, hasNull, isNullTerm, type NullColumns, storedNullsOf } from './nulls.ts'
 import { contains, everything, type Span, termOf } from './spans.ts'
 import { flagOf, flagPrefix, storableKeyOf } from './stand-ins.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
@@ -59,9 +68,14 @@ export class Definition implements Coverage {
   readonly coversHashes: boolean
   readonly attributes: readonly Attribute[]
   readonly keys: readonly Span[] = [everything]
-  /** Returns the reason why a document without terms is left out; undefined if it just lacks the field. */
+  /** The null terms that the index stores (nulls.ts). */
+  readonly storedNulls: NullColumns = 'none'
+  /** Whether one of the first `count` fields has a value, but no index key. It sorts as null, but null does not match it. */
+  readonly hasOtherValue: (document: Document, count: number) => boolean = () => false
+  /** Returns the reason why a document has no vector; undefined if it just lacks the field. */
   readonly problemOf: (document: Document) => FieldProblem | undefined = () => undefined
   readonly #schema: Coverage | undefined
+  readonly #withNulls = new Map<NullColumns, Attribute>()
   /** The last index key that was a single string, with its terms. Neighbouring entries of an index often share it. */
   #last: { readonly key: string; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
 
@@ -90,7 +104,8 @@ export class Definition implements Coverage {
     name: string,
     source: KeysOf | Declaration,
     { unique = false, version, onProgress }: Pick<IndexOptions, 'unique' | 'version' | 'onProgress'>,
-    encodings: Encodings
+    encodings: Encodings,
+    storedNulls?: NullColumns
   ) {
     this.name = name
     this.isUnique = unique
@@ -111,8 +126,10 @@ export class Definition implements Coverage {
     } else {
       this.declaration = source
       this.fields = source.fields
-      this.attributes = [this.#attributeOfFields(source)]
-      this.problemOf = problemsOfFields(source)
+      this.storedNulls = storedNulls ?? storedNullsOf(source)
+      this.attributes = this.#attributesOfFields(source)
+      this.hasOtherValue = otherValuesOf(source)
+      if (source.vector !== undefined) this.problemOf = problemsOfVector(source, source.vector)
       if (this.format === firstFormat) described = [version, unique, source.fields]
     }
     this.coversHashes = coversHashes(this.declaration)
@@ -122,6 +139,33 @@ export class Definition implements Coverage {
   /** The data format that a directory needs before it stores the record. */
   get format(): DataFormat {
     return formatOfDeclaration(this.declaration)
+  }
+
+  /**
+   * Returns the definition for an index with this record. Earlier releases have built the same declaration without null
+   * terms. Such an index keeps its form, so it needs neither a new build nor a new format.
+   */
+  storedAs(record: { readonly laterNulls?: true }): Definition {
+    const { declaration } = this
+    if (declaration === undefined || 'schema' in declaration || storedNullsOf(declaration) !== 'later') return this
+    const nulls = record.laterNulls === true ? 'later' : 'none'
+    if (nulls === this.storedNulls) return this
+    const options = { ...declaration, ...(this.onProgress && { onProgress: this.onProgress }) }
+    return new Definition(this.name, declaration, options, this.encodings, nulls)
+  }
+
+  /** Returns an attribute with these null terms, whether the index stores them or not. REQUIRES: an index by field. */
+  attributeWith(nulls: 'none' | 'all'): Attribute {
+    if (nulls === this.storedNulls && this.attributes.length === 1) return this.attributes[0] as Attribute
+    const attribute =
+      this.#withNulls.get(nulls) ?? this.#attributeOf(keysOfFields(this.declaration as FieldDeclaration, nulls))
+    this.#withNulls.set(nulls, attribute)
+    return attribute
+  }
+
+  /** Whether only one entry may have this term. */
+  isUniqueTerm(term: string): boolean {
+    return this.isUnique && (this.storedNulls === 'none' || !(term === expiringTerm || isNullTerm(term)))
   }
 
   covers(document: Document): boolean {
@@ -140,12 +184,12 @@ export class Definition implements Coverage {
 
   /** Returns the attribute to which a term or the key of an index entry belongs. */
   attributeAt(term: string): Attribute | undefined {
-    return this.attributes.find(({ prefix }) => term.startsWith(prefix))
+    return this.attributes.findLast(({ prefix }) => term.startsWith(prefix))
   }
 
-  /** The most bytes that a term of the document with this key may have. */
-  roomFor(primary: string): number {
-    return keyBytesMax - (this.isUnique ? 0 : primary.length)
+  /** The most bytes that the term of an index key may have in the document with this key. */
+  roomFor(primary: string, key?: unknown): number {
+    return keyBytesMax - (this.isUnique && !(this.fields !== undefined && hasNull(key)) ? 0 : primary.length)
   }
 
   shownKey(primary: string): string {
@@ -161,9 +205,12 @@ export class Definition implements Coverage {
     }
   }
 
-  #attributeOfFields(declaration: FieldDeclaration): Attribute {
-    const { vector } = declaration
-    return vector ? vectorAttribute(this.name, declaration, vector) : this.#attributeOf(keysOfFields(declaration))
+  #attributesOfFields(declaration: FieldDeclaration): Attribute[] {
+    const { name, storedNulls } = this
+    if (declaration.vector !== undefined) return [vectorAttribute(name, declaration, declaration.vector)]
+    const main = this.#attributeOf(keysOfFields(declaration, storedNulls, true))
+    const isTimeless = declaration.hashes === undefined || storedNulls === 'none'
+    return isTimeless ? [main] : [main, expiringAttribute(name, declaration, storedNulls)]
   }
 
   #attributeOf(source: KeySource): Attribute {
@@ -185,7 +232,7 @@ export class Definition implements Coverage {
     const withDigits = source.exactKeysOf
     const exactKeysOf =
       withDigits &&
-      ((document: Document) => withDigits(document).map((key) => storableKeyOf(key, this.roomFor(document.key))))
+      ((document: Document) => withDigits(document).map((key) => storableKeyOf(key, this.roomFor(document.key, key))))
     const wholeKeysOf = (document: Document): readonly unknown[] => {
       const keys = source.keysOf(document)
       return withDigits !== undefined && needsDigits(keys, -1) ? withDigits(document) : keys
@@ -244,8 +291,8 @@ export class Definition implements Coverage {
 
   /** `length` is that of all terms together. Returns the new length. */
   #addTerm(terms: Set<string>, length: number, primary: string, key: unknown): number {
-    if (key === undefined || key === null) return length
-    const roomBytes = this.roomFor(primary)
+    if (key === undefined || (key === null && this.fields === undefined)) return length
+    const roomBytes = this.roomFor(primary, key)
     let term = termWithin(key, roomBytes)
     if (term === undefined) {
       const storable = storableKeyOf(key, roomBytes)

@@ -6,7 +6,7 @@ import type { WorkCounter } from '../../base/slices.ts'
 import type { Entry, Source, Steps } from '../../base/source.ts'
 import { parseJson } from '../../bytes/json.ts'
 import { StoredHash } from '../../collections/structures/hash.ts'
-import { isDamagedCollection, knownTypeOf } from '../../collections/structures/head.ts'
+import { hasFieldExpiry, isDamagedCollection, knownTypeOf } from '../../collections/structures/head.ts'
 import { type CollectionStore, defaultThresholds } from '../../collections/structures/store.ts'
 import { checkingJsonSize, checkJsonSize, DocumentTooLarge } from './heap-bound.ts'
 import { parseLongJson } from './long-json.ts'
@@ -68,6 +68,9 @@ const mayBeJson = (first = 0): boolean => '{["-0123456789tfn \t\r\n'.includes(St
 
 export const earlier = (a: number | undefined, b: number | undefined): number | undefined =>
   a === undefined || (b !== undefined && b < a) ? b : a
+
+/** Whether it is a hash in which some field has an expiry of its own. Only a write changes that. */
+export const hasExpiringFields = ({ kind, bytes }: Document): boolean => kind === 'hash' && hasFieldExpiry(bytes)
 
 export class ValueDocument implements Document {
   readonly kind = 'value'

@@ -28,6 +28,15 @@ type KeyAt<Type, Field> = unknown extends Type
       ? IndexKey
       : Extract<Elements<FieldIn<Elements<Type>, Field>>, IndexKey>
 
+type Optional<Type, Name> = Type extends unknown ? (Name extends keyof Type ? Type[Name] : undefined) : never
+
+/** null if the field, or an object on its path, may be null or absent. */
+type NullAt<Type, Field> = Field extends `${infer Name}.${infer Rest}`
+  ? NullAt<Type, Name> | NullAt<FieldIn<Elements<Type>, Name>, Rest>
+  : [Extract<Optional<Elements<Type>, Field>, null | undefined>] extends [never]
+    ? never
+    : null
+
 type Source<Key, Value> = Path<Value> | readonly Path<Value>[] | ((value: Value, key: Key) => IndexKeys)
 
 /** The declaration of an index that covers hashes, whose fields the type of the values does not list. */
@@ -41,8 +50,8 @@ export type IndexDeclarations<Key, Value> = Readonly<
 type KeyOfSource<Value, Given> = Given extends (...parameters: never[]) => infer Returned
   ? NonNullable<Returned extends readonly (infer One)[] ? One : Returned>
   : Given extends readonly unknown[]
-    ? { readonly [Column in keyof Given]: KeyAt<Value, Given[Column]> }
-    : KeyAt<Value, Given>
+    ? { readonly [Column in keyof Given]: KeyAt<Value, Given[Column]> | NullAt<Value, Given[Column]> }
+    : KeyAt<Value, Given> | NullAt<Value, Given>
 
 /** For each name of an index, the type of its keys. */
 export type DeclaredIndexes<Value, Declared> = {

@@ -12,8 +12,10 @@ import { type IndexRecord, recordPrefix } from './records.ts'
 /** A text that each record with a declaration contains. A search for it is much faster than decoding the operations. */
 const telltale = bytesOf('definition":{"')
 
-export const formatOfRecord = ({ definition, neighbours }: IndexRecord): DataFormat =>
-  neighbours === true ? features.neighbours.format : formatOfDeclaration(definition)
+export function formatOfRecord({ definition, neighbours, laterNulls }: IndexRecord): DataFormat {
+  if (laterNulls === true) return features.storedNulls.format
+  return laterFormat(formatOfDeclaration(definition), neighbours === true ? features.neighbours.format : 1)
+}
 
 export function formatOfRecords(payload: Uint8Array): DataFormat {
   if (!Buffer.from(payload.buffer, payload.byteOffset, payload.length).includes(telltale)) return 1

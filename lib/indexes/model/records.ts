@@ -1,7 +1,7 @@
 // The stored form of indexes. Each index has a space of its own, without a name:
 //
 //   term · primary key  →  primary key       in an index that is not unique, or whose build has found duplicates
-//   term                →  primary key       in other unique indexes
+//   term                →  primary key       in other unique indexes, except for null terms (nulls.ts)
 //   term · 00 · primary key → primary key    there, for a *neighbour*: a long integer whose term another one holds
 //   prefix · primary key → 32-bit floats    for a vector
 //
@@ -23,6 +23,8 @@
 // The record of a unique index by function has "unique":true, unless varve 0.3.0 or earlier has built it.
 // With its first neighbour, a record gets "neighbours":true, which needs data format 5. It gets the "+" too, so an
 // earlier version that opens the directory before the manifest states that format builds the index again.
+// The record of an index of several columns has "laterNulls":true and the "+", unless varve 0.8.0 or earlier has built it,
+// or a cluster below version 8. That needs data format 6, as does a declaration with "nulls":true.
 //
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.
@@ -56,6 +58,8 @@ export interface IndexRecord {
   readonly misfits?: 'found' | 'removed'
   /** Whether the index may have entries of neighbours. A record in memory may lack it, so read it with `storedRecordOf`. */
   readonly neighbours?: true
+  /** Whether the index stores the null terms of the columns behind the first (nulls.ts). */
+  readonly laterNulls?: true
 }
 
 export interface Progress {
@@ -128,7 +132,7 @@ export function noteSwept(sink: Sink, system: number, id: number): void {
 }
 
 export function newRecord(
-  { name, fingerprint, declaration, isUnique }: Definition,
+  { name, fingerprint, declaration, isUnique, storedNulls }: Definition,
   { id, space, spaceId }: Pick<IndexRecord, 'id' | 'space' | 'spaceId'>
 ): IndexRecord {
   return {
@@ -136,8 +140,9 @@ export function newRecord(
     space,
     spaceId,
     name,
-    fingerprint,
-    ...(declaration ? { definition: declaration } : isUnique && { unique: true })
+    fingerprint: storedNulls === 'later' ? `${fingerprint}+` : fingerprint,
+    ...(declaration ? { definition: declaration } : isUnique && { unique: true }),
+    ...(storedNulls === 'later' && { laterNulls: true })
   }
 }
 
@@ -181,7 +186,8 @@ export function noteNeighbours(sink: Sink, system: number, { id, ...record }: In
   put(sink, system, `${recordPrefix}${id}`, changed, putFlags.shrinking)
 }
 
-const isChanged = (record: Omit<IndexRecord, 'id'>): boolean => (record.duplicates ?? record.neighbours) !== undefined
+const isChanged = (record: Omit<IndexRecord, 'id'>): boolean =>
+  (record.duplicates ?? record.neighbours ?? record.laterNulls) !== undefined
 
 const changedFingerprintOf = (record: Omit<IndexRecord, 'id'>): string =>
   record.fingerprint + (isChanged(record) ? '' : '+')

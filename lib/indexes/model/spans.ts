@@ -18,6 +18,12 @@ export const everything: Span = { start: '', end: undefined }
 
 export const contains = ({ start, end }: Span, key: string): boolean => key >= start && (end === undefined || key < end)
 
+export const anyContains = (spans: readonly Span[], key: string): boolean => spans.some((span) => contains(span, key))
+
+/** Returns the smallest span that contains these. REQUIRES: they are sorted. */
+export const hullOf = (spans: readonly Span[]): Span =>
+  spans.length === 0 ? { start: '', end: '' } : { start: (spans[0] as Span).start, end: spans.at(-1)?.end }
+
 /** Returns the part of a span that a scan reaches after `key`. */
 export const beyond = ({ start, end }: Span, key: string, reverse: boolean): Span =>
   reverse ? { start, end: key } : { start: `${key}\0`, end }
@@ -79,7 +85,7 @@ export interface TermCoder {
   prefixOf(key: unknown): string
 }
 
-const storedTerms: TermCoder = { termOf, prefixOf: termPrefixOf }
+export const storedTerms: TermCoder = { termOf, prefixOf: termPrefixOf }
 
 /** Returns the span of the terms that meet all bounds of a range, and of the stored keys that begin with them. */
 export function termSpanOf(range: IndexRange, { termOf, prefixOf }: TermCoder = storedTerms): Span {

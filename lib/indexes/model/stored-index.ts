@@ -42,15 +42,15 @@ export function mayHaveLostFlag(index: StoredIndex, at: IndexSource): boolean {
   return rest !== undefined || entries.some(isLost)
 }
 
-/** Whether the key of an index entry is only its term, except for neighbours. */
-export const isKeyedByTerm = ({ definition, record }: StoredIndex): boolean =>
-  definition.isUnique && record.duplicates === undefined
+/** Whether the key of an index entry is only its term, except for neighbours. Without `term`: whether that holds for any. */
+export const isKeyedByTerm = ({ definition, record }: StoredIndex, term?: string): boolean =>
+  definition.isUnique && record.duplicates === undefined && (term === undefined || definition.isUniqueTerm(term))
 
 export const storedKeyOf = (index: StoredIndex, term: string, primary: string): string =>
-  isKeyedByTerm(index) ? term : term + primary
+  isKeyedByTerm(index, term) ? term : term + primary
 
 export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint8Array): Buffer {
-  const bytes = allocateKey(term.length + (isKeyedByTerm(index) ? 0 : primary.length))
+  const bytes = allocateKey(term.length + (isKeyedByTerm(index, term) ? 0 : primary.length))
   for (let i = 0; i < term.length; i++) bytes[i] = term.charCodeAt(i)
   if (bytes.length > term.length) bytes.set(primary, term.length)
   return bytes
@@ -58,7 +58,7 @@ export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint
 
 /** Whether other documents may have this term too, in an index that is keyed by term. */
 export const allowsNeighbours = (index: StoredIndex, term: string): boolean =>
-  isKeyedByTerm(index) && isShared(index.definition.attributes[0] as Attribute, term)
+  isKeyedByTerm(index, term) && isShared(index.definition.attributes[0] as Attribute, term)
 
 /** Returns the key of a neighbour's index entry. The byte 00 keeps it from being the term if the primary key is empty. */
 export const neighbourKeyOf = (term: string, primary: string): Buffer => bytesOf(`${term}\0${primary}`)

@@ -34,13 +34,18 @@ export interface IndexOptions {
   readonly hashes?: boolean
   /** With `hashes`: the fields whose text is read as a number, or true for all of them. */
   readonly numeric?: boolean | readonly string[]
+  /**
+   * true: an index by field also stores the entries whose field, or first column, is null or absent. Queries that include
+   * them then need no scan. It changes no result.
+   */
+  readonly nulls?: boolean
   /** The options of the vectors that the field has. With them, the index answers `nearest`. */
   readonly vector?: VectorOptions
   /** Called during a build with the number of indexed entries and the number of all entries. */
   readonly onProgress?: (done: number, total: number) => void
 }
 
-/** A range or a list of index keys. A key has to meet all parts that are given. */
+/** A range or a list of index keys. A key has to meet all parts that are given. On a field, a bound matches only keys of its type. */
 export interface IndexRange<Wanted = IndexKey> extends RangeOptions<Bound<Wanted>> {
   /** The only index key that matches. */
   readonly eq?: Wanted
@@ -76,8 +81,8 @@ export interface IndexVerification<Key = unknown> {
   /** The number of index keys that the index has and their entries lack. */
   readonly extra: number
   /**
-   * The number of entries that are left out because their field is no index key or vector, such as an object or a vector of
-   * another length. It is missing if there are none, and does not change `ok`.
+   * The number of entries that a vector index leaves out, because their field is no vector of its length. It is missing if
+   * there are none, and does not change `ok`.
    */
   readonly leftOut?: number
   /** The first duplicates, with about 1 000 keys at most. It is missing unless a unique index has some. */
@@ -109,7 +114,10 @@ export interface Missing {
 
 /** The conditions of a query or count. An entry is selected if it meets all of them. */
 export interface Conditions<Key, Value, Indexes = AnyIndexes> {
-  /** For each name of an index: an index key, a range, `{ in: [...] }` or `{ missing: true }`. An array is one key of several columns. */
+  /**
+   * For each name of an index: an index key, a range, `{ in: [...] }` or `{ missing: true }`. An array is one key of several
+   * columns. In an index by field, null matches a field that is null or absent.
+   */
   readonly where?: string extends keyof Indexes
     ? Readonly<Record<string, IndexKey | IndexRange | Missing>>
     : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> | Missing }
@@ -123,7 +131,7 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
 
 /** The argument of `query`, `page` and `explain`. */
 export interface Query<Key, Value, Indexes = AnyIndexes> extends Conditions<Key, Value, Indexes>, IndexReadOptions {
-  /** The name of the index by whose keys the result is sorted. Default: the keys of the space. */
+  /** The name of the index by whose keys the result is sorted. Null and absent fields come first. Default: the keys of the space. */
   readonly orderBy?: keyof Indexes & string
   /** A vector, whose nearest neighbours come first. */
   readonly nearest?: Nearest<keyof Indexes & string>

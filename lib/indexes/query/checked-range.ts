@@ -7,7 +7,7 @@
 import { textOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { exactTerms, rounded, storedSpanOf } from '../model/exact-terms.ts'
-import { behind, contains, depthMax, type Span, type TermCoder, termOf, termSpanOf } from '../model/spans.ts'
+import { anyContains, behind, depthMax, hullOf, type Span, type TermCoder, termOf } from '../model/spans.ts'
 import {
   flagPrefix,
   hasText,
@@ -35,18 +35,19 @@ export class CheckedRange {
   readonly storedSpan: Span
   /** Whether it accepts only one index key. */
   readonly isSingle: boolean
-  readonly #span: Span
+  readonly #spans: readonly Span[]
   readonly #listed: ReadonlySet<string> | undefined
   /** The length of its longest bound or key. What a text has beyond that cannot change a comparison. */
   readonly #length: number
 
-  constructor(range: IndexRange, listed: readonly unknown[] | undefined) {
-    const span = termSpanOf(range, wholeTerms)
-    const within = listed?.map((key) => [wholeTermOf(key), key] as const).filter(([term]) => contains(span, term))
+  /** `spans` are those of the range in `wholeTerms`. */
+  constructor(spans: readonly Span[], listed: readonly unknown[] | undefined) {
+    const span = hullOf(spans)
+    const within = listed?.map((key) => [wholeTermOf(key), key] as const).filter(([term]) => anyContains(spans, term))
     const keys = within?.map(([, key]) => key)
-    this.#span = span
+    this.#spans = spans
     this.#listed = within && new Set(within.map(([term]) => term))
-    this.#length = [span.start, span.end ?? '', ...(this.#listed ?? [])].reduce(
+    this.#length = [...spans.flatMap(({ start, end = '' }) => [start, end]), ...(this.#listed ?? [])].reduce(
       (max, one) => Math.max(max, one.length),
       0
     )
@@ -59,7 +60,7 @@ export class CheckedRange {
 
   accepts(key: unknown): boolean {
     const term = wholeTermOf(key, this.#length + 2)
-    return this.#listed?.has(term) ?? contains(this.#span, term)
+    return this.#listed?.has(term) ?? anyContains(this.#spans, term)
   }
 }
 
@@ -82,7 +83,7 @@ function wholeTermOf(key: unknown, lengthMax?: number, depth = 0): string {
   return key instanceof Uint8Array ? `\x50${escaped(textOf(key.subarray(0, lengthMax)))}\0` : exactTerms.termOf(key)
 }
 
-const wholeTerms: TermCoder = {
+export const wholeTerms: TermCoder = {
   termOf: (key) => wholeTermOf(key),
   prefixOf: (key) =>
     Array.isArray(key) || hasText(key, () => true) ? wholeTermOf(key).slice(0, -1) : exactTerms.prefixOf(key)

@@ -33,11 +33,15 @@ export type AnyQuery = Query<unknown, unknown> & CallEncodings<KeyEncoding, Valu
 export const readNames: readonly string[] = ['reverse', 'limit', 'snapshot', 'signal', 'keyEncoding', 'valueEncoding']
 const queryNames = ['where', 'range', 'filter', 'orderBy', 'nearest', 'cursor', ...readNames]
 
-/** Checks and translates a query. The caller adds `filter`, because that needs decoded entries. */
+/**
+ * Checks and translates a query. The caller adds `filter`, because that needs decoded entries. `isMixed`: the space has all
+ * kinds of keys, as on a server, so an `orderBy` without `where` and `range` selects the entries that have its field.
+ */
 export function plannedOf(
   query: AnyQuery,
   indexNamed: (name: string) => StoredIndex,
-  keyEncoding: Encoding
+  keyEncoding: Encoding,
+  isMixed = false
 ): PlannedQuery {
   checkOptions('query', query, queryNames)
   const { where = {}, range, orderBy, filter, cursor } = query
@@ -52,7 +56,10 @@ export function plannedOf(
   )
   const isBackwards = readsBackwards(cursor)
   const position = positionIn(cursor)
-  if (orderBy !== undefined && !Object.hasOwn(where, orderBy)) conditions.push(new Condition(indexNamed(orderBy), {}))
+  if (orderBy !== undefined && !Object.hasOwn(where, orderBy)) {
+    const selects = isMixed && names.length === 0 && range === undefined
+    conditions.push(selects ? new Condition(indexNamed(orderBy), {}) : Condition.ofAll(indexNamed(orderBy)))
+  }
   const planned: PlannedQuery = {
     where: { and: [...conditions, ...missing.map((name) => missingIn(indexNamed(name)))] },
     missing,

@@ -8,17 +8,23 @@
 // So the second plan runs until it has cost as much as the first one would, and the first one takes over only then. A
 // query therefore reads at most twice the entries of the best plan. Counting stops at a bound that grows with the
 // entries read, so a query with a small limit does not count large ranges.
+//
+// An index that lacks matches of its condition (lacked.ts) is no path. If it has one field, it can still give the order,
+// because all entries that it lacks have the term null, and so follow each other in the order of their keys.
 
 import type { Steps } from '../../base/source.ts'
 import { groupOf, storedTermOf } from '../model/exact-terms.ts'
-import { behind, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
+import { nullTerm } from '../model/nulls.ts'
+import { behind, everything, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
 import { isKeyedByTerm, storedKeyOf } from '../model/stored-index.ts'
 import type { Explanation } from '../model/types.ts'
 import { ExactScan } from './exact-scan.ts'
+import { noteWastedReads } from './lacked.ts'
+import { lackedIn } from './lacked-entries.ts'
 import { Condition, childrenOf, conditionsIn, isIndexed, type Match, type Predicate } from './query.ts'
 import { fetched } from './reader.ts'
 import { type Candidates, Chain, hasFewTerms, isMergeable, Merge, type Ranges, Scan } from './scan.ts'
-import type { Candidate, Selection } from './selection.ts'
+import { type Candidate, keysFrom, type Selection } from './selection.ts'
 
 /** An access path: an indexed predicate that all matches meet, or the range of the keys. */
 type Path = Predicate | 'keys'
@@ -30,15 +36,16 @@ export interface Cover {
   readonly keys: number
 }
 
-export function spansOf(condition: Condition, { keys, order, query, reverse }: Selection): Span[] {
+export function spansOf(condition: Condition, selection: Selection, keys = selection.keys): Span[] {
+  const { order, query, reverse } = selection
   const { index, terms } = condition
-  let spans = terms === undefined || isKeyedByTerm(index) ? condition.spans : terms.map((term) => prefixed(term, keys))
+  let spans = terms?.map((term) => prefixed(term, isKeyedByTerm(index, term) ? everything : keys)) ?? condition.spans
   if (condition === order && query.after !== undefined) {
     const term = condition.attribute.exactKeysOf === undefined ? query.after.term : storedTermOf(query.after.term)
     const group = term === query.after.term ? undefined : groupOf(term, condition.fixedIntegers)
     // The key of the cursor is included, because it may be a term that another entry has taken since.
     const key = group ?? storedKeyOf(index, term, query.after.key)
-    const end = group === undefined && !isKeyedByTerm(index) ? `${key}\0` : behind(key)
+    const end = group === undefined && !isKeyedByTerm(index, term) ? `${key}\0` : behind(key)
     const rest = reverse ? { start: '', end } : { start: key, end: undefined }
     spans = spans.map((span) => intersection(span, rest))
   }
@@ -48,11 +55,16 @@ export function spansOf(condition: Condition, { keys, order, query, reverse }: S
 const isInKeyOrder = (predicate: Predicate): boolean =>
   isMergeable(predicate, false) && (!(predicate instanceof Condition) || predicate.term !== undefined)
 
+const lacksOnlyNull = ({ index: { definition, isComplete }, lacked }: Condition): boolean =>
+  isComplete && lacked === undefined && typeof definition.fields === 'string' && definition.storedNulls === 'none'
+
 export class Plans {
   /** The paths among which the planner looks for the smallest. */
   readonly paths: readonly Path[]
   /** The paths whose intersection is in the order of the result; none if no index has that order. */
   readonly inOrder: readonly Path[]
+  /** Whether reading in order includes a scan for the entries whose field is null. */
+  readonly scansNulls: boolean
   readonly #inKeyOrder: readonly Path[]
   readonly #selection: Selection
   #keysCounted = 0
@@ -66,8 +78,9 @@ export class Plans {
     while (equalities.length > 1 && !hasFewTerms(equalities)) equalities.length >>= 1
     const whole = query.all?.index.isComplete === true ? query.all : 'keys'
     this.#inKeyOrder = equalities.length > 0 ? equalities : [whole]
+    this.scansNulls = order !== undefined && lacksOnlyNull(order)
     if (order === undefined) this.inOrder = this.#inKeyOrder
-    else this.inOrder = order.index.isComplete && query.order?.isUnindexed !== true ? [order] : []
+    else this.inOrder = this.scansNulls || (isIndexed(order) && query.order?.isUnindexed !== true) ? [order] : []
     // The range of the keys contains that of each equality, and `all` has the documents of every other path.
     const isWholeUseful =
       whole === 'keys' ? this.inOrder !== equalities : indexed.length === 0 && this.inOrder.length === 0
@@ -95,6 +108,7 @@ export class Plans {
       const ranges = this.#rangesOf(path)
       for (const span of ranges.spans) {
         keys += yield* this.#selection.reader.estimate({ index: ranges.condition?.index, span }, keysMax - keys)
+        keys += lackedIn(ranges.condition?.lacked, span)
         if (keys > keysMax) break
       }
       this.#keysCounted += keys
@@ -111,9 +125,9 @@ export class Plans {
     return { path, parts, keys }
   }
 
-  #rangesOf(path: Condition | 'keys'): Ranges {
-    if (path !== 'keys') return { condition: path, spans: spansOf(path, this.#selection) }
-    const { keys, query } = this.#selection
+  #rangesOf(path: Condition | 'keys', keys = this.#selection.keys): Ranges {
+    if (path !== 'keys') return { condition: path, spans: spansOf(path, this.#selection, keys) }
+    const { query } = this.#selection
     const spans = query.all?.index.definition.keys.map((span) => intersection(span, keys)) ?? [keys]
     return { condition: undefined, spans: spans.filter((span) => !isEmpty(span)) }
   }
@@ -136,18 +150,28 @@ export class Plans {
   }
 
   candidatesInOrder(): Candidates {
-    const { order, missingTerm } = this.#selection
+    const { order, missingTerm, reverse } = this.#selection
     const present = this.#intersect(this.inOrder)
+    if (this.scansNulls) {
+      const nulls = this.#nullsOf(order as Condition)
+      return new Chain((at) => (reverse ? [present, nulls] : [nulls, present])[at])
+    }
     if (missingTerm === undefined) return present
     const parts = [present, this.#intersect(this.#inKeyOrder, [order as Condition])]
     return new Chain((at) => parts[at])
   }
 
-  #intersect(paths: readonly Path[], earlier?: readonly Condition[]): Candidates {
+  #nullsOf({ index }: Condition): Candidates {
+    const { keys, query, reverse } = this.#selection
+    const rest = query.after?.term === nullTerm ? intersection(keys, keysFrom(query.after, reverse)) : keys
+    return this.#intersect(this.#inKeyOrder, [new Condition(index, {})], rest)
+  }
+
+  #intersect(paths: readonly Path[], earlier?: readonly Condition[], keys?: Span): Candidates {
     const first = paths[0]
     if (paths.length === 1 && (first === 'keys' || first instanceof Condition))
-      return this.#scanOf(this.#rangesOf(first), earlier)
-    this.#merge = new Merge(this.#selection, paths as Predicate[], earlier)
+      return this.#scanOf(this.#rangesOf(first, keys), earlier)
+    this.#merge = new Merge(this.#selection, paths as Predicate[], earlier, keys)
     return this.#merge
   }
 }
@@ -198,7 +222,13 @@ export class Search<Target extends Sink> {
 
   /** Chooses and runs a plan. Without `mayRestart`, no plan is given up, so no match is reported twice. */
   *run(mayRestart = true): Steps<Choice> {
-    const { paths, inOrder } = this.plans
+    const choice = yield* this.#choose(mayRestart)
+    noteWastedReads(this.selection, this.selection.entriesRead - Math.min(this.found, this.#wanted))
+    return choice
+  }
+
+  *#choose(mayRestart: boolean): Steps<Choice> {
+    const { paths, inOrder, scansNulls } = this.plans
     if (this.#wanted === 0 && this.selection.query.wantsTotal === true) return { kind: 'only' }
     if (paths.every((path) => inOrder.includes(path))) {
       yield* this.#readInOrder(unlimited)
@@ -213,7 +243,9 @@ export class Search<Target extends Sink> {
       }
       // Reading in order takes at least as many entries as are wanted, unless an intersection has fewer.
       const mayWin = inOrder.length > 1 || (inOrder.length === 1 && 2 * this.#wanted < keys)
-      if (mayRestart && mayWin && (yield* this.#readInOrder(keys))) return { kind: 'ended', keys }
+      // The scan for nulls may pass over as many entries as the cover has before the index gets its turn.
+      const takenMax = scansNulls && cover !== undefined ? 2 * keys : keys
+      if (mayRestart && mayWin && (yield* this.#readInOrder(takenMax))) return { kind: 'ended', keys }
       if (cover === undefined) continue
       const tried = this.selection.entriesRead
       this.selection.reader.abandonPlan?.()
@@ -292,7 +324,7 @@ export function explanationOf(search: Search<Sink>, choice: Choice): Explanation
   return {
     indexes: [...new Set(conditionsOf(paths).map(({ index }) => index.record.name))],
     sorts: choice.kind === 'sorted',
-    reason: reasonOf(search, choice) + costOfMissing(selection),
+    reason: reasonOf(search, choice) + costOfMissing(selection) + costOfNulls(selection),
     entriesRead: selection.entriesRead,
     keysVisited: plans.keysVisited,
     results: Math.max(0, Math.min(found - offset, limit))
@@ -321,6 +353,12 @@ const costOfMissing = ({ query: { missing = [] }, entriesRead }: Selection): str
   missing.length === 0
     ? ''
     : ` No index lists the entries without a key in '${missing.join("' and '")}', so ${entriesRead} entries were read and tested.`
+
+function costOfNulls({ conjuncts, entriesRead }: Selection): string {
+  const lacking = conjuncts.filter((one) => one instanceof Condition && one.lacked === undefined) as Condition[]
+  if (lacking.length === 0) return ''
+  return ` Entries with null or absent fields may be missing from ${lacking.map(nameOf).join(' and ')}, so a scan finds them; ${entriesRead} entries were read and tested. An index with the option nulls stores them.`
+}
 
 const pathsOf = ({ cover }: Choice & { kind: 'sorted' }): Path[] =>
   cover.parts.map(({ condition }) => condition ?? 'keys')

@@ -8,7 +8,7 @@ import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { describeType } from '../../bytes/codec.ts'
 import { explained, shown } from '../../bytes/explained.ts'
-import type { Attribute } from '../model/attribute.ts'
+import { type Attribute, noTerms } from '../model/attribute.ts'
 import { isRange } from '../model/conditions.ts'
 import type { Document } from '../model/document.ts'
 import {
@@ -19,19 +19,44 @@ import {
   storedSpanOf,
   storedTermOf
 } from '../model/exact-terms.ts'
-import { contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
+import type { NullColumns } from '../model/nulls.ts'
+import {
+  anyContains,
+  everything,
+  hullOf,
+  prefixed,
+  type Span,
+  storedTerms,
+  type TermCoder,
+  termOf,
+  termSpanOf
+} from '../model/spans.ts'
 import { storableKeyOf } from '../model/stand-ins.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import type { Explanation, IndexRange } from '../model/types.ts'
-import { CheckedRange, needsCheck } from './checked-range.ts'
+import type { Explanation, IndexFields, IndexRange } from '../model/types.ts'
+import { CheckedRange, needsCheck, wholeTerms } from './checked-range.ts'
+import { askedNullsOf, checkBounds, fieldSpansOf, nullColumnsIn, nullColumnsOf } from './field-ranges.ts'
 
 export const rangeNames: readonly string[] = ['eq', 'in', ...boundNames]
 
 /** Returns the extra term of the documents that have several terms. @see Attribute.marksSeveral */
 export const severalTermOf = ({ prefix }: Attribute): string => `${prefix}\xff`
 
+/** The terms that a condition accepts. @see Condition */
+interface Accepted {
+  readonly terms: readonly string[] | undefined
+  readonly spans: readonly Span[]
+  readonly term: string | undefined
+  /** The spans and the list that `accepts` tests, which have exact terms if the condition has long integers. */
+  readonly within: readonly Span[]
+  readonly listed?: ReadonlySet<string> | undefined
+  readonly fixedIntegers?: number
+  readonly checked?: CheckedRange
+}
+
 export class Condition {
   readonly index: StoredIndex
+  /** If the condition accepts null terms, this attribute has them all, also those that the index lacks. */
   readonly attribute: Attribute
   /** The sorted terms, if the condition lists them with `eq` or `in`. */
   readonly terms: readonly string[] | undefined
@@ -40,15 +65,19 @@ export class Condition {
   /** The only term, if the condition is an equality. */
   readonly term: string | undefined
   /**
-   * Whether the condition has a long integer, or may meet a stand-in. Its ranges then have other index keys too, and it
-   * accepts only what `exactTermsIn` returns.
+   * Whether the condition has a long integer or null, or may meet a stand-in. Its ranges then have other index keys too,
+   * and it accepts only what `exactTermsIn` returns.
    */
-  readonly isRounded: boolean = false
+  readonly isRounded: boolean
   /** The number of leading long integers that all accepted terms have in common. */
-  readonly fixedIntegers: number = 0
-  readonly #span: Span
-  readonly #listed: ReadonlySet<string> | undefined
-  readonly #checked: CheckedRange | undefined
+  readonly fixedIntegers: number
+  /** The columns in which an accepted term may have null. */
+  readonly nullColumns: NullColumns = 'none'
+  /** The sorted entries that the index lacks for this read; undefined if only a scan can find them. lacked.ts sets it. */
+  lacked: readonly LackedEntry[] | undefined
+  readonly #accepted: Accepted
+  /** @see askedNullsOf */
+  readonly #askedNulls: number = 0
 
   /** Returns the condition for what `where` has for the index: an index key or a range. */
   static of(index: StoredIndex, wanted: unknown): Condition {
@@ -62,79 +91,124 @@ export class Condition {
     return new Condition(index, term, attribute)
   }
 
+  /** Returns the condition that accepts every index key, which in an index by field includes null. */
+  static ofAll(index: StoredIndex): Condition {
+    return new Condition(index, allKeys)
+  }
+
   /** `range` is a range of index keys, or one term as a string. */
-  constructor(index: StoredIndex, range: IndexRange | string, attribute = index.definition.attributes[0] as Attribute) {
-    const { prefix } = attribute
-    this.index = index
-    this.attribute = attribute
-    if (attribute.vector !== undefined && typeof range !== 'string')
-      throw invalid(`The index '${index.record.name}' has vectors. Query it with nearest.`)
-    try {
-      if (typeof range !== 'string' && attribute.wholeKeysOf !== undefined && needsCheck(range)) {
-        const checked = new CheckedRange(range, wantedIn(range, index))
-        this.isRounded = true
-        this.#checked = checked
-        this.#span = everything
-        this.terms = checked.terms
-        this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [checked.storedSpan]
-        this.term = checked.isSingle && this.terms?.length === 1 ? this.terms[0] : undefined
-        return
-      }
-      if (typeof range !== 'string' && attribute.exactKeysOf !== undefined && hasLongIntegers(range)) {
-        const { start, end = severalTermOf(attribute) } = termSpanOf(range, exactTerms)
-        const span = { start, end }
+  constructor(index: StoredIndex, range: IndexRange | string, attribute?: Attribute) {
+    const { definition, record } = index
+    const stored = attribute ?? (definition.attributes[0] as Attribute)
+    let accepted: Accepted
+    let coder = storedTerms
+    if (typeof range === 'string') accepted = equalityWith(range)
+    else if (stored.vector !== undefined)
+      throw invalid(`The index '${record.name}' has vectors. Query it with nearest.`)
+    else {
+      try {
+        const { fields } = definition
         const listed = wantedIn(range, index)
-        const exact = listed && new Set(listed.map(exactTerms.termOf).filter((term) => contains(span, term)))
-        this.isRounded = true
-        this.fixedIntegers = fixedIntegersOf(exact?.size === 1 ? prefixed([...exact].join(), everything) : span)
-        this.#span = span
-        this.#listed = exact
-        this.terms = exact && [...new Set([...exact].map(storedTermOf))].sort()
-        this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [storedSpanOf(span)]
-        this.term = exact?.size === 1 ? this.terms?.[0] : undefined
-        return
+        if (stored.wholeKeysOf !== undefined && needsCheck(range)) coder = wholeTerms
+        else if (stored.exactKeysOf !== undefined && hasLongIntegers(range)) coder = exactTerms
+        const isPlain = coder === storedTerms && isEquality(range)
+        const spans = isPlain ? [] : spansIn(range, fields, coder)
+        accepted = isPlain ? equalityWith(stored.prefix + termOf(range.eq)) : acceptedIn(spans, listed, stored, coder)
+        if (fields !== undefined) {
+          this.nullColumns = listed === undefined ? nullColumnsOf(fields, range, spans, coder) : nullColumnsIn(listed)
+          this.#askedNulls = askedNullsOf(fields, range.prefix, listed)
+        }
+      } catch (error) {
+        const given = Object.fromEntries(Object.entries(range).filter(([name]) => rangeNames.includes(name)))
+        throw explained(error, `The index '${record.name}' was asked for ${shown(given)}.`)
       }
-      if (typeof range === 'string' || isEquality(range)) {
-        const term = typeof range === 'string' ? range : prefix + termOf(range.eq)
-        if (typeof range !== 'string') index.definition.checkWanted(range.eq)
-        this.#span = prefixed(term, everything)
-        this.term = term
-        this.terms = [term]
-        this.spans = [this.#span]
-        return
-      }
-      const { start, end } = termSpanOf(range)
-      const span = { start: prefix + start, end: end === undefined ? severalTermOf(attribute) : prefix + end }
-      const listed = wantedIn(range, index)
-      this.#span = span
-      this.#listed = listed && new Set(listed.map((key) => prefix + termOf(key)).filter((term) => contains(span, term)))
-    } catch (error) {
-      const given = Object.fromEntries(Object.entries(range).filter(([name]) => rangeNames.includes(name)))
-      throw explained(error, `The index '${index.record.name}' was asked for ${shown(given)}.`)
     }
-    this.terms = this.#listed && [...this.#listed].sort()
-    this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [this.#span]
-    this.term = this.terms?.length === 1 ? this.terms[0] : undefined
+    this.index = index
+    this.attribute = attribute ?? (this.nullColumns === 'none' ? stored : definition.attributeWith('all'))
+    this.terms = accepted.terms
+    this.spans = accepted.spans
+    this.term = accepted.term
+    this.isRounded = coder !== storedTerms || this.#askedNulls > 0
+    this.fixedIntegers = accepted.fixedIntegers ?? 0
+    this.lacked = this.nullColumns === 'none' ? noEntries : undefined
+    this.#accepted = accepted
+  }
+
+  /** Whether the stored entries of the index have all matches. */
+  get isStored(): boolean {
+    return this.index.isComplete && this.lacked?.length === 0
   }
 
   /** Returns the exact terms of a document whose stored terms are given. It may throw a CacheMiss. */
   exactTermsIn(document: Document, stored: ReadonlySet<string>): ReadonlySet<string> {
     const { attribute } = this
+    const { definition } = this.index
+    if (this.#askedNulls > 0 && stored.size > 0 && definition.hasOtherValue(document, this.#askedNulls)) return noTerms
     const terms = exactTermsOf(attribute, document, stored)
-    const checked = this.#checked
+    const { checked } = this.#accepted
     if (checked === undefined || terms.size === 0) return terms
-    const roomBytes = this.index.definition.roomFor(document.key)
-    const keys = attribute
-      .wholeKeysOf?.(document)
-      .filter((key) => key !== undefined && key !== null && checked.accepts(key))
-    const exact = keys?.map((key) => exactTerms.termOf(storableKeyOf(key, roomBytes)))
+    const isKey = (key: unknown): boolean => key !== undefined && (key !== null || definition.fields !== undefined)
+    const keys = attribute.wholeKeysOf?.(document).filter((key) => isKey(key) && checked.accepts(key))
+    const exact = keys?.map((key) => exactTerms.termOf(storableKeyOf(key, definition.roomFor(document.key, key))))
     return new Set(terms === stored ? exact?.map(storedTermOf) : exact)
   }
 
   accepts(term: string): boolean {
     if (this.term !== undefined && !this.isRounded) return term === this.term
-    return this.#listed?.has(term) ?? contains(this.#span, term)
+    const { listed, within } = this.#accepted
+    return listed?.has(term) ?? anyContains(within, term)
   }
+}
+
+/** An index entry that is not stored: its key, the key of its document, and when that expires. */
+export interface LackedEntry extends Ranked {
+  readonly expiresAt: number | undefined
+}
+
+export const noEntries: readonly LackedEntry[] = []
+
+/** Unlike another empty range, this one accepts null. */
+const allKeys: IndexRange = {}
+
+function spansIn(range: IndexRange, fields: IndexFields | undefined, coder: TermCoder): Span[] {
+  if (fields === undefined) return [termSpanOf(range, coder)]
+  checkBounds(fields, range)
+  return fieldSpansOf(fields, range, coder, range === allKeys)
+}
+
+function equalityWith(term: string): Accepted {
+  const spans = [prefixed(term, everything)]
+  return { terms: [term], spans, term, within: spans }
+}
+
+/** `bounded` has the terms of the coder, without the prefix of the attribute. */
+function acceptedIn(
+  bounded: readonly Span[],
+  keys: readonly unknown[] | undefined,
+  attribute: Attribute,
+  coder: TermCoder
+): Accepted {
+  const spansOf = (terms: readonly string[] | undefined) => terms?.map((term) => prefixed(term, everything))
+  if (coder === wholeTerms) {
+    const checked = new CheckedRange(bounded, keys)
+    const { terms } = checked
+    const term = checked.isSingle && terms?.length === 1 ? terms[0] : undefined
+    return { terms, spans: spansOf(terms) ?? [checked.storedSpan], term, within: [everything], checked }
+  }
+  const { prefix } = attribute
+  const within = bounded.map(({ start, end }) => ({
+    start: prefix + start,
+    end: end === undefined ? severalTermOf(attribute) : prefix + end
+  }))
+  const listed =
+    keys && new Set(keys.map((key) => prefix + coder.termOf(key)).filter((term) => anyContains(within, term)))
+  const isExact = coder === exactTerms
+  const terms = listed && [...(isExact ? new Set([...listed].map(storedTermOf)) : listed)].sort()
+  const term = listed?.size === 1 ? terms?.[0] : undefined
+  if (!isExact) return { terms, spans: spansOf(terms) ?? within, term, within, listed }
+  const hull = hullOf(within)
+  const fixedIntegers = fixedIntegersOf(listed?.size === 1 ? prefixed([...listed].join(), everything) : hull)
+  return { terms, spans: spansOf(terms) ?? [storedSpanOf(hull)], term, within, listed, fixedIntegers }
 }
 
 const hasLongIntegers = ({ eq, in: listed, gt, gte, lt, lte, prefix }: IndexRange): boolean =>
@@ -176,11 +250,14 @@ export interface Test {
   testInSteps?(document: Document, counter: WorkCounter): Steps<boolean> | undefined
 }
 
-/** Returns the predicate for the documents that an index covers, but that have no term in it. */
+/** Returns the predicate for the documents that an index covers, but that lack an index key or one of its columns. */
 export function missingIn(index: StoredIndex): Predicate {
   const { definition } = index
   const attribute = definition.attributes[0] as Attribute
-  const any = attribute.vector === undefined ? new Condition(index, {}) : Condition.ofTerm(index, attribute, '')
+  const any =
+    attribute.vector === undefined
+      ? new Condition(index, {}, definition.fields === undefined ? attribute : definition.attributeWith('none'))
+      : Condition.ofTerm(index, attribute, '')
   return { and: [{ test: (document) => definition.covers(document) }, { not: any }] }
 }
 
@@ -209,7 +286,7 @@ export function conditionsIn(predicates: readonly Predicate[], found: Condition[
 
 /** Whether ranges of complete indexes contain every document for which the predicate holds. */
 export function isIndexed(predicate: Predicate): boolean {
-  if (predicate instanceof Condition) return predicate.index.isComplete
+  if (predicate instanceof Condition) return predicate.index.isComplete && predicate.lacked !== undefined
   if ('and' in predicate) return predicate.and.some(isIndexed)
   return 'or' in predicate && predicate.or.every(isIndexed)
 }

@@ -3,7 +3,7 @@
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
-import { CacheMiss, type Page, type PageRange, type Steps } from '../../base/source.ts'
+import { CacheMiss, type LogMark, type Page, type PageRange, type Steps, type WrittenKeys } from '../../base/source.ts'
 import { countRanges } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
@@ -58,8 +58,11 @@ export interface QueryReader {
   readonly limits: ResultLimits | undefined
   /** Whether the read is in a transaction that has written to the space. If not, `ownKeys` is empty. */
   readonly hasOwnWrites: boolean
+  /** Whether it has to record all that the result depends on, as in a transaction of the library. */
+  readonly isInTransaction: boolean
   page(request: PageRequest): Steps<IndexPage>
-  track(extent: Extent, reverse: boolean): Tracker | undefined
+  /** With `isOfAllPlans`, the range stays recorded after `abandonPlan`. */
+  track(extent: Extent, reverse: boolean, isOfAllPlans?: boolean): Tracker | undefined
   /** Estimates the number of keys. It may stop counting above `keysMax`. */
   estimate(extent: Extent, keysMax: number): Steps<number>
   /** Whether the entries of a complete index prove that their documents have their terms. */
@@ -73,6 +76,8 @@ export interface QueryReader {
   /** Returns the document at a key. This method and `termsOf` may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
   termsOf(document: Document, condition: Condition): ReadonlySet<string>
+  /** @see Source.writtenKeys */
+  writtenKeys(after: LogMark | undefined): Steps<WrittenKeys | undefined>
   /** Tells a transaction that the reads so far belong to a plan that is given up. */
   abandonPlan?(): void
   /** Throws if the entries that were read from `source` may be those of another build. */
@@ -134,6 +139,7 @@ class SourceReader implements QueryReader {
   readonly source: IndexSource
   readonly limits: ResultLimits
   readonly hasOwnWrites = false
+  readonly isInTransaction = false
   readonly #counter: WorkCounter
   #entriesMax = firstPageEntries
 
@@ -225,6 +231,10 @@ class SourceReader implements QueryReader {
     const terms = indexedTermsOf(attribute, coveredBy(index.definition, document))
     // A complete index has accepted the document, so the query fails instead of leaving it out.
     return terms === unknownTerms && index.isComplete ? attribute.termsOf(document) : terms
+  }
+
+  writtenKeys(after: LogMark | undefined): Steps<WrittenKeys | undefined> {
+    return fetched(this, () => this.source.source.writtenKeys?.(this.source.documents, after))
   }
 
   track(): undefined {

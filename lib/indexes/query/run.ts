@@ -7,6 +7,7 @@ import { everything, prefixed } from '../model/spans.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { Explanation } from '../model/types.ts'
 import { countByHashJoin } from './hash-count.ts'
+import { findLacked } from './lacked.ts'
 import { runNearest } from './nearest.ts'
 import { type Choice, explanationOf, Search, type Sink, spansOf } from './planner.ts'
 import {
@@ -25,6 +26,7 @@ import { isMergeable, Merge, Scan } from './scan.ts'
 import { Selection } from './selection.ts'
 
 export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<QueryResult> {
+  yield* findLacked(reader, query) ?? []
   if (query.nearest !== undefined) return yield* runNearest(reader, query, query.nearest)
   // A sorted page usually has a large total, for which a server may begin again on a snapshot. So that is counted first.
   const countsFirst = query.wantsTotal === true && query.order !== undefined
@@ -41,6 +43,7 @@ export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<Query
 
 /** Runs a query without keeping its matches. */
 export function* explain(reader: QueryReader, query: PlannedQuery): Steps<Explanation> {
+  yield* findLacked(reader, query) ?? []
   if (query.nearest !== undefined) return (yield* runNearest(reader, query, query.nearest)).explanation
   const search = new Search(new Selection(reader, query), discarding)
   return explanationOf(search, yield* search.run())
@@ -71,6 +74,7 @@ const discarding = (): Sink => ({ add: noop })
 
 /** Counts the matches of a query, regardless of `offset` and `limit`. */
 export function* totalOf(reader: QueryReader, query: PlannedQuery): Steps<number> {
+  yield* findLacked(reader, query) ?? []
   if (query.nearest !== undefined)
     return (yield* runNearest(reader, { ...query, limit: 0, wantsTotal: true }, query.nearest)).total as number
   return (yield* totalByEntries(reader, query)) ?? (yield* totalByCandidates(reader, query))
@@ -89,9 +93,10 @@ function* provableConjunctsOf(selection: Selection, query: PlannedQuery): Steps<
   if (dependsOnOrder(query) || query.filter !== undefined) return undefined
   const { conjuncts, reader } = selection
   const required = conjuncts.some(isIndexed) ? conjuncts : query.all && [...conjuncts, query.all]
-  if (required === undefined || conditionsIn(required).some(({ isRounded }) => isRounded)) return undefined
+  if (required === undefined || conditionsIn(required).some(({ isRounded, isStored }) => isRounded || !isStored))
+    return undefined
   for (const index of new Set(conditionsIn(required).map(({ index }) => index)))
-    if (!index.isComplete || !(yield* reader.isExact(index))) return undefined
+    if (!(yield* reader.isExact(index))) return undefined
   return required
 }
 

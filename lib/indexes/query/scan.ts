@@ -9,6 +9,7 @@
 import type { Steps } from '../../base/source.ts'
 import { behind, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
 import { isKeyedByTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
+import { withLacked } from './lacked-entries.ts'
 import { Condition, childrenOf, conditionsIn, type Predicate } from './query.ts'
 import type { IndexEntry, IndexPage, QueryReader, Tracker } from './reader.ts'
 import type { Candidate, Selection } from './selection.ts'
@@ -72,7 +73,8 @@ export class Scan implements Candidates {
     }
     // The entries that are read in vain are at most half as many as those before them.
     const limit = Math.min(pageEntriesMax, Math.max(1, wanted, this.#passed >> 1))
-    const page = yield* this.#reader.page({ index, span: this.#rest, reverse, limit, readsDocuments })
+    const request = { index, span: this.#rest, reverse, limit, readsDocuments }
+    const page = withLacked(yield* this.#reader.page(request), request, condition?.lacked)
     this.#entries = page.entries
     this.#rest = page.rest
     this.#at = 0
@@ -123,7 +125,7 @@ type Node = Term | { readonly kind: 'and' | 'or' | 'not'; readonly children: rea
  */
 export function isMergeable(predicate: Predicate, isExact: boolean): boolean {
   if (predicate instanceof Condition)
-    return predicate.terms !== undefined && predicate.index.isComplete && !isKeyedByTerm(predicate.index)
+    return predicate.isStored && predicate.terms?.every((term) => !isKeyedByTerm(predicate.index, term)) === true
   if ('test' in predicate || ('not' in predicate && !isExact)) return false
   const children = childrenOf(predicate)
   return children.every((child) => isMergeable(child, isExact)) && hasFewTerms(children)
@@ -136,6 +138,7 @@ export class Merge implements Candidates {
   keysVisited = 0
   readonly #selection: Selection
   readonly #earlier: readonly Condition[] | undefined
+  readonly #keys: Span
   readonly #terms: Term[] = []
   readonly #root: Node
   /** The key to which all terms skip, because no earlier one can still match. */
@@ -144,8 +147,14 @@ export class Merge implements Candidates {
   #isAtEnd = false
 
   /** REQUIRES: all conjuncts are mergeable, and one is indexed. */
-  constructor(selection: Selection, conjuncts: readonly Predicate[], earlier?: readonly Condition[]) {
+  constructor(
+    selection: Selection,
+    conjuncts: readonly Predicate[],
+    earlier?: readonly Condition[],
+    keys = selection.keys
+  ) {
     this.#selection = selection
+    this.#keys = keys
     this.#earlier = earlier
     this.#root = this.#nodeOf({ and: conjuncts })
   }
@@ -156,7 +165,7 @@ export class Merge implements Candidates {
       return { kind, children: childrenOf(predicate).map((child) => this.#nodeOf(child)) }
     }
     const { index, terms = [] } = predicate
-    const { keys } = this.#selection
+    const keys = this.#keys
     const children = terms.map(
       (term): Term => ({ kind: 'term', index, term, entries: [], at: 0, rest: prefixed(term, keys) })
     )

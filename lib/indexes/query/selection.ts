@@ -40,7 +40,7 @@ export function isBehind(after: IndexPosition | undefined, rank: string, reverse
   return rank === position ? after.isIncluded === true : rank < position === reverse
 }
 
-function keysFrom({ key, isIncluded }: IndexPosition, reverse: boolean): Span {
+export function keysFrom({ key, isIncluded }: IndexPosition, reverse: boolean): Span {
   if (isIncluded !== true) return beyond(everything, key, reverse)
   return reverse ? { start: '', end: `${key}\0` } : { start: key, end: undefined }
 }
@@ -206,7 +206,7 @@ export class Selection {
   }
 
   #hasTerm(condition: Condition, term: string, document: Document): boolean {
-    const decide = (): boolean => this.#termsOf(condition, document).has(term)
+    const decide = (): boolean => condition.accepts(term) && this.#termsOf(condition, document).has(term)
     return this.#long === undefined ? decide() : this.#long.verdictOn(this.query, condition, decide)
   }
 

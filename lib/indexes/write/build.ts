@@ -103,9 +103,10 @@ export function addDocuments(
   }
   const add = ({ term, key, value, expiresAt }: IndexEntry, primary: string): boolean => {
     // Neighbours count as duplicates here, so a build needs no data format for them.
-    hasDuplicate = claimed !== undefined && (claimed.has(term) || isTaken(index, at, term, primary))
+    const claims = definition.isUniqueTerm(term) ? claimed : undefined
+    hasDuplicate = claims !== undefined && (claims.has(term) || isTaken(index, at, term, primary))
     if (hasDuplicate) return false
-    claimed?.add(term)
+    claims?.add(term)
     sink.put(at.entriesOf(record.id), key, value, expiresAt)
     return true
   }

@@ -294,7 +294,7 @@ export class Derivation {
 
   #add(term: string, { attribute, old, value, expiresAt, isSame }: Difference, change: Change): void {
     const { index, key, keyBytes, counter } = change
-    const { isUnique } = index.definition
+    const isUnique = index.definition.isUniqueTerm(term)
     counter.spend(termCost)
     let storedKey: Buffer | undefined
     // Duplicates from the time before the index may keep their term.
@@ -335,7 +335,7 @@ export class Derivation {
   // Returns the key of an old term's index entry; undefined if this batch or a build has given that to another document.
   #oldKeyOf(term: string, change: Change): Buffer | undefined {
     const { index, key, keyBytes } = change
-    if (isKeyedByTerm(index)) {
+    if (isKeyedByTerm(index, term)) {
       const neighbour = this.#asNeighbour(term, change)
       if (neighbour !== undefined) return neighbour
       if (this.#claims[change.at]?.has(term) === true) return undefined

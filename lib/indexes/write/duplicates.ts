@@ -50,7 +50,7 @@ export function* findDuplicates(
     const primary = textOf(value)
     const term = termIn(index, key, primary)
     counter.spend(term === lastTerm ? comparisonCost : entryCost)
-    if (acceptsKey?.(primary) === false) return true
+    if (acceptsKey?.(primary) === false || !index.definition.isUniqueTerm(term)) return true
     if (term !== lastTerm) {
       ;[lastTerm, unread] = [term, primary]
       if (holders.size > 0) holders.clear()

@@ -102,7 +102,7 @@ export class RangeSweep {
     const index = this.#index
     const neighbour = asNeighbour(index, at, term, primary)
     // Another document may have taken the term of a unique index.
-    if (neighbour !== undefined || !isKeyedByTerm(index) || holderOf(index, at, term) === primary)
+    if (neighbour !== undefined || !isKeyedByTerm(index, term) || holderOf(index, at, term) === primary)
       sink.del(at.entriesOf(index.record.id), neighbour ?? storedKeyBytesOf(index, term, keyBytes))
   }
 }

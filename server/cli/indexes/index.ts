@@ -17,6 +17,7 @@ import { addHostFlags, type HostFlags, withHost } from './flags.ts'
 interface CreateFlags extends HostFlags {
   readonly unique?: boolean
   readonly hashes?: boolean
+  readonly nulls?: boolean
   readonly jsonHashes?: boolean
   readonly numeric?: true | string[]
   readonly vector?: number
@@ -56,9 +57,10 @@ const stateText = ({ state, done, total }: IndexStatus): string =>
 
 function declarationText({ kind, declaration }: IndexStatus): string {
   if (kind !== 'field') return kind === 'schema' ? '(a schema of FT.CREATE)' : '(a function)'
-  const { fields, unique, hashes, numeric, vector } = JSON.parse(String(declaration)) as FieldDeclaration
+  const { fields, unique, nulls, hashes, numeric, vector } = JSON.parse(String(declaration)) as FieldDeclaration
   const options = [
     unique && 'unique',
+    nulls && 'nulls',
     hashes && (hashes === 'json' ? 'hashes with JSON' : 'hashes'),
     numeric && `numeric ${numeric.join(' ')}`,
     vector && `vector of ${vector.dimensions}, ${vector.metric}`
@@ -72,6 +74,7 @@ const createSubcommand = (): Command =>
     .argument('<name>')
     .argument('[fields...]', 'a path such as address.city, or one for each column (default: the name)')
     .option('--unique', 'refuse a write that gives two entries the same index key')
+    .option('--nulls', 'also store the entries whose field is null or absent, so that queries need no scan for them')
     .option('--hashes', 'also cover hashes, whose values are text')
     .addOption(new Option('--json-hashes', 'also cover hashes, whose values are JSON').conflicts('hashes'))
     .addOption(new Option('--numeric [fields...]', 'in hashes, read these fields as numbers (default: all)'))
@@ -111,6 +114,7 @@ function declarationIn(name: string, fields: readonly string[], flags: CreateFla
   try {
     const options = {
       unique,
+      nulls: flags.nulls === true,
       numeric,
       hashes: hashes || jsonHashes,
       ...(vector !== undefined && { vector: { dimensions: vector, metric: metric ?? 'cosine' } }),

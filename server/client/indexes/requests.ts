@@ -5,8 +5,7 @@ import {
   bytesOfVector,
   type FieldDeclaration,
   isRange,
-  queryVectorOf,
-  warnOfNull
+  queryVectorOf
 } from '../../../lib/internal/client.ts'
 import { indexKeyText, type Operator, operators } from '../../base/protocol/queries.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
@@ -46,10 +45,11 @@ export function limitOf(limit = -1): number {
 }
 
 export function createRequestOf(name: string, declaration: FieldDeclaration): RequestArgument[] {
-  const { fields, unique, hashes, numeric = [], vector, version } = declaration
+  const { fields, unique, hashes, numeric = [], vector, version, nulls } = declaration
   const words: RequestArgument[] = ['VARVE.INDEX', 'CREATE', name]
   words.push(...(typeof fields === 'string' ? ['ON', fields] : ['COLUMNS', fields.length, ...fields]))
   if (unique) words.push('UNIQUE')
+  if (nulls) words.push('NULLS')
   if (hashes) words.push('HASHES')
   if (hashes === 'json') words.push('JSON')
   for (const field of numeric) words.push('NUMERIC', field)
@@ -81,7 +81,9 @@ export function clausesOf(
   const both = own && other && intersection(own, other)
   // The server still has to check the rest of a query whose range is empty.
   const { gte, lt } = both === undefined || isEmpty(both) ? { gte: '\0', lt: '\0' } : both
-  if (gte !== undefined) words.push('FROM', gte)
+  // A server that knows of no other condition would leave out the entries that lack the field of the order.
+  const isFiltered = orderBy !== undefined && query.filter !== undefined
+  if (gte !== undefined || isFiltered) words.push('FROM', gte ?? '')
   if (lt !== undefined) words.push('TO', lt)
   if (reverse === true) words.push('REV')
   if (nearest !== undefined) words.push(...checked(() => nearestOf(nearest)))
@@ -91,12 +93,11 @@ export function clausesOf(
 
 function conditionOf(name: string, wanted: unknown, orderBy: string | undefined): RequestArgument[] {
   if (checked(() => asksForMissing(name, wanted, orderBy))) return ['WHERE', name, operators.missing, 'true']
-  warnOfNull(name, wanted, true)
   const range = isRange(wanted) ? wanted : { eq: wanted }
   const subject = `The condition on the index '${name}'`
   checkNames(subject, range, conditionNames)
   const given = Object.entries(range).filter(([part, key]) => key !== undefined || !rangeNames.includes(part))
-  // null is the lowest index key.
+  // A bound null has no type, so it accepts every index key but null.
   if (given.length === 0) given.push(['gte', null])
   return given.flatMap(([part, key]) => {
     if (part === 'in' && !Array.isArray(key)) throw invalid(`${subject} is not valid. in takes an array of index keys.`)

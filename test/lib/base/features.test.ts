@@ -78,7 +78,8 @@ describe('the manual', () => {
     sha256Passwords: ['passwords as SHA-256'],
     encryptedMembers: ['encrypted members'],
     importSourceFacts: ['the source of an open import'],
-    progressReports: ['reports of slow disks']
+    progressReports: ['reports of slow disks'],
+    storedNulls: ['stored nulls', 'indexes that store nulls']
   }
 
   test('versions.md lists each feature with the cluster version that turns it on', () => {

@@ -50,7 +50,7 @@ describe('a function with the same source text', () => {
 })
 
 describe('an index by field', () => {
-  test('takes nested fields, arrays and columns, and leaves out the rest', async () => {
+  test('takes nested fields, arrays and columns, and leaves out entries without the first', async () => {
     await using db = await open(scratch(), { valueEncoding: 'json' })
     const values = {
       a: { address: { city: 'Oslo' }, tags: ['x', 'y'] },
@@ -65,7 +65,7 @@ describe('an index by field', () => {
     const [city, both] = [db.index('city', 'address.city'), db.index('both', ['address.city', 'tags'])]
     await db.put('h', '{', { valueEncoding: 'utf8' })
     const found = [city.iterator(), both.iterator({ prefix: ['Oslo'] }), both.iterator({ eq: ['Oslo', 'y'] })]
-    expect(await Promise.all(found.map(async (one) => keysOf(await one.all()).join('')))).toEqual(['babc', 'aba', 'a'])
+    expect(await Promise.all(found.map(async (one) => keysOf(await one.all()).join('')))).toEqual(['babc', 'caba', 'a'])
     expect(keysOf(await db.query({ where: { city: { gte: '' } }, limit: 9 }))).toEqual(['a', 'b', 'c'])
     expect([await db.index('inherited', 'constructor.name').count(), (await both.verify()).ok]).toEqual([0, true])
   })

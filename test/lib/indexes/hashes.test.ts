@@ -14,7 +14,7 @@ const exact = { ok: true, missing: 0, extra: 0 }
 const fillers = (count: number): [string, string][] =>
   Array.from({ length: count }, (_, i) => [`f${i}`, 'x'.repeat(100)])
 const inOrder = async (db: Pick<Database, 'query'>, orderBy: string): Promise<string[]> =>
-  keysOf(await db.query({ orderBy }))
+  keysOf(await db.query({ where: { [orderBy]: {} }, orderBy }))
 const fill = (db: Database, count: number): Promise<unknown> =>
   Promise.all(Array.from({ length: count }, (_, i) => db.hash(keyOf(i)).set('email', `u${i}`)))
 
@@ -54,7 +54,7 @@ test.each<[unknown, IndexOptions, string]>([
   ['a', {}, 'pass hashes: true'],
   ['a', { hashes: 'yes' as never }, 'must be true or false'],
   ['a', { ...hashes, numeric: ['b'] }, "must be true or some of [ 'a' ]"],
-  ['a', { ...unique, vector: { dimensions: 2, metric: 'l2' } }, 'neither unique nor numeric']
+  ['a', { ...unique, vector: { dimensions: 2, metric: 'l2' } }, 'none of the options unique']
 ])('the declaration %j, %j is refused', async (source, options, message) => {
   await using db = await openMemory(native.memoryFileSystem())
   expect(() => db.index('some', source as string, options)).toThrow(message)

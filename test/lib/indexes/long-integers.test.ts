@@ -164,7 +164,7 @@ test.each([['a'], [['a', 'b']]])('random writes to a unique index on %j agree wi
     expect(paged).toEqual([...new Set(keys)])
     expect(await index.verify()).toMatchObject({ ok: true, missing: 0, extra: 0 })
   }
-  expect(db.dataFormat).toBe(5)
+  expect(index.live.store.entryNow(0, `index:${index.live.record.id}`)?.value.toString()).toContain('"neighbours":true')
 })
 
 test('a neighbour needs room for its key in the key of its index entry', async () => {

@@ -50,13 +50,21 @@ function someEntry(): Entry {
   return { ...(title !== undefined && { title }), ...(n !== undefined && { n }) }
 }
 
-type Key = (string | number)[]
+type Key = (string | number | null)[]
 const titlesOf = ({ title }: Entry): string[] => [title ?? []].flat()
 const keysIn: Record<string, (entry: Entry) => Key[]> = {
   title: (entry) => titlesOf(entry).map((title) => [title]),
   computed: (entry) => titlesOf(entry).map((title) => [title]),
   n: ({ n }) => (typeof n === 'number' ? [[n]] : []),
   both: (entry) => (typeof entry.n === 'number' ? titlesOf(entry).map((title) => [entry.n as number, title]) : [])
+}
+
+/** The keys by which an entry is sorted, and which a range of `both` can match. Only an index by field has nulls. */
+function withNulls(name: string, entry: Entry): Key[] {
+  const titles = titlesOf(entry).length > 0 ? titlesOf(entry) : [null]
+  if (name === 'both') return titles.map((title) => [entry.n ?? null, title])
+  if (name === 'computed') return titlesOf(entry).map((title) => [title])
+  return name === 'n' ? [[entry.n ?? null]] : titles.map((title) => [title])
 }
 
 const sortable = new Map<string, Buffer>()
@@ -72,6 +80,10 @@ function bytesOf(text: string): Buffer {
 
 function compare(a: Key, b: Key): number {
   for (const [i, one] of a.entries()) {
+    if (one === null || b[i] === null) {
+      if (one !== b[i]) return one === null ? -1 : 1
+      continue
+    }
     const order = typeof one === 'string' ? bytesOf(one).compare(bytesOf(b[i] as string)) : one - (b[i] as number)
     if (order !== 0) return order
   }
@@ -89,7 +101,8 @@ function someCondition(name: string): [object, ((key: Key) => boolean) | undefin
   const begins = (key: Key) =>
     name === 'both'
       ? compare([a[0] as number, prefix], key) === 0
-      : bytesOf(key[0] as string).indexOf(bytesOf(prefix)) === 0
+      : key[0] !== null && bytesOf(key[0] as string).indexOf(bytesOf(prefix)) === 0
+  const isComparable = (key: Key, bound: Key) => key[0] !== null && (key[1] !== null || key[0] !== bound[0])
   const kind = oneOf(['missing', 'eq', 'eq', 'in', 'gt', 'range', name === 'n' ? 'eq' : 'prefix'])
   const isOrdered = !a.includes(lookalike) && !b.includes(lookalike)
   if (kind === 'missing') return [{ missing: true }, undefined]
@@ -97,7 +110,10 @@ function someCondition(name: string): [object, ((key: Key) => boolean) | undefin
   if (kind === 'eq' || !isOrdered) return [{ eq: given(a) }, (key) => compare(key, a) === 0]
   if (kind === 'gt') return [{ gt: given(a) }, (key) => compare(key, a) > 0]
   if (kind === 'prefix') return [{ prefix: given([...a.slice(0, -1), prefix]) }, begins]
-  return [{ gte: given(a), lte: given(b) }, (key) => compare(key, a) >= 0 && compare(key, b) <= 0]
+  return [
+    { gte: given(a), lte: given(b) },
+    (key) => compare(key, a) >= 0 && compare(key, b) <= 0 && isComparable(key, b)
+  ]
 }
 
 /** A query, and a function that gives its matches. Their order is undefined if it depends on shortened strings. */
@@ -114,13 +130,13 @@ function someQuery(): [Query, (model: Model) => { keys: string[]; isOrdered: boo
   const [reverse, filter] = [below(2) === 0, below(4) === 0 ? (entry: Entry) => entry.n !== 2 : undefined]
   const where = Object.fromEntries([...conditions].map(([name, [condition]]) => [name, condition]))
   const accepted = (name: string, entry: Entry) =>
-    (keysIn[name] as (typeof keysIn)[string])(entry).filter(conditions.get(name)?.[1] ?? (() => true))
+    withNulls(name, entry).filter(conditions.get(name)?.[1] ?? (() => true))
   const sign = reverse ? -1 : 1
   const matchesIn = (model: Model) => {
     let isOrdered = true
     const rows = [...model].flatMap(([key, entry]) => {
-      const holds = [...conditions].every(
-        ([name, [, test]]) => accepted(name, entry).length > 0 === (test !== undefined)
+      const holds = [...conditions].every(([name, [, test]]) =>
+        test ? accepted(name, entry).length > 0 : keysIn[name]?.(entry).length === 0
       )
       const ranks = orderBy === undefined ? [[]] : accepted(orderBy, entry).sort((a, b) => sign * compare(a, b))
       if (!holds || ranks.length === 0 || filter?.(entry) === false) return []

@@ -52,6 +52,32 @@ const upgrades: readonly Upgrade[] = [
       }
     },
     kept: [`VARVE.COUNT WHERE n GT ${id}`, '3']
+  },
+  {
+    release: '0.8.0',
+    format: 6,
+    prepare: async (node) => {
+      for (const line of ['VARVE.INDEX CREATE old COLUMNS 2 p due', 'SET !0 {"p":1}', 'SET !1 {"p":1,"due":5}'])
+        expect(await say(node, line)).toBe('OK')
+    },
+    expectRefused: async (node, isLeaderOld) => {
+      expect(await say(node, 'VARVE.INDEX CREATE due NULLS')).toMatch(
+        isLeaderOld ? /Expected an option/ : /needs cluster version 8.*upgrade finalize/
+      )
+      if (isLeaderOld) return
+      expect(await say(node, 'VARVE.INDEX CREATE early COLUMNS 2 p due')).toBe('OK')
+      for (const name of ['old', 'early']) expect(await say(node, `VARVE.COUNT WHERE ${name} PREFIX [1]`)).toBe('2')
+    },
+    expectServed: async (nodes) => {
+      for (const line of ['VARVE.INDEX CREATE due NULLS', 'VARVE.INDEX CREATE late COLUMNS 2 p due', 'SET !2 {"p":1}'])
+        expect(await say(nodes[0] as Node, line)).toBe('OK')
+      for (const node of nodes) {
+        for (const name of ['old', 'early', 'late'])
+          expect(await say(node, `VARVE.QUERY WHERE ${name} PREFIX [1] ORDERBY due KEYS`)).toMatch(/,!0,!2,!1$/)
+        expect(formatOf(node)).toBe(6)
+      }
+    },
+    kept: ['VARVE.COUNT WHERE late = [1,null]', '2']
   }
 ]
 

@@ -175,7 +175,7 @@ const laterFixtures = readdirSync(join(root, 'test', 'fixtures')).filter((name) 
 
 describe.each(laterFixtures)('%s', (name) => {
   const format = Number(/\d+/.exec(name))
-  const release = releases.find((one) => one.format === format)
+  const release = releases.find((one) => one.format === format) ?? releases.at(-1)
   const directory = unpacked(join(root, 'test', 'fixtures', name))
   const at = (path: string): string => join(directory, path)
   const options = name.includes('encrypted') ? { encryptionKey: readFileSync(at('key'), 'utf8') } : {}
@@ -183,8 +183,9 @@ describe.each(laterFixtures)('%s', (name) => {
   const expected = listed(at('entries.jsonl'))
 
   async function checkRest(db: Database): Promise<void> {
-    const mail = db.space('people', { valueEncoding: 'json' }).index('mail')
-    expect(await mail.verify()).toMatchObject({ ok: true, entries: 2 })
+    const people = db.space('people', { valueEncoding: 'json' })
+    for (const name of format < 6 ? ['mail'] : ['mail', 'place', 'city'])
+      expect(await people.index(name).verify()).toMatchObject({ ok: true, entries: 2 })
     await using server = await serve({ db })
     const client = await server.client()
     for (const prefix of ['in_tables_', 'in_log_'])

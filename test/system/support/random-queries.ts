@@ -8,7 +8,7 @@ export const fields = ['city', 'age', 'joined', 'tags'] as const
 type Field = (typeof fields)[number]
 export type Row = [key: string, value: Record<Field, number[]>]
 export interface Asked {
-  readonly where: Partial<Record<Field, number | { gte: number; lt: number } | { in: number[] }>>
+  readonly where: Partial<Record<Field, number | { gte?: number; lt?: number } | { in: number[] }>>
   readonly range: { gte: string }
   readonly orderBy?: Field
   readonly reverse: boolean
@@ -23,7 +23,7 @@ export function model(
   const hits = ([, value]: Row, field: Field, wanted = where[field]): number[] =>
     value[field].filter((one) => {
       if (typeof wanted !== 'object') return one === (wanted ?? one)
-      return 'in' in wanted ? wanted.in.includes(one) : one >= wanted.gte && one < wanted.lt
+      return 'in' in wanted ? wanted.in.includes(one) : one >= (wanted.gte ?? one) && one < (wanted.lt ?? Infinity)
     })
   const isEquality = (field: Field | undefined): boolean => field === undefined || typeof where[field] === 'number'
   const used = fields.filter((field) => field in where || field === orderBy)
@@ -58,10 +58,13 @@ export function queryOf({ below, oneOf }: Draws, rows: readonly Row[]): Asked {
       const gte = oneOf(rows)[1][field][0] ?? 99
       return [field, oneOf([gte, gte, { gte, lt: gte + below(30) }, { in: [gte + 1 + below(5), gte] }])]
     })
+  const range = { gte: below(4) === 0 ? oneOf(rows)[0] : '' }
+  const orderBy = below(2) === 0 ? oneOf(fields) : undefined
   return {
-    where: Object.fromEntries(conditions),
-    range: { gte: below(4) === 0 ? oneOf(rows)[0] : '' },
-    ...(below(2) === 0 ? { orderBy: oneOf(fields) } : {}),
+    // test/lib/support/null-model.ts has the orders that include entries without a key.
+    where: { ...(orderBy && { [orderBy]: {} }), ...Object.fromEntries(conditions) },
+    range,
+    ...(orderBy && { orderBy }),
     reverse: below(2) === 0,
     limit: oneOf([0, 1, 3, 10, 50, Number.POSITIVE_INFINITY])
   }

@@ -4,7 +4,7 @@
 // A source of a snapshot keeps the result of each fetch. So the read that is repeated after a CacheMiss succeeds, even
 // if the block cache has dropped the block again.
 import native from '#native'
-import { noBytes } from '../../../base/empty.ts'
+import { noBytes, noop } from '../../../base/empty.ts'
 import { isCorruption, type VarveError } from '../../../base/errors.ts'
 import { cacheBucketOf, cacheBuckets } from '../../../base/hash.ts'
 import type { KeyList } from '../../../base/key-list.ts'
@@ -15,6 +15,7 @@ import {
   DiskMiss,
   type Entries,
   type Entry,
+  type LogMark,
   type Neighbourhood,
   type Neighbours,
   type Page,
@@ -25,7 +26,8 @@ import {
   type Source,
   type TableShare,
   type ValueVisitor,
-  type Visited
+  type Visited,
+  type WrittenKeys
 } from '../../../base/source.ts'
 import { timers } from '../../../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
@@ -250,6 +252,17 @@ export class StoredSource implements Source {
       keys += counted
     }
     return keys
+  }
+
+  writtenKeys(space: number, after: LogMark | undefined): WrittenKeys | undefined {
+    const id = this.#idOf(space)
+    if (id === undefined || this.#options.snapshot?.engine !== undefined) return undefined
+    const { engine, keyCounts, writer } = this.#context
+    const shown = this.#sequence < 0 ? native.visibleSequence(engine) : this.#sequence
+    if (after?.space === id && after.sequence >= shown) return { shown, mark: after, keys: [] }
+    if (!writer.isFree) throw new CacheMiss(() => writer.whenFree(noop))
+    const part = keyCounts.writtenKeys(id, after)
+    return part.keys === undefined && part.mark.sequence < shown ? undefined : { shown, ...part }
   }
 
   tableShare(space: number, range: Range): TableShare | undefined {

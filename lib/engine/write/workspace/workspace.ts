@@ -18,6 +18,7 @@ import {
   CacheMiss,
   type Entries,
   type Entry,
+  type LogMark,
   type Neighbourhood,
   type Neighbours,
   type Page,
@@ -29,7 +30,8 @@ import {
   type Source,
   type TableShare,
   type ValueVisitor,
-  type Visited
+  type Visited,
+  type WrittenKeys
 } from '../../../base/source.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import type { EntryWrite } from './entry-run.ts'
@@ -265,6 +267,10 @@ export class Workspace implements Source {
 
   recallCount(space: number, range: Range): number | undefined {
     return this.writes.length === 0 ? this.#source.recallCount?.(this.#inSource(space), range) : undefined
+  }
+
+  writtenKeys(space: number, after: LogMark | undefined): WrittenKeys | undefined {
+    return this.writes.length === 0 ? this.#source.writtenKeys?.(this.#inSource(space), after) : undefined
   }
 
   tableShare(space: number, range: Range): TableShare | undefined {

@@ -23,6 +23,8 @@ import { ownershipIn } from '../../../core/store/shard-state.ts'
 import { type Snapshot, systemDatabase } from '../../../core/store/store.ts'
 import type { LogTime } from './log-time.ts'
 
+type WrittenKeysOf = NonNullable<Source['writtenKeys']>
+
 export interface DueEntries {
   /** Entries that expire up to this log time are due. */
   readonly dueMs: number
@@ -115,6 +117,10 @@ export class TimedSource implements Snapshot {
   recallCount(space: number, range: Range): number | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.recallCount?.(space, range)
+  }
+
+  writtenKeys(...asked: Parameters<WrittenKeysOf>): ReturnType<WrittenKeysOf> {
+    return this.#source.writtenKeys?.(...asked)
   }
 
   tableShare(space: number, range: Range): TableShare | undefined {

@@ -143,7 +143,7 @@ const boundParser =
   (bound: 'gte' | 'lt' | 'prefix'): Parser =>
   (reader, { query }) => {
     const key = reader.bytes('a key')
-    if (key.length > 0) query.range = { ...query.range, [bound]: key }
+    query.range = { ...query.range, ...(key.length > 0 && { [bound]: key }) }
   }
 
 const parsers = new Map(

@@ -57,7 +57,7 @@ function* withPlanned<Result>(
   try {
     const { where, keys, order, nearest, reverse, isBackwards, missing, limit, after } = yield* fetched(
       db.collections,
-      () => plannedOf(query as AnyQuery, (name) => fieldIndexNamed(db, name), fieldEncodings.keyEncoding)
+      () => plannedOf(query as AnyQuery, (name) => fieldIndexNamed(db, name), fieldEncodings.keyEncoding, true)
     )
     // A spread that adds properties is slow in V8.
     const { acceptsKey } = db.indexes

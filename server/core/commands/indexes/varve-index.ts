@@ -55,6 +55,7 @@ const parsers = new Map(
       return { fields: Array.from({ length }, () => readText(reader, 'a field')) }
     },
     UNIQUE: () => ({ unique: true }),
+    NULLS: () => ({ nulls: true }),
     HASHES: (reader) => ({ hashes: reader.take('JSON') !== undefined ? 'json' : true }),
     NUMERIC: (reader, { numeric = [] }) => ({ numeric: [...numeric, readText(reader, 'a field')] }),
     VECTOR: (reader) => ({
@@ -88,7 +89,7 @@ const create: Command = {
   group: 'varve',
   summary: 'Declares an index by field, or replaces one with another declaration.',
   usage:
-    'name [ON field | COLUMNS n field ...] [UNIQUE] [HASHES [JSON]] [NUMERIC field ...] [VECTOR dimensions metric] [VERSION version]',
+    'name [ON field | COLUMNS n field ...] [UNIQUE] [NULLS] [HASHES [JSON]] [NUMERIC field ...] [VECTOR dimensions metric] [VERSION version]',
   ...declaringCommand({
     rebuiltIndex: nameIn,
     *run(db, args) {

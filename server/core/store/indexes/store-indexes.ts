@@ -15,6 +15,7 @@ import {
   supports,
   textOf,
   unsliced,
+  VarveError,
   type WorkCounter
 } from '../../../../lib/internal/base.ts'
 import {
@@ -228,10 +229,12 @@ export class StoreIndexes implements Indexes {
     return isBuiltFor(record, fingerprint) && progress?.failure === undefined
   }
 
-  *declaring(workspace: Workspace, database: number, definition: Definition, budget: WorkCounter): Steps<StoredIndex> {
+  *declaring(workspace: Workspace, database: number, declared: Definition, budget: WorkCounter): Steps<StoredIndex> {
     assert(workspace.indexedEnd === workspace.writes.length, 'an index is declared after writes that are not indexed')
     const { databases, member } = this.#context
-    const { name, format } = definition
+    const definition = this.#storable(declared)
+    const { name } = definition
+    const format = definition.storedNulls === 'none' ? definition.format : features.storedNulls.format
     const { space } = workspace.beneath(database)
     const current = () => this.catalogIn(workspace).named(space, name) as StoredIndex
     const catalog = yield* retried(() => this.catalogIn(workspace))
@@ -264,6 +267,14 @@ export class StoreIndexes implements Indexes {
       workspace.markIndexed()
       step.spend(catalogUnits * (catalog.records.length + 1))
     }
+  }
+
+  /** Until every member can maintain null terms, an index of several columns is built without them. */
+  #storable(definition: Definition): Definition {
+    if (supports(this.#context.member?.cluster?.version, features.storedNulls)) return definition
+    if (definition.storedNulls !== 'all') return definition.storedAs({})
+    const subject = `The option nulls of the index '${definition.name}' needs`
+    throw new VarveError('VARVE_UNSUPPORTED', needsClusterVersion(subject, features.storedNulls))
   }
 
   drop(workspace: Workspace, { record }: Pick<StoredIndex, 'record'>): void {

@@ -43,7 +43,7 @@ test('log objects that follow the specification are restored, and a later format
     objects.set('db/log/000000000002', { bytes: logObjectOf(body) })
     expect(await world.keysAt()).toEqual(['a'])
   }
-  objects.set('db/log/000000000003', { bytes: Buffer.from(lineOf('{"format":4}')) })
+  objects.set('db/log/000000000003', { bytes: Buffer.from(lineOf('{"format":5}')) })
   await expect(world.keysAt()).rejects.toMatchObject({ code: 'VARVE_UNSUPPORTED' })
 })
 

@@ -92,7 +92,7 @@ export async function checkIndex(world: World, db: Db, name: string, index: Inde
     same(`The query for ${term}`, keysOf(await space.query({ where, ...asText })), wanted)
     same(`The count of ${term}`, [await space.count({ where })], [wanted.length])
   }
-  const query = { orderBy: index.name, limit: 2 + world.below(6), ...asText }
+  const query = { where: { [index.name]: {} }, orderBy: index.name, limit: 2 + world.below(6), ...asText }
   const paged: string[] = []
   for (let page = await space.page(query); ; page = await space.page({ ...query, cursor: page.cursor })) {
     paged.push(...keysOf(page.entries))

@@ -2,7 +2,6 @@
 // database whose values are JSON.
 import { expect } from 'vitest'
 import type { Client } from '../../../../server/client/index.ts'
-import { collectWarnings } from '../../../lib/support/warnings.ts'
 
 export type Person = Partial<{
   email: string
@@ -84,7 +83,8 @@ const results: [Query, string][] = [
   [{ where: { email: { prefix: 'a' } } }, 'ada alan'],
   [{ where: { place: ['London', 1912] } }, 'alan'],
   [{ where: { place: { prefix: ['London'] } }, orderBy: 'place', reverse: true }, 'alan ada'],
-  [{ orderBy: 'tags' }, 'grace alan kurt ada'],
+  [{ where: { tags: {} }, orderBy: 'tags' }, 'grace alan kurt ada'],
+  [{ orderBy: 'tags', range: { gte: 'b' } }, 'nobody grace kurt'],
   [{ orderBy: 'born', range: { gt: 'ada', lte: 'grace' } }, 'grace alan'],
   [{ range: { prefix: 'al' } }, 'alan'],
   [{ range: { lt: '' } }, ''],
@@ -104,6 +104,8 @@ const badQueries = [
   { where: { born: { in: 1 } } },
   { where: { tags: ['a', 'b'] } },
   { where: { place: 'London' } },
+  { where: { place: { prefix: 'London' } } },
+  { where: { born: { prefix: [1815] } } },
   { orderBy: 'unknown', limit: 0 },
   { range: { from: 'a' } },
   { filter: true },
@@ -133,7 +135,7 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
 
   async 'a cursor has the same text everywhere, and belongs to its order'(db) {
     await withPeople(db)
-    const { cursor } = await db.page({ orderBy: 'email', limit: 2 })
+    const { cursor } = await db.page({ where: { email: {} }, orderBy: 'email', limit: 2 })
     expect(cursor).toBe(Buffer.from(JSON.stringify(['+email', '@alan@x\0', 'alan'])).toString('base64url'))
     await db.del('alan')
     expect(await found(db, { orderBy: 'email', cursor })).toBe('grace kurt')
@@ -183,7 +185,8 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
       keys.map((key, i) => [`k${i}`, { any: key }])
     )
     expect((await Promise.all(keys.map((key) => any.get(key)))).map((value) => value?.any)).toEqual(keys)
-    expect([await any.count({ lt: Buffer.from([0]) }), await any.count({ eq: Buffer.from('1') })]).toEqual([12, 0])
+    expect([await any.count({ lt: Buffer.from([0]) }), await any.count({ eq: Buffer.from('1') })]).toEqual([0, 0])
+    expect(await Promise.all([false, 0, ''].map((gte) => any.count({ gte })))).toEqual([2, 2, 7])
     const seen = db.index('seen', 'seen')
     await putAll(
       db,
@@ -341,18 +344,28 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
     expect(await db.ttl('ada')).toBe(Infinity)
   },
 
-  async 'verify counts the entries that are left out'(db) {
+  async 'null matches an absent field, but no object'(db) {
     await putAll(db, Object.entries(people))
-    const warnings = collectWarnings()
-    expect(await db.index('address', 'address').verify()).toEqual({
-      ok: true,
-      entries: 5,
-      missing: 0,
-      extra: 0,
-      leftOut: 3
-    })
-    expect(await db.query({ where: { address: null } })).toEqual([])
-    expect(warnings.at(-1)).toContain('missing: true')
+    for (const nulls of [false, true]) {
+      expect(await db.index('address', 'address', { nulls }).verify()).toEqual({
+        ok: true,
+        entries: 5,
+        missing: 0,
+        extra: 0
+      })
+      expect(await found(db, { where: { address: null } })).toBe('kurt nobody')
+      expect(await db.query({ orderBy: 'address', filter: () => true })).toHaveLength(5)
+    }
+  },
+
+  async 'an expired field of a hash is absent, also after its removal'(db) {
+    const board = db.index('board', ['p', 'due'], { hashes: true })
+    await board.ready
+    await db.hash('a').set('p', 1 as never)
+    await db.hash('a').set('due', 5 as never, { ttl: 1 })
+    await expect.poll(() => found(db, { where: { board: [1, null] } })).toBe('a')
+    await db.hash('a').set('other', 1 as never)
+    expect([await board.count({ prefix: [1] }), await board.verify()]).toMatchObject([1, { ok: true }])
   },
 
   async 'bad arguments and signals have their codes'(db) {

@@ -163,11 +163,16 @@ test('indexes of hashes equal a full scan during builds and after each power cut
   const fs = native.memoryFileSystem()
   let nowMs = 1000
   const expectScanned = async (db: Database): Promise<void> => {
+    const ids = new Map(await scanField(db, 'id'))
+    const numbers = await scanField(db, 'n')
+    const idOf = (key: string): number => ids.get(key) ?? -1
+    const both = numbers.toSorted(([a, n], [b, m]) => n - m || idOf(a) - idOf(b))
+    const scans: Record<string, [string, number][]> = { id: [...ids], n: numbers, both }
     for (const name of db.indexes()) {
-      const scanned = await scanField(db, name)
-      expect((await db.query({ orderBy: name })).map(([key]) => key)).toEqual(scanned.map(([key]) => key))
+      const found = await db.query({ where: { [name]: {} }, orderBy: name })
+      expect(found.map(([key]) => key)).toEqual(scans[name]?.map(([key]) => key))
       expect(await db.index(name).verify()).toMatchObject({ ok: true, missing: 0, extra: 0 })
-      if (name === 'id') expect(new Set(scanned.map(([, id]) => id)).size).toBe(scanned.length)
+      if (name === 'id') expect(new Set(ids.values()).size).toBe(ids.size)
     }
   }
   for (let life = 0; life < (isLong ? 200 : 4); life++) {
@@ -178,7 +183,8 @@ test('indexes of hashes equal a full scan during builds and after each power cut
       // The power cut may interrupt the last of these builds.
       const options = { hashes: true, numeric: true, version: nowMs }
       if (round % 49 === 0) db.index('id', 'id', { ...options, unique: true })
-      if (round % 33 === 0) db.index('n', 'n', options)
+      if (round % 33 === 0) db.index('n', 'n', { ...options, nulls: life % 2 === 1 })
+      if (round === 10) db.index('both', ['n', 'id'], { ...options, unique: life % 2 === 0, nulls: life % 4 > 1 })
       await Promise.all([1, 2, 3, 4].map(() => writeHash(db, draws)))
       if (round % 33 === 31) await expectScanned(db)
     }
