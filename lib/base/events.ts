@@ -88,8 +88,6 @@ export interface Events {
   readonly 'time-ahead': { readonly aheadMs: number; readonly message: string }
   /** Expired entries wait for the log's time to advance. The server proposes an entry for that. @internal */
   readonly 'time-wanted': { readonly timeMs: number }
-  /** Under a server: an index leaves out an entry. @internal */
-  readonly 'index-warning': { readonly message: string }
 }
 
 export type EventName = keyof Events
@@ -116,8 +114,7 @@ const names: Readonly<Record<EventName, boolean>> = {
   'owner-closed': true,
   'owner-changed': true,
   'time-ahead': true,
-  'time-wanted': false,
-  'index-warning': false
+  'time-wanted': false
 }
 /** @internal */
 export const published: readonly string[] = Object.keys(names).filter((name) => names[name as EventName])

@@ -29,7 +29,7 @@ export interface VerifiedIndex extends IndexName {
   /** The number of index entries that it lacks, and of those that it should not have. */
   readonly missing: number
   readonly extra: number
-  /** The number of entries whose field is no index key or vector. It is missing if there are none, and does not change `ok`. */
+  /** The number of entries whose field is no vector of the index. It is missing if there are none, and does not change `ok`. */
   readonly leftOut?: number
 }
 

@@ -89,10 +89,7 @@ const rules = [
   // The client checks declarations without the addon.
   ['declarations', /^lib\/indexes\/model\/(conditions|declaration|page-cursors|vector)$/],
   ['indexes', /^lib\/indexes\//],
-  [
-    'sources',
-    /^lib\/(changes\/key-counts|database\/(crash-guard-of|index-warnings|limited-clear|served-indexes|shared-handle))$/
-  ],
+  ['sources', /^lib\/(changes\/key-counts|database\/(crash-guard-of|limited-clear|served-indexes|shared-handle))$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours|visit))$/],
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],

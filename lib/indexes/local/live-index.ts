@@ -13,7 +13,6 @@ import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
-import { LeftOutWarnings } from '../model/left-out.ts'
 import { type IndexRecord, noteDuplicates, noteMisfits, putNewIndex } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
@@ -23,7 +22,7 @@ import { verifyIndex } from '../write/verify.ts'
 import { Build } from './build.ts'
 import { hasMark, markedAt } from './catalog.ts'
 import { IndexOrphanGc } from './orphan-gc.ts'
-import { readInSlices, report, StepRunner, warnOfLeftOut } from './steps.ts'
+import { readInSlices, report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 /** How an index recovers from an error of the disk or of another process. */
@@ -63,7 +62,6 @@ export class LiveIndex implements StoredIndex {
   isStored = true
   /** A number that changes with each write to the space. A bulk load uses it to notice that it is outdated. */
   writes = 0
-  readonly leftOut: LeftOutWarnings
   readonly orphanGc: IndexOrphanGc
   readonly #runner: StepRunner
   #ready: Promise<void> | undefined
@@ -82,7 +80,6 @@ export class LiveIndex implements StoredIndex {
     this.definition = definition.storedAs(record)
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
-    this.leftOut = new LeftOutWarnings((text) => warnOfLeftOut(context, text))
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#runner = new StepRunner(context, space, () => {
       if (!this.#isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()

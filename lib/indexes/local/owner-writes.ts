@@ -5,7 +5,9 @@ import { textOf } from '../../base/key-text.ts'
 import type { LogMark, WrittenKey, WrittenKeys } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
-import type { Lineage } from '../../engine/tree/lineage.ts'
+import type { SourceContext } from '../../engine/write/workspace/stored-source.ts'
+
+type Lineage = NonNullable<SourceContext['tree']['version']['lineage']>
 
 interface Slice {
   readonly operations: readonly { readonly operation: LoggedOperation; readonly sequence: number }[]

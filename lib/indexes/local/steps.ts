@@ -2,7 +2,6 @@
 // synchronous call, so it cannot undo a concurrent write.
 
 import { sleep } from '../../base/clock.ts'
-import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
@@ -14,7 +13,7 @@ import { fetchesMax } from '../../engine/write/decisions.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { IndexSource } from '../model/document.ts'
 import { type Sink, sinkOf } from '../model/sink.ts'
-import { type IndexContext, IndexStore, logWarning } from './store.ts'
+import { type IndexContext, IndexStore } from './store.ts'
 
 /** The time for which one step should hold the event loop. */
 const stepMs = 2
@@ -129,13 +128,4 @@ export function report(context: IndexContext, what: string, cause: unknown): voi
   const error = toVarveError(cause)
   if (error instanceof VarveError && error.code === 'VARVE_CLOSED') return
   context.emit('background-error', { what, error })
-}
-
-/** Warns after the present write, in which no listener may run. Under a server it emits an event, which the server logs. */
-export function warnOfLeftOut(context: IndexContext, message: string): void {
-  const warn = (): void => {
-    if (context.skipsUnbuiltIndexes) context.emit('index-warning', { message })
-    else logWarning(context.settings, message, 'IndexWarning')
-  }
-  Promise.resolve().then(warn).catch(noop)
 }

@@ -5,7 +5,6 @@ import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { PageRange, Source } from '../../base/source.ts'
 import { Definition } from './definition.ts'
 import { jsonOf } from './document.ts'
-import { LeftOutWarnings } from './left-out.ts'
 import { type BuildState, type IndexRecord, isBuiltFor, type Mark, markKey, recordOf, recordPrefix } from './records.ts'
 import type { StoredIndex } from './stored-index.ts'
 
@@ -44,12 +43,7 @@ export const isOutdatedIn = (source: Readable, system: number, id: number): bool
   (markIn(source, system, id, 'complete') ?? markIn(source, system, id, 'build')) === undefined
 
 /** Returns the indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
-export function readCatalog(
-  source: Readable,
-  system: number,
-  earlier: readonly StoredIndex[] = [],
-  warn?: (text: string) => void
-): StoredIndex[] {
+export function readCatalog(source: Readable, system: number, earlier: readonly StoredIndex[] = []): StoredIndex[] {
   const known = new Map(earlier.map((index) => [index.record.id, index]))
   return recordsIn(source, system).flatMap((record) => {
     const { id, name, definition: declaration } = record
@@ -57,9 +51,9 @@ export function readCatalog(
     const isComplete = markIn(source, system, id, 'complete') !== undefined
     const isOrphanFree = markIn(source, system, id, 'swept') !== undefined
     const progress = isComplete ? undefined : buildStateIn(source, system, id)
-    const { definition: kept, leftOut = warn && new LeftOutWarnings(warn) } = known.get(id) ?? {}
+    const kept = known.get(id)?.definition
     const definition =
       kept?.name === name && isBuiltFor(record, kept.fingerprint) ? kept : Definition.of(name, declaration)
-    return { record, definition: definition.storedAs(record), isComplete, isOrphanFree, progress, leftOut }
+    return { record, definition: definition.storedAs(record), isComplete, isOrphanFree, progress }
   })
 }

@@ -9,7 +9,6 @@ import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
 import { exactTermsOf, isShared, leadingTermOf, storedTermOf } from './exact-terms.ts'
 import { DocumentTooLarge } from './heap-bound.ts'
-import type { LeftOutWarnings } from './left-out.ts'
 import type { IndexRecord, Progress } from './records.ts'
 import { flagPrefix } from './stand-ins.ts'
 
@@ -22,7 +21,6 @@ export interface StoredIndex {
   readonly isOrphanFree: boolean
   /** The progress of the build. An index that has none and is not complete is outdated, and its build begins again. */
   readonly progress?: Progress | undefined
-  readonly leftOut?: LeftOutWarnings | undefined
 }
 
 /** Beyond these, flags are not compared with their documents, because that would take too long. */

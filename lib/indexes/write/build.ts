@@ -22,7 +22,6 @@ import { behind, intersection, isEmpty } from '../model/spans.ts'
 import { allowsNeighbours, hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
 import { DocumentBuild, type StepContext, type Unfinished } from './document-build.ts'
 import { holderOf, type IndexEntry } from './entries.ts'
-import { refusesMisfits } from './misfits.ts'
 import { costOf, passStep, rangeOf, stepCounter } from './slices.ts'
 import { visitedDocument } from './work.ts'
 
@@ -111,8 +110,7 @@ export function addDocuments(
     return true
   }
   const onLeftOut = (document: Document): void => {
-    if (!refusesMisfits(definition)) index.leftOut?.note(definition, document)
-    else if (definition.problemOf(document) !== undefined) state.hasMisfits = true
+    if (definition.problemOf(document) !== undefined) state.hasMisfits = true
   }
   const context: StepContext = { index, at, counter, add, onRefusal, onLeftOut }
   const begin = (key: string, keyBytes: Buffer): DocumentBuild | undefined => {

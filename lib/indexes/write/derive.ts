@@ -32,7 +32,7 @@ import {
 } from '../model/stored-index.ts'
 import { duplicateError, longNeighbourError, neighboursError, neighboursMax } from './duplicates.ts'
 import { asNeighbour, holderOf } from './entries.ts'
-import { checkFits, refusesMisfits } from './misfits.ts'
+import { checkFits } from './misfits.ts'
 import { costOf, DocumentCounter, entryUnitsOf, rangeOf, retried, termCost } from './slices.ts'
 
 /** The state of the derivation for one changed key. */
@@ -441,9 +441,7 @@ function differenceOf(
   terms: ReadonlySet<string>
 ): Difference {
   const { before, after, keyBytes } = change
-  const { definition, leftOut } = change.index
   if (old === unknownTerms) change.hasUnknownTerms = true
-  if (after !== undefined && terms.size === 0 && !refusesMisfits(definition)) leftOut?.note(definition, after)
   if (after === undefined || terms.size === 0)
     return { attribute, old, terms, value: keyBytes, expiresAt: undefined, isSame: false }
   const expiresAt = attribute.expiryOf(after)

@@ -8,7 +8,6 @@ const sentences = [
   ['background-error', 'error', 'work in the background failed'],
   ['poisoned', 'error', 'nothing can be written until the server is started again'],
   ['snapshot-old', 'warn', 'a snapshot or scan is open for long'],
-  ['index-warning', 'warn', 'an index leaves out entries'],
   ['flush', 'debug', 'flush'],
   ['compaction', 'debug', 'compaction']
 ] as const

@@ -16,8 +16,7 @@ import {
   crashGuardOf,
   idReserverOf,
   type SourceOptions,
-  type StoredSource,
-  warnOfIndex
+  type StoredSource
 } from '../../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { countExpiringHashes } from './expiring-hashes.ts'
@@ -139,10 +138,6 @@ export class Databases {
 
   flush(): Promise<void> {
     return this.#engine.flush()
-  }
-
-  warnOfIndex(message: string): void {
-    warnOfIndex(this.#engine, message)
   }
 
   get crashGuard(): CrashGuard {

@@ -15,15 +15,13 @@ const keptMax = 4
 
 export class CatalogCache {
   readonly #storedIdAt: (position: number) => number | undefined
-  readonly #warn: ((text: string) => void) | undefined
   /** The oldest comes first. */
   readonly #kept = new Map<number | Buffer, Catalog>()
   readonly #empty = new Catalog()
   #lastRead: readonly StoredIndex[] = []
 
-  constructor(storedIdAt: (position: number) => number | undefined, warn?: (text: string) => void) {
+  constructor(storedIdAt: (position: number) => number | undefined) {
     this.#storedIdAt = storedIdAt
-    this.#warn = warn
   }
 
   /** It may throw a CacheMiss. Each read counts as work, so that a job can tell its misses apart. */
@@ -51,7 +49,7 @@ export class CatalogCache {
   #read(source: Pick<Source, 'get' | 'page'>): Catalog {
     const stored = source.get(systemDatabase, Buffer.from(positionsKey), true)
     const positions = parsePositions(stored && JSON.parse(stored.value.toString()))
-    this.#lastRead = readCatalog(source, systemDatabase, this.#lastRead, this.#warn)
+    this.#lastRead = readCatalog(source, systemDatabase, this.#lastRead)
     const indexes = new Map(this.#lastRead.map((index) => [index.record.id, index]))
     const catalog = new Catalog()
     for (const record of recordsIn(source, systemDatabase)) {

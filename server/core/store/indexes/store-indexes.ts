@@ -83,10 +83,7 @@ export class StoreIndexes implements Indexes {
   units = 0
   readonly deletedRanges: DeletedRanges | undefined
   readonly #context: IndexesContext
-  readonly #cache = new CatalogCache(
-    (position) => this.#context.databases.storedIdAt(position),
-    (text) => this.#context.databases.warnOfIndex(text)
-  )
+  readonly #cache = new CatalogCache((position) => this.#context.databases.storedIdAt(position))
   /** The catalogs beneath workspaces. */
   readonly #beneath = new WeakMap<Workspace, Catalog>()
   readonly #unlimited: WorkCounter = {
