@@ -22,28 +22,50 @@ const asyncUpdateText = asyncText('update')
 
 const decidedNames = ['operations', 'result']
 
-/** Returns what the function of `decide` returns, unless a part of that would be lost. `scope` owns the keys. */
-export function runDecider<Decided extends { readonly operations?: readonly unknown[] }>(
-  scope: unknown,
-  keys: RunningUpdate['keys'],
-  decide: () => Decided,
-  invalid: Invalid
-): Decided {
-  runningUpdates.push({ call: 'decide', scope, keys, invalid })
+const ownWriteText =
+  'The function of update cannot write to its key, because its result would replace that. Return the new value, or call decide.'
+const replacedWriteText =
+  'The operations of decide would replace what its function has written to the same key, and are refused. Return all writes as operations.'
+
+function runWatched<Value, Result>(update: RunningUpdate, run: (value: Value) => Result, value: Value): Result {
+  runningUpdates.push(update)
   try {
-    const decided = decide()
-    refusePromise(decided, invalid, asyncDecideText)
-    if (
-      faultIn(decided, decidedNames) !== undefined ||
-      !(decided.operations === undefined || Array.isArray(decided.operations))
-    )
-      throw invalid(
-        'The function of decide must return { operations, result }, and no other field. Nothing was written.'
-      )
-    return decided
+    return run(value)
   } finally {
     runningUpdates.pop()
   }
+}
+
+const refusing = (scope: unknown, keys: RunningUpdate['keys'], invalid: Invalid, text: string): RunningUpdate => ({
+  scope,
+  keys,
+  onWrite() {
+    throw invalid(text)
+  }
+})
+
+/**
+ * Returns what the function of `decide` returns, unless a part of that, or a write of the function, would be lost.
+ * `scope` owns the keys, and `checkOperation` calls `checkNotUpdating` for an operation.
+ */
+export function runDecider<Operation, Decided extends { readonly operations?: readonly Operation[] }>(
+  { scope, keys }: Omit<RunningUpdate, 'onWrite'>,
+  decide: () => Decided,
+  checkOperation: (operation: Operation) => void,
+  invalid: Invalid
+): Decided {
+  const written: RunningUpdate['keys'][number][] = []
+  const decided = runWatched({ scope, keys, onWrite: (key) => written.push(key) }, decide, undefined)
+  refusePromise(decided, invalid, asyncDecideText)
+  if (
+    faultIn(decided, decidedNames) !== undefined ||
+    !(decided.operations === undefined || Array.isArray(decided.operations))
+  )
+    throw invalid('The function of decide must return { operations, result }, and no other field. Nothing was written.')
+  if (written.length > 0)
+    for (const operation of decided.operations ?? [])
+      runWatched(refusing(scope, written, invalid, replacedWriteText), checkOperation, operation)
+  return decided
 }
 
 /** Throws unless `update` was given a function. */
@@ -60,14 +82,9 @@ export function runUpdater<Value, Result>(
   value: Value,
   invalid: Invalid
 ): Result {
-  runningUpdates.push({ call: 'update', scope, keys: [key], invalid })
-  try {
-    const result = change(value)
-    refusePromise(result, invalid, asyncUpdateText)
-    return result
-  } finally {
-    runningUpdates.pop()
-  }
+  const result = runWatched(refusing(scope, [key], invalid, ownWriteText), change, value)
+  refusePromise(result, invalid, asyncUpdateText)
+  return result
 }
 
 /** Whether an entry passes, given what the `filter` of a query has returned for it. */

@@ -1,18 +1,19 @@
-// Keeps the function of `update` or `decide` from writing to the keys that it has been given, because the write that
-// follows the function would replace such a write. The function is synchronous, so each write that is called while it
-// runs comes from it.
+// Keeps the write that follows the function of `update` or `decide` from replacing what that function has written to the
+// keys that it was given. The function is synchronous, so each write that is called while it runs comes from it.
+//
+// The result of `update` replaces its key, so such a write is refused. The operations of `decide` may leave its keys
+// alone, so the write goes ahead, and the operations are refused if they concern the same key.
 
-import type { Invalid } from './arguments.ts'
 import type { Bounds } from './selection.ts'
 
 type Key = string | Uint8Array
 
 export interface RunningUpdate {
-  readonly call: 'update' | 'decide'
   /** The space, the space of a transaction, or the client. */
   readonly scope: unknown
   readonly keys: readonly Key[]
-  readonly invalid: Invalid
+  /** Is called before a write to one of the keys, and may refuse it. */
+  readonly onWrite: (key: Key) => void
 }
 
 /** The functions that are running; a nested one comes last. A hot path tests its length before it calls a check. */
@@ -20,23 +21,21 @@ export const runningUpdates: RunningUpdate[] = []
 
 const bytesOf = (key: Key): Uint8Array => (typeof key === 'string' ? Buffer.from(key) : key)
 
-function refusalOf({ call, invalid }: RunningUpdate): Error {
-  const cure = call === 'update' ? 'Return the new value, or call decide' : 'Return the write among its operations'
-  return invalid(`The function of ${call} cannot write to a key that it has been given. ${cure} instead.`)
+function report(scope: unknown, isWritten: (key: Uint8Array) => boolean): void {
+  for (const { keys, onWrite } of runningUpdates.filter((update) => update.scope === scope))
+    for (const key of keys) if (isWritten(bytesOf(key))) onWrite(key)
 }
 
-/** Throws if a running function has been given this key. */
+/** Precedes a write to a key. Throws if a running update would replace it. */
 export function checkNotUpdating(scope: unknown, key: Key): void {
   const bytes = bytesOf(key)
-  const isSame = (other: Key): boolean => Buffer.compare(bytesOf(other), bytes) === 0
-  const update = runningUpdates.find((one) => one.scope === scope && one.keys.some(isSame))
-  if (update !== undefined) throw refusalOf(update)
+  report(scope, (other) => Buffer.compare(other, bytes) === 0)
 }
 
 /** `checkNotUpdating` for all keys of a range. */
 export function checkNoneUpdating(scope: unknown, { start, end }: Bounds): void {
-  const isInside = (key: Uint8Array): boolean =>
-    (start === null || Buffer.compare(start, key) <= 0) && (end === null || Buffer.compare(key, end) < 0)
-  const update = runningUpdates.find((one) => one.scope === scope && one.keys.map(bytesOf).some(isInside))
-  if (update !== undefined) throw refusalOf(update)
+  report(
+    scope,
+    (key) => (start === null || Buffer.compare(start, key) <= 0) && (end === null || Buffer.compare(key, end) < 0)
+  )
 }

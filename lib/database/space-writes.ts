@@ -249,7 +249,12 @@ export class SpaceWrites {
         const entries = stored.map(
           (entry, i) => entry && toEntry<Value>((keyed[i] as SpaceKey).key, entry, valueEncoding)
         )
-        const { operations, result } = runDecider(this.#space, encodedKeys, () => decide(entries, nowMs), invalid)
+        const { operations, result } = runDecider(
+          { scope: this.#space, keys: encodedKeys },
+          () => decide(entries, nowMs),
+          (operation: AnyOperation) => this.#checkNotUpdating(operation),
+          invalid
+        )
         if (operations === undefined || operations.length === 0) return { result, writeTo: undefined }
         return {
           result,
@@ -352,23 +357,26 @@ export class SpaceWrites {
     const { keyEncoding, valueEncoding } = encodingsOf(operation, writes.#encodings)
     const { id } = writes.#space
     checkOperation(operation, ofOperation)
+    if (runningUpdates.length > 0) this.#checkNotUpdating(operation)
     into(writes.#space)
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
-      if (runningUpdates.length > 0) checkNotUpdating(writes.#space, key)
       batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.#components.time))
-    } else if (operation.type === 'del') {
-      const key = encodeKey(keyEncoding, operation.key)
-      if (runningUpdates.length > 0) checkNotUpdating(writes.#space, key)
-      batch.del(id, key)
-    } else if (operation.type === 'deleteRange') {
+    } else if (operation.type === 'del') batch.del(id, encodeKey(keyEncoding, operation.key))
+    else if (operation.type === 'deleteRange') {
       const { start, end } = boundsToDelete(operation.range, keyEncoding)
-      checkNoneUpdating(writes.#space, { start, end })
       batch.deleteRange(id, start ?? noBytes, end)
     } else {
       const { type } = operation as { type: unknown }
       throw invalid(`An operation's type must be 'put', 'del' or 'deleteRange', not ${String(type)}.`)
     }
+  }
+
+  #checkNotUpdating(operation: AnyOperation): void {
+    const writes = this.#writesFor(operation)
+    const { keyEncoding } = encodingsOf(operation, writes.#encodings)
+    if (operation.type === 'deleteRange') checkNoneUpdating(writes.#space, boundsToDelete(operation.range, keyEncoding))
+    else checkNotUpdating(writes.#space, encodeKey(keyEncoding, operation.key))
   }
 
   // Checks that the space of an operation belongs to this database.

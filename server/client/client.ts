@@ -422,9 +422,9 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       keyed,
       (seen) => {
         const { operations = [], result } = runDecider(
-          this.#collections,
-          keyed,
+          { scope: this.#collections, keys: keyed },
           () => make(this.#shown(keys, seen), seen.nowMs),
+          (operation: Operation<unknown, unknown> & CallEncodings) => this.#checkNotUpdating(operation, operation),
           invalid
         )
         return { words: wordsOfBatch(operations, this.#settings), result }

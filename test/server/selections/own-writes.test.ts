@@ -77,16 +77,23 @@ describe.each(hostNames)('%s', (hostName) => {
   })
 })
 
-test.each(['database', 'client'] as const)('%s: the function of decide cannot write to its keys', async (hostName) => {
+test.each(['database', 'client'] as const)('%s: decide replaces no write of its function', async (hostName) => {
   const { db, use } = await siteOf(hostName)
-  let refusal: Promise<unknown> | undefined
-  await use((host) =>
-    invoke(host, 'decide', ['a', 'k'], () => {
-      refusal = invoke(host, 'put', 'k', 'inner').catch(({ message }) => message)
-      return { operations: [{ type: 'put', key: 'k', value: 'outer' }], result: 1 }
-    })
-  )
-  expect([await refusal, await db.get('k')]).toEqual([expect.stringContaining('among its operations'), 'outer'])
+  let inner: unknown
+  const decided = (key: string) =>
+    outcomeOf(() =>
+      use((host) =>
+        invoke(host, 'decide', ['a', 'k'], ([, entry]: unknown[]) => {
+          if (entry === undefined) inner = invoke(host, 'put', 'k', 'inner')
+          return { operations: [{ type: 'put', key, value: 'outer' }], result: 1 }
+        })
+      )
+    )
+  expect((await decided('k')).refusal).toContain('would replace what its function has written')
+  await inner
+  expect(await db.get('k')).toBe('inner')
+  await db.del('k')
+  expect([await decided('a'), await db.getMany(['a', 'k'])]).toEqual([{ result: 1 }, ['outer', 'inner']])
 })
 
 test('the same key of another space can be written, and that of another object for the same space cannot', async () => {
