@@ -67,6 +67,7 @@ export type { TypedHash } from '../collections/api/typed-hash.ts'
 export { asksForMissing, isRange } from '../indexes/model/conditions.ts'
 export { declarationOf, type FieldDeclaration } from '../indexes/model/declaration.ts'
 export type { DeclaredIndexes, HashesDeclaration, IndexDeclarations } from '../indexes/model/inferred-types.ts'
+export { hasNull, nullLookupText } from '../indexes/model/nulls.ts'
 export { cursorBefore, includesPosition, pageFor, positionIn, readsBackwards } from '../indexes/model/page-cursors.ts'
 export type {
   AnyIndexes,

@@ -21,7 +21,7 @@ import { limitOf } from '../../engine/read/bounds.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
 import type { Document } from '../model/document.ts'
 import { needsDigits } from '../model/exact-terms.ts'
-import { hasNull } from '../model/nulls.ts'
+import { hasNull, nullLookupText } from '../model/nulls.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
 import { keptLength, mayMeetStandIn } from '../model/stand-ins.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
@@ -67,7 +67,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     return this.#live.record.name
   }
 
-  /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. */
+  /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. A unique index by field refuses null. */
   get<AskedValue extends ValueEncoding = ValueEncoding>(
     key: Wanted,
     options?: LookupOptions & CallEncodings<KeyEncoding, AskedValue>,
@@ -78,6 +78,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
       if (options !== undefined) checkArguments(ofLookup, options, ...further)
       const value = options === undefined && this.#scope.transaction === undefined ? this.#getNow(key) : diskNeeded
       if (value !== diskNeeded) return this.#live.store.context.turn.answer(value as Found | undefined, 2)
+      const { isUnique, fields } = this.#live.definition
+      if (isUnique && fields !== undefined && hasNull(key)) throw invalid(nullLookupText(this.name))
       // It returns no key, so one that is not UTF-8 must not make it fail.
       const { kind } = encodingsOf(options, this.#scope.encodings).keyEncoding
       const first = {

@@ -24,6 +24,10 @@ export const storedNullsOf = ({ fields, nulls }: FieldDeclaration): NullColumns 
 
 export const hasNull = (key: unknown): boolean => key === null || (Array.isArray(key) && key.includes(null))
 
+/** Callers take the result of `get` for the one holder of a key, such as the user with a token. */
+export const nullLookupText = (name: string): string =>
+  `get of the unique index '${name}' takes no null, because any number of entries may have it. Check the key first, or call iterator({ eq }).`
+
 export const beginsWithNull = (term: string): boolean => term === nullTerm || term.startsWith(nullRowPrefix)
 
 /** REQUIRES: it is a stored term. */

@@ -1,6 +1,13 @@
 // Index: the object that `client.index` returns.
 import { checkFurther, noop, withInherited } from '../../../lib/internal/base.ts'
-import type { IndexKey, IndexOptions, IndexRange, IndexVerification } from '../../../lib/internal/client.ts'
+import {
+  hasNull,
+  type IndexKey,
+  type IndexOptions,
+  type IndexRange,
+  type IndexVerification,
+  nullLookupText
+} from '../../../lib/internal/client.ts'
 import type { CallOptions } from '../call.ts'
 import type { CallEncodings, KeyIn, ValueIn } from '../call-options.ts'
 import { decodeKey, type KeyEncoding, type ValueEncoding } from '../encoding.ts'
@@ -46,13 +53,14 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     return this.#ready
   }
 
-  /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. */
+  /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. A unique index refuses null. */
   async get<V extends ValueEncoding = ValueEncoding>(
     key: Wanted,
     options?: CallOptions & CallEncodings<KeyEncoding, V>
   ): Promise<ValueIn<V, Value> | undefined> {
     if (options !== undefined) checkNames(`A read of the index '${this.name}'`, options, readNames)
     this.#checkPresent()
+    if (hasNull(key) && (await this.#isUnique(options))) throw invalid(nullLookupText(this.name))
     const query = {
       where: { [this.name]: { eq: key as IndexKey } },
       limit: 1,
@@ -106,6 +114,11 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     })
     if (state === 'duplicates') throw new ClientError('DUPLICATE_KEY', error ?? state, { index: this.name })
     if (state !== 'ready' || error !== null) throw new ClientError('REFUSED', error ?? state)
+  }
+
+  async #isUnique(options: CallOptions | undefined): Promise<boolean> {
+    const [status] = await this.#catalog.statuses([this.name], options)
+    return JSON.parse(status?.declaration ?? 'null')?.unique === true
   }
 
   #checkPresent(): void {

@@ -267,7 +267,10 @@ export class NullModel {
     expect(await reads.index(name).count(range), text).toBe(new Set(keys).size)
     if (!('eq' in range)) return
     const first = keys.at(query.reverse ? -1 : 0)
-    expect(await reads.index(name).get(range.eq), text).toEqual(first && this.records.get(first))
+    const lookup = reads.index(name).get(range.eq)
+    if (name in { ...uniqueIndexes, ...uniqueWithNulls } && [range.eq].flat().includes(null))
+      await expect(lookup, text).rejects.toThrow('takes no null')
+    else expect(await lookup, text).toEqual(first && this.records.get(first))
   }
 
   /** Alternates writes and checks. */

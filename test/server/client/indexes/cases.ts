@@ -358,6 +358,16 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
     }
   },
 
+  async 'a lookup of null in a unique index returns no entry that lacks the field'(db) {
+    await Promise.all([db.index('token', 'token', { unique: true }).ready, db.index('team', 'team').ready])
+    await db.put('ada', { born: 1815 } as never)
+    await expect(db.index('token').get(null)).rejects.toThrow("the unique index 'token' takes no null")
+    expect([await db.index('team').get(null), await found(db, { where: { token: null } })]).toEqual([
+      { born: 1815 },
+      'ada'
+    ])
+  },
+
   async 'an expired field of a hash is absent, also after its removal'(db) {
     const board = db.index('board', ['p', 'due'], { hashes: true })
     await board.ready
