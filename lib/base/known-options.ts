@@ -103,16 +103,3 @@ export function suggestion(name: string, names: readonly string[]): string {
   const near = names.find((other) => other.startsWith(name) || name.startsWith(other)) ?? nearest(name, names)
   return near === undefined ? '' : `; did you mean '${near}'`
 }
-
-/** For each call, the options that were reported. */
-export const warned = new Map<string, Set<string>>()
-/** A program may pass its data as options, with ever new names. */
-const warningsPerCallMax = 16
-
-/** Emits a process warning, unless this option of this call has had one. */
-export function warnOnce(call: string, option: string, type: string, sentence: () => string): void {
-  const options = warned.get(call) ?? new Set()
-  if (options.has(option) || options.size === warningsPerCallMax) return
-  warned.set(call, options.add(option))
-  process.emitWarning(`varve: ${sentence()}.`, type)
-}

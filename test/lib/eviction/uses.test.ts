@@ -50,7 +50,7 @@ const ofSpace: Methods = {
   },
   uncalled: `${handles} put del batch putSync delSync batchSync load deleteRange clear putIf delIf increment touch persist compact changes
     estimateCount approximateSize withIndexes indexes dropIndex
-    getRespEncoded storedEntry countsInTables bytesInTables scan access putZeroCopy delAtOwner`
+    getRespEncoded storedEntry countsInTables bytesInTables scan scanMarked access putZeroCopy delAtOwner`
 }
 const ofTransaction: Methods = {
   uses: { get: [used], getEntry: [used], getMany: [[used]], update: [used, () => undefined], ...queries },

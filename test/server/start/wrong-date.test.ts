@@ -109,5 +109,5 @@ test.each([
   const file = join(scratch(), 'entries.jsonl')
   writeFileSync(file, `${JSON.stringify(entry)}\n`)
   const { code, stderr } = await run(['import', file, '--dir', await directoryAhead()])
-  expect([code, stderr]).toEqual([2, expect.stringContaining('would be gone at once')])
+  expect([code, stderr]).toEqual([1, expect.stringContaining('would be gone at once')])
 })

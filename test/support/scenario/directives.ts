@@ -65,7 +65,7 @@ function rangeOf(world: World, rest: string): IteratorOptions<string> {
   return {
     ...keys,
     ...(limit === undefined ? {} : { limit: Number(limit) }),
-    reverse: reverse === true,
+    ...(reverse === true && { reverse }),
     ...snapshotOf(world, at)
   }
 }

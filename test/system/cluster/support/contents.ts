@@ -59,7 +59,8 @@ async function applyUpTo(index: number, member: Member, source: Member): Promise
 async function contentsOf({ database }: Member): Promise<Contents> {
   const values = new Map<string, string>()
   const system = new Map<string, string>()
-  for await (const [key, value] of database.iterator({ heads: 'marked' }))
+  using snapshot = database.snapshot()
+  for await (const [key, value] of database.scanMarked(snapshot))
     values.set(key.toString('latin1'), value.toString('latin1'))
   for await (const [key, value] of database.systemBytes.iterator())
     system.set(key.toString('hex'), value.toString('hex'))
