@@ -63,7 +63,7 @@ export { type BeforeNeighbours, Derivation, isEverything } from '../indexes/writ
 export type { Unfinished } from '../indexes/write/document-build.ts'
 export { type IndexEntry, visitEntries } from '../indexes/write/entries.ts'
 export { RangeSweep } from '../indexes/write/range-sweep.ts'
-export { RefusedWrite, undeclaredError } from '../indexes/write/refusals.ts'
+export { isNewValue, RefusedWrite, undeclaredError } from '../indexes/write/refusals.ts'
 export { rangeOf, retried, spanOf, stepCounter, stepUnits } from '../indexes/write/slices.ts'
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'
 export { sweepStep } from '../indexes/write/sweep.ts'

@@ -7,7 +7,7 @@ import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { features } from '../../base/features.ts'
 import { nearest } from '../../base/nearest.ts'
-import type { Range } from '../../base/source.ts'
+import type { Range, Source } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import { isFull } from '../../disk/fs.ts'
@@ -34,7 +34,7 @@ import {
 import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
 import { refusesMisfits } from '../write/misfits.ts'
-import { undeclaredError } from '../write/refusals.ts'
+import { isNewValue, undeclaredError } from '../write/refusals.ts'
 import { allowWorkOn } from '../write/work.ts'
 import { type Changes, changesOf, changesOfCollection, checkVectors, deriveChanges, noteMiss } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
@@ -505,7 +505,8 @@ export class IndexedSpace implements Derived {
         if (live.isStored || refusesMisfits(live.definition)) indexes.push(live)
         continue
       }
-      if (hasPuts && live === undefined && record.definition === undefined) this.#checkUndeclared(record, operations)
+      if (hasPuts && live === undefined && record.definition === undefined)
+        this.#checkUndeclared(record, operations, source)
       else if (hasPuts && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
         this.#checkUnmaintained(record, live)
       if (!isOutdatedIn(source, systemSpace, record.id)) noteOutdated(sinkOf(batch), systemSpace, record.id)
@@ -514,14 +515,18 @@ export class IndexedSpace implements Derived {
   }
 
   // A collection has no index keys in an index by function, so only a value can be a duplicate.
-  #checkUndeclared(record: IndexRecord, operations: readonly LoggedOperation[]): void {
+  #checkUndeclared(record: IndexRecord, operations: readonly LoggedOperation[], before: Source): void {
     const isServed = this.store.context.skipsUnbuiltIndexes
     // A server checks each request itself, and its batch may have dropped the index. A restore writes what was stored.
     if (isServed && record.unique === true) return
     const isUnique = this.#isUnique.get(record) ?? isStoredAsUnique(this.store, record)
     this.#isUnique.set(record, isUnique)
-    if (isUnique && operations.some((one) => one.type === 'put' && one.space === this.space.id && !one.isTyped))
-      throw undeclaredError(record, isServed)
+    const isUnchecked = (one: LoggedOperation): boolean =>
+      one.type === 'put' &&
+      one.space === this.space.id &&
+      !one.isTyped &&
+      isNewValue(before, one.space, one.key, one.value as Uint8Array)
+    if (isUnique && operations.some(isUnchecked)) throw undeclaredError(record, isServed)
   }
 
   // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.

@@ -41,8 +41,8 @@ export class LiveIndex implements StoredIndex {
   definition: Definition
   /** Whether the program has declared the index. It is false if the program has only named a stored index by field. */
   isDeclared = false
-  /** Whether the program has asked for `ready` since its last declaration. */
-  isReadyAsked = false
+  /** Is called each time the program uses `ready`. */
+  onReady: () => void = noop
   /** A promise that settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
@@ -115,7 +115,7 @@ export class LiveIndex implements StoredIndex {
 
   /** A promise like `built`, which also rejects if the build has met duplicates or misfits that are still there. */
   get ready(): Promise<void> {
-    this.isReadyAsked = true
+    this.onReady()
     return this.#whenReady()
   }
 

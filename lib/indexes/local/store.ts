@@ -236,11 +236,7 @@ export class IndexStore {
   }
 }
 
-export function logWarning(
-  { logger }: Pick<IndexContext['settings'], 'logger'>,
-  text: string,
-  ...type: [type?: string]
-): void {
-  if (logger === undefined) process.emitWarning(`varve: ${text}`, ...type)
+export function logWarning({ logger }: Pick<IndexContext['settings'], 'logger'>, text: string): void {
+  if (logger === undefined) process.emitWarning(`varve: ${text}`)
   else logger.warn(`varve: ${text}`)
 }

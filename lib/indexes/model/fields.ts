@@ -178,10 +178,6 @@ export function problemsOfVector(
 
 function vectorProblemOf(value: unknown, vector: VectorOptions): Omit<FieldProblem, 'field'> {
   const hasLength = Array.isArray(value) || Buffer.isBuffer(value)
-  if (!hasLength && typeof value === 'object' && '0' in (value as object)) {
-    const text = 'is an object, as JSON stores a Float32Array'
-    return { cause: 'typed array', text, remedy: 'Store Array.from(vector)' }
-  }
   const text = problemOfVector(value, vector)
   if (hasLength && value.length !== vector.dimensions * (Array.isArray(value) ? 1 : 4))
     return { cause: 'length', text, remedy: 'Store vectors of that length, or declare the index with other dimensions' }

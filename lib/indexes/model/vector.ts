@@ -47,6 +47,8 @@ export function vectorOfBytes(bytes: Uint8Array, { dimensions }: VectorOptions):
   return bytes
 }
 
+const dimensionsText = (count: number): string => `${count} ${count === 1 ? 'dimension' : 'dimensions'}`
+
 /** Says what is wrong with the bytes or the JSON value of a field. REQUIRES: it is not a vector of this index. */
 export function problemOfVector(value: unknown, { dimensions }: VectorOptions): string {
   if (types.isUint8Array(value)) {
@@ -54,7 +56,7 @@ export function problemOfVector(value: unknown, { dimensions }: VectorOptions): 
     if (value.length !== needed)
       return `has ${value.length} bytes, but needs ${needed}: a 32-bit float for each of its ${dimensions} dimensions`
   } else if (!isList(value)) return 'is not an array of numbers'
-  else if (value.length !== dimensions) return `has ${value.length} dimensions, but needs ${dimensions}`
+  else if (value.length !== dimensions) return `has ${dimensionsText(value.length)}, but needs ${dimensions}`
   return 'has a component that is not a finite 32-bit float'
 }
 
@@ -69,7 +71,7 @@ export function queryVectorOf(given: unknown, { dimensions }: Pick<VectorOptions
   if (!isList(list))
     throw invalid(`The vector of a query must be an array of numbers or a Float32Array, not ${describeType(list)}.`)
   if (list.length !== dimensions)
-    throw invalid(`The vector of the query has ${list.length} dimensions, but the index has ${dimensions}.`)
+    throw invalid(`The vector of the query has ${dimensionsText(list.length)}, but the index has ${dimensions}.`)
   const bad = firstBadIn(list)
   if (bad >= 0)
     throw invalid(`Component ${bad} of the query's vector must be a finite 32-bit float, not ${shown(list[bad])}.`)

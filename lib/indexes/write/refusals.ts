@@ -1,6 +1,7 @@
-// The errors of the writes that an index refuses although it could store them.
+// Refuses the writes that an index cannot check: the error class, and the rule for a unique index without its function.
 
 import { VarveError } from '../../base/errors.ts'
+import type { Source } from '../../base/source.ts'
 import type { IndexRecord } from '../model/records.ts'
 
 /** A server answers it like a duplicate: only the request that has caused it fails. */
@@ -8,6 +9,11 @@ export class RefusedWrite extends VarveError {
   constructor(message: string) {
     super('VARVE_INVALID_ARGUMENT', message)
   }
+}
+
+/** A put of the stored value, as in a change of its expiry, cannot make a duplicate. It may throw a CacheMiss. */
+export function isNewValue(before: Pick<Source, 'get'>, space: number, key: Uint8Array, value: Uint8Array): boolean {
+  return before.get(space, key, true)?.value.equals(value) !== true
 }
 
 /** Refuses a put that a unique index by function cannot check. A server has no way to declare the function. */

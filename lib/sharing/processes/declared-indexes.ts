@@ -60,7 +60,7 @@ export class DeclaredIndexes implements Declarations {
   /** For each index, the last declaration or drop while it is unanswered. */
   readonly #lastTasks = new Map<string, OwnClaim>()
   readonly #withOtherKeys = new WeakSet<LiveIndex>()
-  /** The declarations that may have given way to another process, and have not taken effect since. */
+  /** The declarations that are not confirmed. Each new owner learns that from the claims. */
   readonly #tentative = new WeakSet<LiveIndex>()
 
   constructor(context: IndexContext, process: DeclaringProcess) {
@@ -155,6 +155,7 @@ export class DeclaredIndexes implements Declarations {
     const stored = this.#recordFor({ space, definition })
     const record = stored ?? { id: 0, space: space.name, spaceId: space.id, name, fingerprint }
     const live = new LiveIndex(this.#store, space, record, definition)
+    live.onReady = () => this.#confirm(live)
     this.#live.set(key, live)
     if (fields === undefined) this.#announce()
     if (fields !== undefined && stored !== undefined && this.#isComplete(stored) && !this.#lastTasks.has(key)) {
@@ -182,24 +183,37 @@ export class DeclaredIndexes implements Declarations {
     this.#announce(claim)
   }
 
-  // The opens that hot reloads have left behind never close, so a declaration does not give way to those of its thread.
+  // A thread that changes its own declaration is in a hot reload, whose earlier opens never close.
   #send(live: LiveIndex): Promise<void> {
-    const key = indexKey(live.record)
-    const indexed = IndexedSpace.of(this.#context, live.space)
-    const isReplaced = ({ index }: IndexClaim): boolean =>
-      index !== undefined && indexKey(index) === key && indexed.recordFor(index) !== undefined
-    const isTentative =
-      this.#recordFor(live) === undefined &&
-      !this.#process.opens.some((open) => open !== this && open.claims.some(isReplaced))
-    live.isReadyAsked = false
-    if (isTentative) this.#tentative.add(live)
-    return this.#ask(live, isTentative)
+    const isChanged = ({ index }: IndexClaim): boolean =>
+      index !== undefined &&
+      indexKey(index) === indexKey(live.record) &&
+      index.fingerprint !== live.definition.fingerprint
+    if (this.#recordFor(live) === undefined && !this.#process.opens.some(({ claims }) => claims.some(isChanged)))
+      this.#tentative.add(live)
+    else this.#tentative.delete(live)
+    return this.#ask(live)
   }
 
-  #ask(live: LiveIndex, isTentative: boolean): Promise<void> {
+  #ask(live: LiveIndex): Promise<void> {
     const index = sentIndex(live)
-    if (!isTentative) this.#tentative.delete(live)
+    const isTentative = this.#tentative.has(live)
     return this.#claim({ space: live.space, name: index.name, live }, { type: 'declare', index, isTentative })
+  }
+
+  // The build reports a failure.
+  #confirm(live: LiveIndex): void {
+    if (live.failure !== undefined || !this.#tentative.delete(live)) return
+    if (live.isComplete) this.#claimStored(live)
+    else this.#ask(live).catch(noop)
+  }
+
+  noteConfirmed(index: SentIndex): void {
+    const live = this.#live.get(indexKey(index))
+    if (live?.definition.fingerprint !== index.fingerprint) return
+    // The next owner would get an unanswered declaration again, as a tentative one.
+    if (this.#isPending(live)) this.#confirm(live)
+    else this.#tentative.delete(live)
   }
 
   async #claim(claim: OwnClaim, task: Task): Promise<void> {
@@ -251,16 +265,13 @@ export class DeclaredIndexes implements Declarations {
     if (!agrees) throw otherKeysError(name)
   }
 
-  // A tentative declaration takes effect once the program asks for `ready`, also while the owner is being asked.
   async #askToBuild(live: LiveIndex): Promise<void> {
-    const insists = (): boolean => live.isReadyAsked && this.#tentative.has(live) && live.failure === undefined
-    if (this.#recordFor(live) !== undefined) this.#tentative.delete(live)
-    if (insists()) await this.#ask(live, false)
+    const wasTentative = this.#tentative.has(live)
     try {
       await this.#process.ask({ type: 'build', index: sentIndex(live) })
-      this.#tentative.delete(live)
     } catch (error) {
-      if (!insists()) throw error
+      // The refusal is out of date if the declaration has been confirmed meanwhile.
+      if (!wasTentative || this.#tentative.has(live)) throw error
       await this.#askToBuild(live)
     }
   }

@@ -28,7 +28,7 @@ export interface IndexClaim extends IndexName {
   readonly spaceId?: number
   /** Whether the function disagrees with the stored index, although it has the same fingerprint. */
   readonly hasOtherKeys?: boolean
-  /** Whether the declaration gives way to that of another process, until its own process puts into the space. */
+  /** Whether the declaration gives way to that of another process (owner-indexes.ts). */
   readonly isTentative?: boolean
 }
 
@@ -101,6 +101,8 @@ export type News =
       readonly error: SentError | undefined
     }
   | { readonly notice: 'resting' | 'moved' }
+  /** Ends the tentative state of a declaration. */
+  | { readonly notice: 'confirmed'; readonly index: SentIndex }
   | { readonly notice: 'progress'; readonly index: SentIndex; readonly done: number; readonly total: number }
 
 export type ToOwner = Requests | Question | Question<TaskCall> | NoticeToOwner

@@ -3,11 +3,12 @@
 // Two releases of an application may disagree about an index. So the owner keeps the *claim* of each process: its last
 // declaration or drop of that index.
 //
-// 1. The latest declaration or drop takes effect. But a *tentative* declaration displaces none of another process until
-//    its own process puts into the space, or awaits `ready`. So a job that only reads disturbs nobody.
+// 1. The latest declaration or drop takes effect. But one that differs from the stored index is *tentative*, so that a
+//    job that only reads disturbs nobody: it displaces only tentative ones, and gives way to any other. It is
+//    *confirmed* when its process puts into the space or uses `ready`, or when it displaces another declaration.
 // 2. A declaration that the owner does not maintain is *suspended*. Its process cannot read the index. If the index is
 //    unique, the process cannot put entries into the space either.
-// 3. A suspended declaration is restored when no connected process claims what is stored in its place.
+// 3. A suspended declaration is restored when no connected process has a confirmed claim of what is stored in its place.
 // 4. A function cannot be sent, so the owner uses the one that its own thread has declared. If it has none, it hands
 //    over to the declaring process, provided that this has all functions that the owner needs.
 
@@ -34,6 +35,7 @@ export interface Declarer {
   /** Whether it has left, or the owner is leaving. */
   readonly isGone: boolean
   takeOver(): void
+  tell(news: News): void
 }
 
 /** What this file needs of Owner. */
@@ -52,10 +54,14 @@ interface Claim extends Omit<IndexClaim, 'isTentative'> {
   /** Why the last attempt to restore it has failed. */
   failure?: Error
   isTentative?: boolean
+  /** The messages with writes that its process has sent while the claim was tentative and in effect. */
+  otherWrites?: number
 }
 
 type Declaration = Claim & { readonly index: SentIndex }
 
+/** This many `otherWrites` confirm a claim too, because the search for puts costs each message a third more. */
+const otherWritesMax = 1_000
 /** Processes that start together declare their indexes within this time. */
 const pauseMs = 50
 /** The processes find a new owner within this time. It has several steps, so that a pause of the owner counts once. */
@@ -70,8 +76,6 @@ export class OwnerIndexes {
   readonly #forgetful = new WeakSet<Declarer>()
   /** The messages that `beforeWrites` has dealt with. */
   readonly #prepared = new WeakSet<Requests>()
-  /** The processes that may have a tentative declaration. */
-  readonly #tentative = new WeakSet<Declarer>()
   /** The spaces with a unique index whose function this owner lacks, while a process that has it may still take over. */
   #undeclared: IndexedSpace[]
   readonly #startMs = timers.monotonicMs()
@@ -114,48 +118,43 @@ export class OwnerIndexes {
   }
 
   /** Takes new claims of a process, without replacing the index of another one. */
-  note(from: Declarer, claims: readonly IndexClaim[]): void {
+  note(from: Declarer, claims: readonly (IndexClaim & Pick<Claim, 'failure'>)[]): void {
     const known = this.#claims.get(from) ?? new Map<string, Claim>()
     this.#claims.set(from, known)
     for (const claim of claims) {
       const knownSpace = this.#of(claim).space
       if ((claim.spaceId ?? knownSpace.id) === knownSpace.id) known.set(indexKey(claim), { ...claim, knownSpace })
-      if (claim.isTentative === true) this.#tentative.add(from)
     }
     this.restore()
   }
 
   async declare(index: SentIndex, from: Declarer, isTentative = false): Promise<void> {
-    const claim = { space: index.space, name: index.name, index }
+    const claim = { space: index.space, name: index.name, index, isTentative }
+    const known = this.#claimOf(from, index)
+    // The confirmation of a declaration does not wait a second time.
+    const hasFailed = known?.isTentative && known.failure && known.index?.fingerprint === index.fingerprint
+    const limitMs = hasFailed ? 0 : this.#components.settings.ownerTimeoutMs
     for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
-      if (isTentative && this.#mayDisplace(index, from)) return this.note(from, [{ ...claim, isTentative }])
+      const replaces = !this.#isStored(index) && this.#of(index).names().includes(index.name)
+      if (replaces && isTentative) return this.note(from, [claim])
       const definition = this.#definitionOf(index)
       if (definition !== undefined) return this.#change(claim, from, () => void this.#of(index).declare(definition))
       // The process has dropped or replaced the index since.
       if (!hasFunction(from, index)) return
+      // A handover for an added index must not replace another one.
+      const isReplaced = (one: SentIndex): boolean => this.#isStored(one) && hasOtherFunction(from, one)
+      if (!replaces && this.#neededFunctions().some(isReplaced)) return this.note(from, [claim])
       const offered = new Set(from.functions.map(indexKey))
       const lacking = this.#neededFunctions().find((one) => !offered.has(indexKey(one)))
       const isAble = lacking === undefined && from.rank !== ranks.unable
       if (isAble && waitedMs > 0) from.takeOver()
-      if (!isAble && waitedMs >= this.#components.settings.ownerTimeoutMs) {
-        this.note(from, [claim])
-        throw noOwnerFor(index, lacking)
+      if (!isAble && waitedMs >= limitMs) {
+        const failure = noOwnerFor(index, from, lacking)
+        this.note(from, [{ ...claim, ...(isTentative && { failure }) }])
+        throw failure
       }
       await pauseFor(from)
     }
-  }
-
-  // Whether a declaration would suspend that of another process: by replacing it, or by a handover to a process whose
-  // function differs. Before all processes have connected, any of them may have declared what is stored.
-  #mayDisplace(index: SentIndex, from: Declarer): boolean {
-    const isDefended = (named: IndexName): boolean =>
-      !this.#hasGathered || this.#rivalsOf(named).some((rival) => rival !== from)
-    if (this.#isStored(index)) return false
-    if (this.#of(index).names().includes(index.name)) return isDefended(index)
-    const isOtherThere = (one: SentIndex): boolean =>
-      !hasFunction(from, one) && from.functions.some((its) => indexKey(its) === indexKey(one))
-    const replaced = this.#definitionOf(index) === undefined ? this.#neededFunctions().filter(isOtherThere) : []
-    return replaced.some((one) => this.#isStored(one) && isDefended(one))
   }
 
   /**
@@ -163,22 +162,24 @@ export class OwnerIndexes {
    * for a process that has the function of a unique index.
    */
   beforeWrites(from: Declarer, message: Requests, bytes: Buffer): Promise<void> | undefined {
-    if ((this.#undeclared.length === 0 && !this.#tentative.has(from)) || this.#prepared.has(message)) return undefined
-    this.#undeclared = this.#isEarly ? this.#undeclared.filter(({ undeclared }) => undeclared.length > 0) : []
-    if (this.#tentativeOf(from).length === 0) this.#tentative.delete(from)
-    if (this.#undeclared.length === 0 && !this.#tentative.has(from)) return undefined
+    if (this.#undeclared.length > 0)
+      this.#undeclared = this.#isEarly ? this.#undeclared.filter(({ undeclared }) => undeclared.length > 0) : []
+    if ((this.#undeclared.length === 0 && !this.#hasTentative(from)) || this.#prepared.has(message)) return undefined
     this.#prepared.add(message)
     return putTargetsOf(this.#components, message, bytes).then((targets) => this.#prepare(from, targets))
   }
 
   async #prepare(from: Declarer, { values, hashes }: PutTargets): Promise<void> {
-    const isPutInto = ({ index, knownSpace: { id } }: Declaration): boolean =>
-      values.has(id) || (hashes.has(id) && index.options.hashes !== undefined)
-    for (const claim of this.#tentativeOf(from).filter(isPutInto)) {
-      claim.isTentative = false
+    for (const claim of this.#declarationsOf(from).filter(({ isTentative }) => isTentative)) {
+      const { index, knownSpace, otherWrites = 0 } = claim
+      const isPutInto = values.has(knownSpace.id) || (hashes.has(knownSpace.id) && index.options.hashes !== undefined)
+      claim.otherWrites = this.#of(index).maintains(index) ? otherWrites + 1 : 0
+      if (!isPutInto && claim.otherWrites < otherWritesMax) continue
       await this.#serving.begun()
       // `refusalsFor` and the reads of the index report a failure.
-      await this.declare(claim.index, from).catch(noop)
+      await this.declare(index, from).catch(noop)
+      // After a handover, the next owner gets the put, and confirms the declaration.
+      if (!from.isGone) from.tell({ notice: 'confirmed', index })
     }
     const mayBeDeclared = ({ space, undeclared }: IndexedSpace): boolean =>
       values.has(space.id) && undeclared.some((record) => !this.#hasGathered || this.#isOffered(record, from))
@@ -195,8 +196,9 @@ export class OwnerIndexes {
     return this.#present().some((one) => one !== except && offers(one))
   }
 
-  #tentativeOf(from: Declarer): Declaration[] {
-    return this.#declarationsOf(from).filter(({ isTentative }) => isTentative === true)
+  #hasTentative(from: Declarer): boolean {
+    for (const { isTentative } of this.#claims.get(from)?.values() ?? []) if (isTentative) return true
+    return false
   }
 
   drop({ space, name }: IndexName, from: Declarer): Promise<void> {
@@ -244,23 +246,27 @@ export class OwnerIndexes {
     for (const from of this.#present()) {
       for (const claim of this.#suspendedOf(from)) {
         try {
-          if (!from.isGone) this.#restore(claim.index, from)
+          if (!from.isGone) this.#restore(claim, from)
         } catch (error) {
           claim.failure = toVarveError(error)
         }
       }
     }
-    // A declaration that has taken effect does not take the index back from a later one.
-    for (const from of this.#present())
-      for (const claim of this.#tentativeOf(from)) claim.isTentative = !this.#isStored(claim.index)
   }
 
-  #restore(index: SentIndex, from: Declarer): void {
+  #restore(claim: Declaration, from: Declarer): void {
+    const { index } = claim
     const isStored = this.#isStored(index)
     if (!isStored && (!this.#hasGathered || this.#rivalOf(index) !== undefined)) return
     const definition = this.#definitionOf(index)
+    if (definition === undefined && !(this.#hasGathered && this.#canOwn(from, index))) return
+    // Otherwise two tentative declarations would displace each other for ever.
+    if (!isStored && claim.isTentative && this.#claimantsOfStored(index).length > 0) {
+      claim.isTentative = false
+      from.tell({ notice: 'confirmed', index })
+    }
     if (definition !== undefined) this.#of(index).declare(definition)
-    else if (this.#hasGathered && this.#canOwn(from, index)) {
+    else {
       // A process leaves the lock to others while an index is stored whose function it lacks.
       if (!isStored) this.#of(index).drop(index.name).catch(noop)
       from.takeOver()
@@ -289,12 +295,18 @@ export class OwnerIndexes {
 
   /** Whether the process has all functions that the owner needs. */
   areMaintainedBy(other: Declarer): boolean {
-    return this.#neededFunctions().every((index) => hasFunction(other, index))
+    return this.#lackedBy(other) === undefined
+  }
+
+  #lackedBy(other: Declarer): SentIndex | undefined {
+    const givesWay = (index: SentIndex): boolean =>
+      this.#isStored(index) && hasOtherFunction(other, index) && this.#defendersOfStored(index).length === 0
+    return this.#neededFunctions().find((index) => !hasFunction(other, index) && !givesWay(index))
   }
 
   #neededFunctions(): SentIndex[] {
     // The owner's own claim of what is stored may be the declaration that it is just replacing.
-    const isFree = (index: SentIndex): boolean => this.#claimantsOfStored(index).every(({ isLocal }) => isLocal)
+    const isFree = (index: SentIndex): boolean => this.#defendersOfStored(index).every(({ isLocal }) => isLocal)
     return this.#own.functions.filter((index) => this.#isStored(index) || isFree(index))
   }
 
@@ -312,14 +324,15 @@ export class OwnerIndexes {
     })
   }
 
-  // The process whose claim keeps a declaration suspended. A claim that no owner can maintain does not count.
-  #rivalOf(wanted: SentIndex): Declarer | undefined {
-    return this.#isStored(wanted) ? undefined : this.#rivalsOf(wanted)[0]
+  #defendersOfStored(named: IndexName): Declarer[] {
+    return this.#claimantsOfStored(named).filter((one) => !this.#claimOf(one, named)?.isTentative)
   }
 
-  #rivalsOf(named: IndexName): Declarer[] {
-    return this.#claimantsOfStored(named).filter((one) => {
-      const index = this.#claimOf(one, named)?.index
+  // The process whose claim keeps a declaration suspended. A claim that no owner can maintain does not count.
+  #rivalOf(wanted: SentIndex): Declarer | undefined {
+    if (this.#isStored(wanted)) return undefined
+    return this.#defendersOfStored(wanted).find((one) => {
+      const index = this.#claimOf(one, wanted)?.index
       return index === undefined || this.#of(index).maintains(index) || this.#canOwn(one, index)
     })
   }
@@ -339,8 +352,7 @@ export class OwnerIndexes {
     }
     if (this.#definitionOf(index) !== undefined)
       return this.#claimOf(from, index)?.failure ?? droppedIndexError(index.name)
-    const lacking = this.#neededFunctions().find((one) => !hasFunction(from, one))
-    return noOwnerFor(index, lacking)
+    return noOwnerFor(index, from, this.#lackedBy(from))
   }
 
   #present(): Declarer[] {
@@ -391,16 +403,20 @@ const pauseFor = ({ isLocal }: Declarer): Promise<void> => sleep(isLocal ? keepA
 const hasFunction = ({ functions }: Declarer, { space, name, fingerprint }: SentIndex): boolean =>
   functions.some((one) => one.space === space && one.name === name && one.fingerprint === fingerprint)
 
+const hasOtherFunction = (from: Declarer, index: SentIndex): boolean =>
+  !hasFunction(from, index) && from.functions.some((one) => indexKey(one) === indexKey(index))
+
 const textOf = ({ fields, options }: SentIndex): string =>
   `${fields === undefined ? 'a function' : JSON.stringify(fields)}, ${JSON.stringify(options)}`
 
 const deedOf = (index: SentIndex | undefined): string =>
   index === undefined ? 'has dropped it' : `has replaced it with another declaration (${textOf(index)})`
 
+const versionAdvice =
+  'If both functions return the same keys, as after a bundler has rewritten one, give both the same option version.'
+
 const versionHint = (ours: SentIndex, theirs: SentIndex | undefined): string =>
-  ours.fields === undefined && theirs !== undefined && theirs.fields === undefined
-    ? ' If both functions return the same keys, as after a bundler has rewritten one, give both the same option version.'
-    : ''
+  ours.fields === undefined && theirs !== undefined && theirs.fields === undefined ? ` ${versionAdvice}` : ''
 
 function suspendedError(index: SentIndex, { wire }: Declarer, deed: string, theirs?: SentIndex): VarveError {
   const refused =
@@ -413,16 +429,23 @@ function suspendedError(index: SentIndex, { wire }: Declarer, deed: string, thei
 
 function tentativeError(index: SentIndex, { wire }: Declarer, theirs: SentIndex | undefined): VarveError {
   const deed = theirs === undefined ? 'has dropped it' : `uses another declaration (${textOf(theirs)})`
+  const refused =
+    theirs?.options.unique === true ? 'reads of the index and its puts into the space' : 'reads of the index'
+  const cost = theirs === undefined ? '' : ` The other process's ${refused} then reject.`
   return new VarveError(
     'VARVE_CLOSED',
-    `The index '${index.name}' is suspended, because process ${wire.peerPid} ${deed}.${versionHint(index, theirs)} To replace that index, await index.ready or put an entry into its space; it is then suspended in the other process.`
+    `The index '${index.name}' is suspended, because process ${wire.peerPid} ${deed}.${versionHint(index, theirs)} To make this declaration take effect, await index.ready or put an entry into the space.${cost}`
   )
 }
 
-function noOwnerFor(wanted: SentIndex, lacking: SentIndex | undefined): VarveError {
-  const reason = lacking === undefined ? 'has failed to take over' : `has not declared that of '${lacking.name}'`
+function noOwnerFor(wanted: SentIndex, from: Declarer, lacking: SentIndex | undefined): VarveError {
+  const remedy = 'Declare all indexes by function directly after open, or use indexes by field.'
+  let rest = `has failed to take over. ${remedy}`
+  if (lacking !== undefined && hasOtherFunction(from, lacking))
+    rest = `has another function for '${lacking.name}'. ${versionAdvice} To replace that index, await its ready first.`
+  else if (lacking !== undefined) rest = `has not declared that of '${lacking.name}'. ${remedy}`
   return new VarveError(
     'VARVE_OWNER_ONLY',
-    `The index '${wanted.name}' cannot be maintained: the owner, process ${process.pid}, has not declared its function, and this process ${reason}. Declare all indexes by function directly after open, or use indexes by field.`
+    `The index '${wanted.name}' cannot be maintained: the owner, process ${process.pid}, has not declared its function, and this process ${rest}`
   )
 }

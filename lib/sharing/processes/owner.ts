@@ -167,7 +167,8 @@ export class Owner {
       isClosing: false,
       isGone: false,
       held: undefined,
-      takeOver: () => this.leaveInBackground(peer)
+      takeOver: () => this.leaveInBackground(peer),
+      tell: (news) => send(peer, news)
     }
     this.#peers.add(peer)
     wire.start(

@@ -227,6 +227,7 @@ class SharingProcess implements AccessRules, MirrorUser {
     if (news.notice === 'stats') this.#admin.noteOwnerStats(news.stats as Stats)
     else if (news.notice === 'resting') this.#rest = 'granted'
     else if (news.notice === 'moved') this.#endRest()
+    else if (news.notice === 'confirmed') this.declarations.noteConfirmed(news.index)
     else if (news.notice === 'progress')
       callListener(() => this.declarations.definitionOf(news.index)?.onProgress?.(news.done, news.total))
     else if (news.notice === 'event') {

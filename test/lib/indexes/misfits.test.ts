@@ -38,8 +38,8 @@ test.each(modes)('each kind of write refuses a misfit, and stores nothing (%s)',
 test('the first put after the declaration is checked, before the record of the index is written', async () => {
   const { db } = await openAs('the owner')
   db.index('v', 'v', vectorOf(2))
-  expect(() => db.putSync('a', { v: [1] })).toThrow('has 1 dimensions, but needs 2')
-  await Promise.all([expect(db.put('a', { v: [1] })).rejects.toThrow('has 1 dimensions'), db.put('b', { v: [1, 2] })])
+  expect(() => db.putSync('a', { v: [1] })).toThrow('has 1 dimension, but needs 2')
+  await Promise.all([expect(db.put('a', { v: [1] })).rejects.toThrow('has 1 dimension'), db.put('b', { v: [1, 2] })])
   expect(await nearest(db, [0, 0])).toEqual(['b'])
 })
 
@@ -47,15 +47,15 @@ test.each(['the owner', 'a sharing process'] as const)('%s moves to a model with
   const { db } = await openAs(mode, { logger: { info() {}, warn() {}, error() {} } })
   db.index('v', 'v', vectorOf(1))
   await Promise.all([db.put('a', { v: [1] }), db.put('b', { v: [2] }), db.put('c', {}), db.hash('h').set('v', [3])])
-  await expect(db.index('v', 'v', vectorOf(2)).ready).rejects.toThrow("such as 'a', whose field 'v' has 1 dimensions")
+  await expect(db.index('v', 'v', vectorOf(2)).ready).rejects.toThrow("such as 'a', whose field 'v' has 1 dimension")
   // An entry may keep its old vector, but not get another one of that length.
   await Promise.all([
     db.put('a', { v: [1], seen: true }),
     db.touch('b', { ttl: 3_600_000 }),
     db.hash('h').set('seen', 1)
   ])
-  await expect(db.put('a', { v: [5] })).rejects.toThrow('has 1 dimensions')
-  await expect(db.hash('h').set('v', [5])).rejects.toThrow('has 1 dimensions')
+  await expect(db.put('a', { v: [5] })).rejects.toThrow('has 1 dimension')
+  await expect(db.hash('h').set('v', [5])).rejects.toThrow('has 1 dimension')
   expect((await db.query({ where: { v: { missing: true } } })).map(([key]) => key)).toEqual(['a', 'b', 'c', 'h'])
   await Promise.all([db.put('a', { v: [1, 1] }), db.del('b')])
   await expect(db.index('v', 'v', vectorOf(2)).ready).rejects.toThrow("such as 'h'")

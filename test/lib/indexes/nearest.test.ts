@@ -58,7 +58,7 @@ test('a wrong query is refused with its reason', async () => {
   const { cursor } = await db.page({ nearest: { index: 'v', vector: [1, 1] }, limit: 1 })
   const near = (wrong: object) => ({ nearest: { ...origin, ...wrong } })
   const cases: [object, string][] = [
-    [near({ vector: [1] }), 'has 1 dimensions, but the index has 2'],
+    [near({ vector: [1] }), 'has 1 dimension, but the index has 2'],
     [near({ vector: Buffer.alloc(7) }), 'has 7 bytes, but the index needs 8'],
     [near({ vector: [1, Number.NaN] }), 'Component 1'],
     [near({ vector: '12' }), 'must be an array of numbers'],

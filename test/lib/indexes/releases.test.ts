@@ -175,6 +175,84 @@ describe('a declaration that differs from that of another process', () => {
     expect([await added.count(), await job.index('id').count()]).toEqual([2, 2])
   })
 
+  test.each<[string, (job: Users) => Promise<unknown>]>([
+    ['ready', (job) => outcomeOf(job.space<string, User>('reports').index('born', born).ready)],
+    ['a put', (job) => job.space('reports').put('a', ada)]
+  ])('does not take effect with %s for a further index', async (_, call) => {
+    const { app, job, used } = await beside('app')
+    const added = job.space<string, User>('reports').index('born', born)
+    await call(job)
+    await expect(added.count()).rejects.toThrow(/another function for 'id'.* version/)
+    expect([await outcomeOf(app.put('eve', ada)), await used.get('ada')]).toEqual(['VARVE_DUPLICATE_KEY', ada])
+  })
+
+  test('takes effect together with a further index if the program awaits both', async () => {
+    const { job, index } = await beside('app')
+    const added = job.index('born', born)
+    await Promise.all([added.ready, index.ready])
+    expect([await added.get(1815), await index.get('ada')]).toEqual([ada, ada])
+  })
+
+  describe.each([
+    ['function', (db: Users) => db.index('id', minified, unique), (db: Users) => db.index('id', email, unique)],
+    ['field', (db: Users) => db.index('id', 'email', unique), (db: Users) => db.index('id', 'email')]
+  ])('by %s, which is in effect only because its process was alone,', (_, ofApp, ofJob) => {
+    async function alone(hasMetApp = false): Promise<Users> {
+      const app = await start()
+      ofApp(app)
+      await app.put('ada', ada)
+      if (!hasMetApp) await app.close()
+      const job = await start(app.path)
+      const index = ofJob(job)
+      if (hasMetApp) await expect(index.count()).rejects.toThrow('suspended')
+      await app.close()
+      expect(await whenRestored('id', () => index.count())).toBe(1)
+      return job
+    }
+
+    test.each([true, false])('gives way for good to a process that starts later (%#)', async (hasMetApp) => {
+      const job = await alone(hasMetApp)
+      await job.space('other').put('a', ada)
+      const used = ofApp(await start(job.path))
+      expect(await used.get('ada')).toEqual(ada)
+      for (const db of [job, await start(job.path)]) await expect(ofJob(db).count()).rejects.toThrow('suspended')
+      expect(await used.get('ada')).toEqual(ada)
+    })
+
+    test.each<[string, (job: Users) => Promise<unknown>]>([
+      ['a put', (job) => job.put('ada', ada)],
+      ['ready', (job) => job.index('id').ready.then(() => job.drain())],
+      [
+        'many writes to another space',
+        async (job) => {
+          for (let n = 0; n < 1_000; n++) await job.space('other').put('a', ada)
+        }
+      ]
+    ])('stays in effect after %s', async (_, call) => {
+      const job = await alone()
+      await call(job)
+      await expect(ofApp(await start(job.path)).count()).rejects.toThrow('suspended')
+      expect(await job.index('id').count()).toBe(1)
+    })
+  })
+
+  test('stays in effect under the next owner after a put', async () => {
+    const first = await start()
+    const app = await start(first.path)
+    const used = app.index('id', 'email')
+    await app.put('ada', ada)
+    await first.close()
+    await app.drain()
+    await expect((await start(app.path)).index('id', 'born').count()).rejects.toThrow('suspended')
+    expect(await used.get('ada')).toEqual(ada)
+  })
+
+  test('takes effect at once if it replaces a declaration of its own open', async () => {
+    const { app } = await beside('app')
+    await (await start(app.path)).index('id', minified, unique).ready
+    expect(await app.index('id', born, unique).get(1815)).toEqual(ada)
+  })
+
   test('by field waits in the same way', async () => {
     const old = await start()
     await old.index('id', 'email').ready
@@ -254,6 +332,13 @@ describe('a writer without the function', () => {
     void owner.dropIndex('id')
     await owner.put('a', ada)
     await db.put('b', ada)
+  })
+
+  test.each(modes)('may change the expiry of an entry (%s)', async (mode) => {
+    const { db } = await openAs(mode, {}, await left())
+    expect([await db.touch('ada', { ttl: 3_600_000 }), await db.persist('ada')]).toEqual([true, true])
+    expect(await db.transaction((tx) => tx.touch('bo', { ttl: 3_600_000 }))).toBe(true)
+    expect(await outcomeOf(db.put('bo', ada))).toBe('VARVE_INVALID_ARGUMENT')
   })
 
   test('may put as soon as it has declared the index', async () => {

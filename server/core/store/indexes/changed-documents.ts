@@ -1,11 +1,12 @@
 // Finds the documents that the last writes of a workspace have changed, and derives their index entries in slices.
 
 import { DiskMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
-import { type BeforeNeighbours, Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
+import { type BeforeNeighbours, Derivation, isNewValue, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import { isHead, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { keysAheadMax, loadEntries, withLoad } from '../load-ahead.ts'
 import { type Key, systemDatabase } from '../store.ts'
 import { indexSourceOf, WorkspaceSink } from './catalog.ts'
+import type { Budget } from './types.ts'
 
 export interface Changed {
   readonly database: number
@@ -39,27 +40,29 @@ export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounte
   return all
 }
 
-/** Whether the writes that are not indexed yet put a string into the database. */
-export function putsValueInto({ writes, indexedEnd }: Workspace, database: number): boolean {
+/** Whether the writes that are not indexed yet put a new string into the database. It may throw a CacheMiss. */
+export function putsValueInto(workspace: Workspace, database: number): boolean {
+  const { writes, indexedEnd } = workspace
+  const before = workspace.upTo(indexedEnd)
   for (let at = indexedEnd; at < writes.length; at++) {
     const write = writes[at] as Write
-    if (write.space === database && write.type === 'put' && !isHead(write)) return true
+    if (write.space !== database || write.type !== 'put' || isHead(write)) continue
+    if (isNewValue(before, database, write.key, write.value)) return true
   }
   return false
 }
 
-/** `isOwn`: the server itself makes the writes, as in a move of slots, so the documents were accepted before. */
 export function derivationOn(
   workspace: Workspace,
   database: number,
   indexes: readonly StoredIndex[],
   beforeNeighbours: BeforeNeighbours,
-  isOwn: boolean
+  { isOwn }: Budget
 ): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
   const derivation = new Derivation(indexes, before, after, new WorkspaceSink(workspace), beforeNeighbours)
-  derivation.acceptsMisfits = isOwn
+  derivation.acceptsMisfits = isOwn === true
   return derivation
 }
 

@@ -28,11 +28,9 @@ import {
   type IndexRecord,
   isBuiltFor,
   isOutdatedIn,
-  markIn,
   needsBuild,
   newRecord,
   noteOnlyRanges,
-  noteOrphans,
   noteOutdated,
   putNewIndex,
   rangeOf,
@@ -177,13 +175,13 @@ export class StoreIndexes implements Indexes {
     if (this.#declaredIn.size > 0 || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
   }
 
-  update(workspace: Workspace, budget: Budget, isOwn = false): Steps<void> | undefined {
+  update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
     let steps: Steps<void> | undefined
     try {
-      steps = this.#stepsOf(workspace, budget, isOwn)
+      steps = this.#stepsOf(workspace, budget)
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
-      steps = this.#updateAll(workspace, budget, isOwn)
+      steps = this.#updateAll(workspace, budget)
     }
     return steps === undefined ? void workspace.markIndexed() : allOrNothing(workspace, steps)
   }
@@ -198,7 +196,7 @@ export class StoreIndexes implements Indexes {
   *withUpdate<Result>(workspace: Workspace, writes: DocumentWrites<Result>, counter: WorkCounter): Steps<Result> {
     const outcome = writes(workspace, counter)
     const result = 'result' in outcome ? outcome.result : yield* outcome
-    if (this.mayExist) yield* this.update(workspace, counter, true) ?? []
+    if (this.mayExist) yield* this.update(workspace, asOwn(counter)) ?? []
     workspace.markIndexed()
     return result
   }
@@ -280,28 +278,28 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Returns undefined if there is nothing to derive. Most requests write one document, and need no list of changes. */
-  #stepsOf(workspace: Workspace, budget: Budget, isOwn: boolean): Steps<void> | undefined {
+  #stepsOf(workspace: Workspace, budget: Budget): Steps<void> | undefined {
     const { writes, indexedEnd } = workspace
-    if (writes.length - indexedEnd > fewWrites) return this.#updateAll(workspace, budget, isOwn)
+    if (writes.length - indexedEnd > fewWrites) return this.#updateAll(workspace, budget)
     let only: Extract<Write, { key: Key }> | undefined
     for (let at = indexedEnd; at < writes.length; at++) {
       const write = writes[at] as Write
       if (!changesDocuments(write)) continue
       if (only !== undefined || (write.type !== 'put' && write.type !== 'del'))
-        return this.#updateAll(workspace, budget, isOwn)
+        return this.#updateAll(workspace, budget)
       only = write
     }
     if (only === undefined) return undefined
-    const indexes = this.#maintainedIn(workspace, only.space, budget, isOwn)
+    const indexes = this.#maintainedIn(workspace, only.space, budget)
     if (indexes.length === 0) return undefined
-    return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours, isOwn).keyInSteps(only.key, budget)
+    return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours, budget).keyInSteps(only.key, budget)
   }
 
-  *#updateAll(workspace: Workspace, budget: Budget, isOwn: boolean): Steps<void> {
+  *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
     for (const changed of yield* changedIn(workspace, budget)) {
-      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database, budget, isOwn))
+      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database, budget))
       if (indexes.length === 0) continue
-      const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours, isOwn)
+      const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours, budget)
       yield* deriveAll(workspace, changed, derivation, budget)
       // The snapshot of a dry run may be older than orphans that the index has got since.
       if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans || budget.isDryRun) continue
@@ -326,13 +324,15 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */
-  #maintainedIn(workspace: Workspace, database: number, counter: WorkCounter, isOwn: boolean): readonly StoredIndex[] {
-    const catalog = this.#catalogOf(workspace, counter)
+  #maintainedIn(workspace: Workspace, database: number, budget: Budget): readonly StoredIndex[] {
+    const catalog = this.#catalogOf(workspace, budget)
     const { member, isEmbedded } = this.#context
     for (const record of catalog.byFunction(database)) {
-      if (member !== undefined) bypass(workspace, database, record, isOwn)
-      // The library would refuse the whole batch, with the requests of other clients.
-      else if (!isEmbedded && record.unique && putsValueInto(workspace, database)) throw undeclaredError(record, true)
+      // Under a single server, the library would refuse the whole batch, with the requests of other clients.
+      if (record.unique && !isEmbedded && !budget.isOwn && putsValueInto(workspace, database))
+        throw undeclaredError(record, true)
+      if (member !== undefined && !isOutdatedIn(workspace, systemDatabase, record.id))
+        noteOutdated(workspace, systemDatabase, record.id)
     }
     return catalog.of(database)
   }
@@ -349,19 +349,13 @@ export class StoreIndexes implements Indexes {
   }
 }
 
-// A member cannot maintain an index by function. A unique one stays up to date but for orphans, because it admits only
-// deletes. An outdated one, as in a cluster that an earlier release has founded, has stopped to guarantee anything.
-function bypass(workspace: Workspace, database: number, record: IndexRecord, isOwn: boolean): void {
-  const { id, unique } = record
-  if (isOutdatedIn(workspace, systemDatabase, id)) return
-  const hasPuts = unique === true && putsValueInto(workspace, database)
-  if (hasPuts && !isOwn) throw undeclaredError(record, true)
-  if (hasPuts || unique !== true) noteOutdated(workspace, systemDatabase, id)
-  else if (
-    (markIn(workspace, systemDatabase, id, 'swept') ?? markIn(workspace, systemDatabase, id, 'sweep')) !== undefined
-  )
-    noteOrphans(workspace, systemDatabase, id)
-}
+const asOwn = (counter: WorkCounter): Budget => ({
+  isOwn: true,
+  get isSliceOver() {
+    return counter.isSliceOver
+  },
+  spend: (units) => counter.spend(units)
+})
 
 /** No step of a build visits more keys. */
 const stepKeysMax = 350

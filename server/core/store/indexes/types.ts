@@ -8,8 +8,13 @@ import type { DeletedRanges } from './deleted-ranges.ts'
 /** Writes of the server itself. They return their result, or the steps to it. After a thrown CacheMiss they run again. */
 export type DocumentWrites<Result> = (workspace: Workspace, counter: WorkCounter) => Steps<Result> | { result: Result }
 
-/** The counter of a request's work. The writes of a dry run are discarded. */
-export type Budget = WorkCounter & { readonly isDryRun?: true }
+/** The counter of a request's work. */
+export interface Budget extends WorkCounter {
+  /** The writes are discarded. */
+  readonly isDryRun?: true
+  /** The server itself makes the writes, as in a move of slots, so their documents were accepted before. */
+  readonly isOwn?: true
+}
 
 export interface Indexes {
   /** All work of `updateNow`, `runBriefly` and `declare` so far, in units of about a microsecond. */

@@ -149,7 +149,7 @@ test('a vector of another length is refused, and ready reports one that was stor
   await client.put('old', { v: [1] } as Person)
   const declared = () => client.index('v', 'v', { vector: { dimensions: 2, metric: 'l2' } })
   await expect(declared().ready).rejects.toThrow("such as 'old'")
-  await expect(client.put('new', { v: [1] } as Person)).rejects.toThrow('has 1 dimensions, but needs 2')
+  await expect(client.put('new', { v: [1] } as Person)).rejects.toThrow('has 1 dimension, but needs 2')
   await client.put('old', { v: [1, 2] } as Person)
   await declared().ready
 })

@@ -40,7 +40,8 @@ const servers: Record<string, (hasFunction: boolean) => Promise<Call>> = {
     if (!hasFunction) return call
     await call('SET', 'a', 1)
     await records.put('index:9', { space: '', spaceId: 1, name: 'f', fingerprint: '', unique: true })
-    for (const mark of ['complete', 'swept']) await records.put(`index-${mark}:9`, true)
+    // Without the mark 'complete' it is outdated, as after a delete by a program that has not declared it.
+    await records.put('index-swept:9', true)
     await records.put('indexes', { formatVersion: 1 })
     return call
   }
@@ -58,13 +59,14 @@ test.each(Object.entries(servers))('%s refuses only the request with a misfit', 
     'EXPIRE old 1000',
     'DBSIZE'
   ]
-  expect(await replies(call, lines)).toEqual(containing('OK', 'has 1 dimensions', 'has 3 bytes', '1', '1', '3'))
+  expect(await replies(call, lines)).toEqual(containing('OK', 'has 1 dimension', 'has 3 bytes', '1', '1', '3'))
   expect(await replies(call, ['VARVE.INDEX LIST', 'DEL old'])).toEqual(containing("such as 'old'", '1'))
   expect(JSON.stringify(await call('VARVE.INDEX', 'LIST'))).not.toContain('such as')
 })
 
 test.each(Object.entries(servers))('%s stores no string past a unique index by function', async (_, start) => {
   const call = await start(true)
+  expect(await replies(call, ['EXPIRE a 1000', 'PERSIST a'])).toEqual(['1', '1'])
   const lines = ['SET b 1', 'DEL a', 'SET b 1', 'RPUSH list 1', 'SELECT 1', 'SET b 1', 'SELECT 0', 'EXISTS a b']
   const refusal = 'varve index drop f'
   expect(await replies(call, lines)).toEqual(containing(refusal, '1', refusal, '1', 'OK', 'OK', 'OK', '0'))

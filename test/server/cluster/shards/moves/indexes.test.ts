@@ -86,7 +86,7 @@ test('a vector that was stored before its index moves, although a client cannot 
   const a = await shards.connect('a')
   for (const line of ['SET {b}0 {"n":[1]}', 'SET {b}1 {"n":[1,2]}', `HSET {b}2 n [1] ${filler}`]) await a(line)
   for (const shard of ['a', 'b']) await declare(shards, shard, 'n', { ...byN, vector: { dimensions: 2, metric: 'l2' } })
-  expect(JSON.stringify(await a('SET {b}3 {"n":[1]}').catch(String))).toContain('has 1 dimensions')
+  expect(JSON.stringify(await a('SET {b}3 {"n":[1]}').catch(String))).toContain('has 1 dimension')
   await shards.move()
   expect(await both(shards)).toEqual([{ n: 0 }, { n: 3 }])
 })
