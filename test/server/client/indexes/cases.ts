@@ -358,16 +358,6 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
     }
   },
 
-  async 'a lookup of null in a unique index returns no entry that lacks the field'(db) {
-    await Promise.all([db.index('token', 'token', { unique: true }).ready, db.index('team', 'team').ready])
-    await db.put('ada', { born: 1815 } as never)
-    await expect(db.index('token').get(null)).rejects.toThrow("the unique index 'token' takes no null")
-    expect([await db.index('team').get(null), await found(db, { where: { token: null } })]).toEqual([
-      { born: 1815 },
-      'ada'
-    ])
-  },
-
   async 'an expired field of a hash is absent, also after its removal'(db) {
     const board = db.index('board', ['p', 'due'], { hashes: true })
     await board.ready
@@ -395,6 +385,16 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
 
 /** Shards refuse these indexes. */
 export const uniqueCases: typeof cases = {
+  async 'a lookup of null in a unique index returns no entry that lacks the field'(db) {
+    await Promise.all([db.index('token', 'token', { unique: true }).ready, db.index('team', 'team').ready])
+    await db.put('ada', { born: 1815 } as never)
+    await expect(db.index('token').get(null)).rejects.toThrow("the unique index 'token' takes no null")
+    expect([await db.index('team').get(null), await found(db, { where: { token: null } })]).toEqual([
+      { born: 1815 },
+      'ada'
+    ])
+  },
+
   async 'a unique index refuses a duplicate, also right after its declaration'(db) {
     await db.put('ada', people.ada)
     db.index('email', 'email', { unique: true })
