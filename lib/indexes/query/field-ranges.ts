@@ -1,9 +1,11 @@
 // What a condition on an index by field accepts. A bound compares only with keys of its own type: the first column in
 // which a key differs from the bound must have the type that the bound has there. A bound null has no type.
+// With several columns, neither has a *sentinel*: a value that stands for the lowest or highest key of a column.
 //
 //   { gte: 18 }                      numbers from 18 on; not '9'
 //   { prefix: [1], lt: [1, 5] }      [1, 4]; neither [1, null] nor [1, true]
 //   { gte: [1, 5] }                  [1, 6] and [2, null]; neither [1, 'a'] nor ['a', 6]
+//   { gte: [1], lt: [1, '\uffff'] }  [1, null], [1, 4] and [1, 'a']
 //
 // A condition that names no key, such as {}, accepts the keys whose first column is not null.
 
@@ -33,12 +35,25 @@ export function checkBounds(fields: IndexFields, range: IndexRange): void {
       throw invalid(
         `A key has the columns ${shown(fields)}, so ${name} takes an array. Write { ${name}: ${shown([key])} }.`
       )
-    else if (key.some(Array.isArray) || (name === 'prefix' && key.length > fields.length))
+    else if (name === 'prefix' ? key.some(Array.isArray) || key.length > fields.length : key.some(isFilledArray)) {
+      const advice = name === 'prefix' ? '' : ' For all keys that begin with some columns, use prefix.'
       throw invalid(
-        `A key has the columns ${shown(fields)}, so ${name} takes at most one value for each, and none is an array.`
+        `A key has the columns ${shown(fields)}, so ${name} takes at most one value for each, and none is an array.${advice}`
       )
+    }
   }
 }
+
+const isFilledArray = (column: unknown): boolean => Array.isArray(column) && column.length > 0
+
+const highestTexts = /^(?:[~\xff]+$|[\uffff\u{10ffff}])/u
+
+const isLowest = (column: unknown): boolean => column === '' || column === Number.NEGATIVE_INFINITY
+
+const isHighest = (column: unknown): boolean =>
+  typeof column === 'string'
+    ? highestTexts.test(column)
+    : column === Number.POSITIVE_INFINITY || Array.isArray(column) || types.isUint8Array(column)
 
 /** Returns the sorted spans of the terms that meet the bounds. `withNulls`: also {} accepts every key. */
 export function fieldSpansOf(fields: IndexFields, range: IndexRange, coder: TermCoder, withNulls: boolean): Span[] {
@@ -48,11 +63,15 @@ export function fieldSpansOf(fields: IndexFields, range: IndexRange, coder: Term
     eq !== undefined || 'in' in range || prefix !== undefined || (gt ?? gte ?? lt ?? lte ?? null) !== null
   const all = withNulls || namesKey ? { start: '', end: typesEnd } : isSingle ? nonNull : prefixed(rowTag, nonNull)
   let spans = [intersection(all, termSpanOf(range, coder))]
+  // A range up to a sentinel is meant to cross the types, so its lower bound has no type in that column either.
+  const isOpen = (depth: number): boolean => [lt, lte].some((upper) => Array.isArray(upper) && isHighest(upper[depth]))
   const restrict = (bound: unknown, isLower: boolean): void => {
     if (bound === undefined || bound === null) return
     const columns = isSingle ? [bound] : (bound as readonly unknown[]).slice(0, fields.length)
     for (let depth = 0; depth < columns.length; depth++) {
-      if (columns[depth] === null) continue
+      if (Array.isArray(columns[depth])) return
+      const isSentinel = isOpen(depth) || (isLower && isLowest(columns[depth]))
+      if (columns[depth] === null || (isSentinel && !isSingle && fields.length > 1)) continue
       const before = isSingle ? '' : coder.prefixOf(columns.slice(0, depth))
       const tag = tagOf(columns[depth])
       const start = before + (isLower ? String.fromCharCode(tag + 0x10) : nullTerm)

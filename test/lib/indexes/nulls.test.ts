@@ -46,6 +46,22 @@ test.each([false, true])('null matches null and absent fields, which sort first 
   expect(warnings).toEqual([])
 })
 
+test('a sentinel in a bound of several columns has no type', async () => {
+  const db = (await withRecords({ ...tasks, h: { p: 1, due: true }, i: { p: 2 } })).withIndexes({ board: ['p', 'due'] })
+  const within = (board: object): Promise<string> => keysOf(db, { where: { board }, orderBy: 'board' })
+  for (const last of ['\uffff', '\u{10ffff}x', '\xff', '~', Buffer.of(255), []]) {
+    expect(await within({ gte: [1], lte: [1, last] })).toBe('b c d e h a f')
+    expect(await within({ gte: [1, null], lt: [1, last] })).toBe('b c d e h a f')
+    expect(await within({ gte: [1, false], lt: [1, last] })).toBe('h a f')
+    expect(await within({ gte: [1, ''], lt: [1, last] })).toBe('f')
+    expect(await within({ gt: [1, last] })).toBe('i')
+  }
+  expect(await within({ gte: [1], lte: [1, Number.POSITIVE_INFINITY] })).toBe('b c d e h a')
+  expect(await within({ gte: [1, Number.NEGATIVE_INFINITY], lt: [2] })).toBe('a f')
+  expect(await within({ gte: [1], lte: [1, 'z'] })).toBe('f')
+  await expect(within({ lt: [1, [[]]] })).rejects.toThrow('use prefix')
+})
+
 test('an index by function has no null, and its ranges cross types', async () => {
   const db = await withRecords(tasks)
   db.index('due', (task) => [(task as { due: number }).due].filter((due) => typeof due !== 'object'))

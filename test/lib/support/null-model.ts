@@ -49,6 +49,7 @@ export const indexesWithNulls: Declarations = { an: { on: 'a', nulls: true }, ab
 export const uniqueWithNulls: Declarations = { un: { on: 'u', unique: true, nulls: true } }
 
 const scalars: readonly Scalar[] = [0, 1, 1, 2, 18, -1.5, 2 ** 60, '', '9', 'a', 'ab', 'a\ud83c', true, false]
+const highest: readonly Scalar[] = ['\uffff', '~']
 const types = ['object', 'boolean', 'number', 'string']
 
 const compare = (a: Scalar, b: Scalar): number =>
@@ -79,7 +80,11 @@ function meets(row: Row, values: readonly unknown[], bounds: Bounds, isSingle: b
   const within = (bound: Row | undefined, test: (order: number) => boolean): boolean => {
     if (bound === undefined) return true
     const at = firstDifference(row, bound)
-    return (at < 0 || bound[at] === null || typeof row[at] === typeof bound[at]) && test(compareRows(row, bound))
+    const isSentinel =
+      [lt, lte].some((upper) => highest.includes(upper?.[at] as Scalar)) ||
+      ((bound === gt || bound === gte) && bound[at] === '')
+    const isUntyped = at < 0 || bound[at] === null || (isSentinel && row.length > 1)
+    return (isUntyped || typeof row[at] === typeof bound[at]) && test(compareRows(row, bound))
   }
   const [text] = prefix ?? []
   if (Object.keys(bounds).length === 0) return row[0] !== null
@@ -158,7 +163,7 @@ export class NullModel {
     const part = (): Row => base.slice(0, isSingle ? 1 : below(fields.length + 1))
     const bound = (): Row => {
       const row = below(4) === 0 ? stored() : part()
-      const last = oneOf(isSingle ? scalars : [...scalars, null])
+      const last = oneOf(isSingle ? scalars : [...scalars, null, ...highest])
       return row.length === 0 ? row : [...row.slice(0, -1), below(2) === 0 ? (row.at(-1) ?? last) : last]
     }
     const prefix = (): Row => part().map((one) => (one === 'a\ud83c' && isSingle ? 'a' : one))
