@@ -384,11 +384,12 @@ export class IndexedSpace implements Derived {
   }
 
   // Creates an index in place of the stored one, and starts its build. `reason` says why the stored one is not usable.
-  #create(definition: Definition, reason: string): LiveIndex {
+  #create(declared: Definition, reason: string): LiveIndex {
     const { store, space } = this
-    const { name } = definition
+    const { name } = declared
     checkMayBuild(store.context, name, reason)
     const old = this.#records.get(name)
+    const definition = this.#storable(declared)
     const hasFormat = store.context.dataFormat >= definition.format
     const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
     const isComplete = hasFormat && this.#needsNoBuild(definition)
@@ -410,6 +411,12 @@ export class IndexedSpace implements Derived {
     this.#live.set(name, live)
     if (isComplete) live.skipBuild(done)
     return this.#guarded(live)
+  }
+
+  // A new build of the same declaration keeps the form of the index, so that it does not raise the format.
+  #storable(definition: Definition): Definition {
+    const same = this.recordFor(definition)
+    return same === undefined ? definition : definition.storedAs(same)
   }
 
   async drop(name: string): Promise<void> {

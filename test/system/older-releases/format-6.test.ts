@@ -87,6 +87,21 @@ test('its indexes serve a server', async () => {
   expect(Database.componentsOf(db).dataFormat).toBe(1)
 })
 
+test('a build that it has not finished begins again in its form', async () => {
+  const path = scratch()
+  const code = `await db.load(Array.from({ length: 3_000 }, (_, i) => ['k' + i, { a: i % 2 }]))
+    db.index('ab', ['a', 'b'])
+    db.putSync('last', { a: 1 })
+    process.stdout.write('null', () => process.exit())
+    await new Promise(() => {})`
+  inOld(path, code)
+  const db = await opened(path)
+  await db.index('ab').ready
+  expect(await db.count({ where: { ab: { prefix: [1] } } })).toBe(1_501)
+  await db.close()
+  expect(inOld(path, verifyAll)).toEqual([true])
+})
+
 test('a new version gives an index of several columns its null terms', async () => {
   const { path, model } = await builtByOld(3)
   const db = await opened(path)
