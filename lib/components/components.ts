@@ -106,6 +106,8 @@ export class Components {
   readonly orphanGcPasses = new Set<Promise<void>>()
   /** @see Database.skipUnbuiltIndexes */
   skipsUnbuiltIndexes = false
+  /** In the owner of a shared database, returns the id of a connected process that cannot read a data format. */
+  processWithout: ((format: DataFormat) => number | undefined) | undefined
   archiver: Archiver | undefined
   /** These two are undefined until a space gets a bound. */
   evictors: Evictors | undefined

@@ -414,9 +414,15 @@ export class IndexedSpace implements Derived {
   }
 
   // A new build of the same declaration keeps the form of the index, so that it does not raise the format.
+  // While a process of an earlier release shares the database, an index of several columns is built without null terms.
   #storable(definition: Definition): Definition {
     const same = this.recordFor(definition)
-    return same === undefined ? definition : definition.storedAs(same)
+    if (same !== undefined) return definition.storedAs(same)
+    const pid = this.store.context.processWithout?.(features.storedNulls.format)
+    if (pid === undefined) return definition
+    if (definition.storedNulls !== 'all') return definition.storedAs({})
+    const text = `The option nulls of the index '${definition.name}' needs data format ${features.storedNulls.format}, which process ${pid} cannot read. Upgrade varve in all processes that share the database, and declare the index again.`
+    throw new VarveError('VARVE_UNSUPPORTED', text)
   }
 
   async drop(name: string): Promise<void> {

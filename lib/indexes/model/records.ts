@@ -24,7 +24,8 @@
 // With its first neighbour, a record gets "neighbours":true, which needs data format 5. It gets the "+" too, so an
 // earlier version that opens the directory before the manifest states that format builds the index again.
 // The record of an index of several columns has "laterNulls":true and the "+", unless varve 0.8.0 or earlier has built it,
-// or a cluster below version 8. That needs data format 6, as does a declaration with "nulls":true.
+// or a cluster below version 8, or an owner beside a process of such a release. That needs data format 6, as does
+// a declaration with "nulls":true.
 //
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.

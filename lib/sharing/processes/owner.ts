@@ -81,6 +81,7 @@ export class Owner {
   constructor(components: Components, declared: DeclaredIndexes, rank: number) {
     this.#rank = rank
     this.components = components
+    components.processWithout = (format) => [...this.#peers].find(({ wire }) => wire.peerFormat < format)?.wire.peerPid
     this.#commitLeases = new CommitLeases(components)
     this.#indexes = new OwnerIndexes(components, declared, {
       peers: this.#peers,
