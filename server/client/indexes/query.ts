@@ -173,6 +173,6 @@ export function countMatches(
   const { gt, gte, lt, lte, prefix, collections, ...query } = withInherited(options)
   if (collections === true)
     throw invalid('A query has no option collections. Count them without where, range, filter and orderBy.')
-  const whole = { ...query, range: query.range ?? {}, limit: -1, cursor: undefined }
+  const whole = { ...query, limit: -1, cursor: undefined }
   return new RemoteQuery(catalog, whole, false, { gt, gte, lt, lte, prefix }).count()
 }

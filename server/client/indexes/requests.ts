@@ -82,7 +82,7 @@ export function clausesOf(
   // The server still has to check the rest of a query whose range is empty.
   const { gte, lt } = both === undefined || isEmpty(both) ? { gte: '\0', lt: '\0' } : both
   // A server that knows of no other condition would leave out the entries that lack the field of the order.
-  const isFiltered = orderBy !== undefined && query.filter !== undefined
+  const isFiltered = orderBy !== undefined && (query.filter ?? query.range) !== undefined
   if (gte !== undefined || isFiltered) words.push('FROM', gte ?? '')
   if (lt !== undefined) words.push('TO', lt)
   if (reverse === true) words.push('REV')

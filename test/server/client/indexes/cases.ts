@@ -86,6 +86,8 @@ const results: [Query, string][] = [
   [{ where: { tags: {} }, orderBy: 'tags' }, 'grace alan kurt ada'],
   [{ orderBy: 'tags', range: { gte: 'b' } }, 'nobody grace kurt'],
   [{ orderBy: 'born', range: { gt: 'ada', lte: 'grace' } }, 'grace alan'],
+  [{ orderBy: 'born', range: {} }, 'nobody ada grace kurt alan'],
+  [{ orderBy: 'born', range: { gt: undefined } as object }, 'nobody ada grace kurt alan'],
   [{ range: { prefix: 'al' } }, 'alan'],
   [{ range: { lt: '' } }, ''],
   [{ orderBy: 'born', filter: (person, key) => key !== 'ada' && person.address !== undefined }, 'grace alan']
