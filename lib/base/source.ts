@@ -109,6 +109,8 @@ export interface WrittenKey {
   readonly key: string
   readonly sequence: number
   readonly expires: boolean
+  /** The delete of a range has this. Its `key` is the start of the range. */
+  readonly range?: { readonly end: string | undefined }
 }
 
 /** A part of the log. */
@@ -117,7 +119,7 @@ export interface WrittenKeys {
   readonly shown: number
   /** The end of the part. Without `keys`, it is not before `shown`. */
   readonly mark: LogMark
-  /** Undefined if the log cannot tell them, as after a flush or the delete of a range. */
+  /** Undefined if the log cannot tell them, as after a flush or a bulk load. */
   readonly keys: readonly WrittenKey[] | undefined
 }
 

@@ -1,4 +1,6 @@
 // Decodes the batches of a log record. batch.ts describes the layout.
+import { textOf } from '../base/key-text.ts'
+import type { WrittenKey } from '../base/source.ts'
 import { splitKey } from './codec.ts'
 
 interface LoggedPut {
@@ -129,4 +131,11 @@ export function endOfField(payload: Uint8Array, start: number): number {
     length += (byte & 127) * factor
   }
   return at + length
+}
+
+export function writtenKeyOf(operation: LoggedOperation, sequence: number): WrittenKey {
+  if (operation.type !== 'deleteRange')
+    return { key: textOf(operation.key), sequence, expires: 'expiresAt' in operation }
+  const { gte, lt } = operation.range
+  return { key: textOf(gte), sequence, expires: false, range: { end: lt && textOf(lt) } }
 }

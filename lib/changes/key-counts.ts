@@ -7,7 +7,7 @@
 
 import { textOf } from '../base/key-text.ts'
 import type { LogMark, Range, WrittenKey, WrittenKeys } from '../base/source.ts'
-import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
+import { type LoggedOperation, operationsOf, writtenKeyOf } from '../bytes/batch-reader.ts'
 import {
   boundNear,
   Changes,
@@ -94,9 +94,7 @@ export class KeyCounts implements KeyCounter {
       if (record.sequence !== sequence + 1) return lost
       for (const operation of operationsOf(record.payload)) {
         sequence++
-        if (operation.space !== space) continue
-        if (operation.type === 'deleteRange') return lost
-        keys.push({ key: textOf(operation.key), sequence, expires: 'expiresAt' in operation })
+        if (operation.space === space) keys.push(writtenKeyOf(operation, sequence))
       }
     }
     return index === after.index ? lost : { mark: { space, index, sequence, lineage }, keys }

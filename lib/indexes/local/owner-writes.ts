@@ -1,10 +1,9 @@
 // `Source.writtenKeys` for an attached thread and a sharing process. They have no log, so they read the owner's, as a feed does.
 
 import { withinMs } from '../../base/clock.ts'
-import { textOf } from '../../base/key-text.ts'
-import type { LogMark, WrittenKey, WrittenKeys } from '../../base/source.ts'
+import type { LogMark, WrittenKeys } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
-import type { LoggedOperation } from '../../bytes/batch-reader.ts'
+import { type LoggedOperation, writtenKeyOf } from '../../bytes/batch-reader.ts'
 import type { SourceContext } from '../../engine/write/workspace/stored-source.ts'
 
 type Lineage = NonNullable<SourceContext['tree']['version']['lineage']>
@@ -37,25 +36,15 @@ export async function keysWrittenByOwner(
   if (after.sequence >= shown) return { shown, mark: after, keys: [] }
   const reader = log.open({ sequence: after.sequence, lineage })
   const answer = reader.next().then(
-    (slice) => {
-      const keys = keysIn(slice, space, after.sequence)
-      return keys === undefined ? lost : { shown, mark: markAt(slice.sequence), keys }
+    ({ operations, sequence }) => {
+      // A bulk load takes sequences without operations.
+      if (operations.length === 0 || operations.length !== sequence - after.sequence) return lost
+      const own = operations.filter(({ operation }) => operation.space === space)
+      return { shown, mark: markAt(sequence), keys: own.map((one) => writtenKeyOf(one.operation, one.sequence)) }
     },
     () => lost
   )
   return withinMs(timers, waitMsMax, answer, 'The owner is slow.')
     .catch(() => undefined)
     .finally(() => reader.close())
-}
-
-/** Returns undefined if the slice deletes a range or lacks some sequences, as those of a bulk load. */
-function keysIn({ operations, sequence: last }: Slice, space: number, after: number): WrittenKey[] | undefined {
-  if (operations.length === 0 || operations.length !== last - after) return undefined
-  const keys: WrittenKey[] = []
-  for (const { operation, sequence } of operations) {
-    if (operation.space !== space) continue
-    if (operation.type === 'deleteRange') return undefined
-    keys.push({ key: textOf(operation.key), sequence, expires: 'expiresAt' in operation })
-  }
-  return keys
 }

@@ -4,10 +4,11 @@
 // 1. A `Known` is exact for one sequence, and never changes. A query brings it to its own sequence, earlier or later, by
 //    reading the documents that the log lists in between. So writes do nothing for it, and readers and followers have it too.
 // 2. It scans only as many documents as earlier queries have read in vain. So it at most doubles their cost.
-// 3. It begins again if the log lacks the writes, or if they are more than the documents.
+// 3. The log does not list the keys of a deleted range. So a `Known` cannot be brought back to a sequence before that.
+// 4. It begins again if the log lacks the writes, or if they are more than the documents.
 
 import type { LogMark, Steps, WrittenKey } from '../../base/source.ts'
-import { everything, type Span } from '../model/spans.ts'
+import { contains, everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { LackedCollector, lackedMax, merged } from './lacked-entries.ts'
 import { type LackedEntry, noEntries } from './query.ts'
@@ -51,8 +52,10 @@ export class LackedCache {
     const known = this.#known
     const keys = this.#keys
     if (sequence === undefined || sequence < this.#floor || reader.source.source.nowMs < known.fromMs) return undefined
+    const writes = this.#writesBetween(known.sequence, sequence)
+    if (sequence < known.sequence && writes.some(({ range }) => range !== undefined)) return undefined
     const collector = new LackedCollector(reader, index)
-    const { changed, fromMs } = yield* this.#readChanged(reader, collector, known, sequence)
+    const { changed, fromMs } = yield* this.#readChanged(reader, collector, known, writes)
     const scanned = yield* this.#scan(reader, collector, { ...known, fromMs })
     if (keys !== this.#keys) return undefined
     if (collector.hasFailed) return this.#giveUp(scanned)
@@ -93,25 +96,30 @@ export class LackedCache {
     }
   }
 
+  #writesBetween(one: number, other: number): WrittenKey[] {
+    const endOf = (last: number): number => this.#writes.findLastIndex(({ sequence }) => sequence <= last) + 1
+    return this.#writes.slice(endOf(Math.min(one, other)), endOf(Math.max(one, other)))
+  }
+
   /** Collects the entries of the scanned keys that may differ between `known` and the reader. */
   *#readChanged(
     reader: QueryReader,
     collector: LackedCollector,
     known: Known,
-    sequence: number
+    writes: readonly WrittenKey[]
   ): Steps<{ changed: ReadonlySet<string>; fromMs: number }> {
     const { nowMs } = reader.source.source
-    const after = Math.min(sequence, known.sequence)
-    const last = Math.max(sequence, known.sequence)
-    const writes = this.#writes.slice(this.#writes.findLastIndex((write) => write.sequence <= after) + 1)
-    const due = nowMs < known.untilMs ? [] : known.entries.filter(({ expiresAt }) => (expiresAt ?? Infinity) <= nowMs)
+    const deleted = hullOfRanges(writes)
+    const isDue = ({ key, expiresAt = Number.POSITIVE_INFINITY }: LackedEntry): boolean =>
+      expiresAt <= nowMs || (deleted !== undefined && contains(deleted, key))
+    const due = nowMs < known.untilMs && deleted === undefined ? [] : known.entries.filter(isDue)
     const changed = new Set<string>()
     const absent = new Set<string>()
     let { fromMs } = known
-    for (const write of [...writes, ...due.map(({ key }) => ({ key, sequence: last, expires: true }))]) {
+    for (const write of [...writes, ...due.map(({ key, expiresAt }) => ({ key, expires: expiresAt !== undefined }))]) {
       const { key } = write
       if (reader.spend(0.2)) yield
-      if (write.sequence > last || (known.rest !== undefined && key >= known.rest.start)) continue
+      if (known.rest !== undefined && key >= known.rest.start) continue
       if (changed.size < changed.add(key).size && !(yield* collector.add(key))) absent.add(key)
       if (write.expires && absent.has(key)) fromMs = nowMs
     }
@@ -158,6 +166,18 @@ export class LackedCache {
     this.#writes = []
     this.#keys = new Set()
   }
+}
+
+/** Returns the smallest span that contains all deleted ranges; undefined if there is none. */
+function hullOfRanges(writes: readonly WrittenKey[]): Span | undefined {
+  let hull: Span | undefined
+  for (const { key, range } of writes) {
+    if (range === undefined) continue
+    const { start, end } = hull ?? { start: key, end: range.end }
+    const isLater = range.end === undefined || (end !== undefined && range.end > end)
+    hull = { start: key < start ? key : start, end: isLater ? range.end : end }
+  }
+  return hull
 }
 
 const nothingAt = (sequence: number): Known => ({

@@ -205,6 +205,23 @@ describe('the first page by a field', () => {
     expect(await keysOf(db, first)).toBe('y k0 k1')
   })
 
+  test.each(modes)('does not scan after the delete of a range in %s', async (mode) => {
+    const { db, owner } = await openAs(mode)
+    await owner.load(Object.entries({ ...numbered, x: {}, y1: {}, y2: {}, z: {} }))
+    await owner.index('n', 'n').ready
+    await using before = db.snapshot()
+    await warm(db)
+    await db.clear({ gte: 'l', lt: 'm' })
+    if (mode === 'the owner') expect(await cost(db)).toBe(3)
+    await db.clear({ gte: 'y', lt: 'z' })
+    await db.put('y2', {})
+    expect(await keysOf(db, first)).toBe('x y2 z')
+    await db.clear({ gte: 'x' })
+    if (mode === 'the owner') expect(await cost(db)).toBe(3)
+    expect(await keysOf(db, first)).toBe('k0 k1 k2')
+    expect(await keysOf(db, { ...first, snapshot: before })).toBe('x y1 y2')
+  })
+
   test.each(modes)('has the entries of a bulk load in %s', async (mode) => {
     const { db, owner } = await openAs(mode, { memtableBytes: 2 ** 16 })
     await owner.load(Object.entries(numbered))
