@@ -5,12 +5,12 @@
 //    reading the documents that the log lists in between. So writes do nothing for it, and readers and followers have it too.
 // 2. It scans only as many documents as earlier queries have read in vain. So it at most doubles their cost.
 // 3. The log does not list the keys of a deleted range. So a `Known` cannot be brought back to a sequence before that.
-// 4. It begins again if the log lacks the writes, or if they are more than the documents.
+// 4. It begins again if the log lacks the writes, or if they are more than the documents, or too large.
 
 import type { LogMark, Steps, WrittenKey } from '../../base/source.ts'
 import { contains, everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import { LackedCollector, lackedMax, merged } from './lacked-entries.ts'
+import { charactersOf, LackedCollector, lackedMax, merged } from './lacked-entries.ts'
 import { type LackedEntry, noEntries } from './query.ts'
 import { type IndexPage, longWork, type QueryReader } from './reader.ts'
 
@@ -19,6 +19,8 @@ interface Known {
   /** A read at an earlier time may show a document that had expired when it was looked for. */
   readonly fromMs: number
   readonly entries: readonly LackedEntry[]
+  /** @see charactersOf */
+  readonly characters: number
   /** The first expiry of an entry. */
   readonly untilMs: number
   /** The keys that are not scanned yet; undefined if there are none. */
@@ -38,10 +40,12 @@ export class LackedCache {
   #mark: LogMark | undefined
   /** All writes behind `#floor` and up to `#mark`. */
   #writes: WrittenKey[] = []
+  #writeCharacters = 0
   #floor = 0
   #known = nothingAt(0)
   /** Includes the keys of all entries. */
   #keys = new Set<string>()
+  #keyCharacters = 0
   /** The credit that a scan needs. It rises after each failure, because that is likely to recur. */
   #creditMin = 0;
 
@@ -60,7 +64,7 @@ export class LackedCache {
     if (keys !== this.#keys) return undefined
     if (collector.hasFailed) return this.#giveUp(scanned)
     const added = yield* collector.sorted()
-    let { entries, untilMs } = known
+    let { entries, characters, untilMs } = known
     if (added.length > 0 || [...changed].some((key) => keys.has(key))) {
       if (reader.spend(entries.length >>> 4)) yield
       entries = merged(
@@ -68,14 +72,15 @@ export class LackedCache {
         added,
         (a, b) => a.rank < b.rank
       )
+      characters = entries.reduce((sum, entry) => sum + charactersOf(entry), 0)
       untilMs = entries.reduce((first, { expiresAt = first }) => Math.min(first, expiresAt), Number.POSITIVE_INFINITY)
       for (const { key } of added) {
-        keys.add(key)
+        if (keys.size < keys.add(key).size && keys === this.#keys) this.#keyCharacters += key.length
         if (reader.spend(0.2)) yield
       }
     }
-    if (keys === this.#keys) this.#keep({ ...scanned, sequence, entries, untilMs })
-    return scanned.rest === undefined ? entries : undefined
+    if (keys === this.#keys) this.#keep({ ...scanned, sequence, entries, characters, untilMs })
+    return scanned.rest === undefined && keys === this.#keys ? entries : undefined
   }
 
   /** Reads the log up to the state of the reader, and returns the sequence of that. */
@@ -89,7 +94,8 @@ export class LackedCache {
       const { shown, mark, keys } = part
       const room = Math.min(writesMax, this.#known.documents + 2 * keptWrites) - this.#writes.length
       this.#mark = mark
-      if (keys === undefined || keys.length > room) this.#restart()
+      this.#writeCharacters += charactersIn(keys ?? [])
+      if (keys === undefined || keys.length > room || this.#writeCharacters > lackedMax.characters) this.#restart()
       else for (const key of keys) this.#writes.push(key)
       if (mark.sequence >= shown) return shown
       if (reader.spend(100 + (keys?.length ?? 0))) yield
@@ -145,13 +151,19 @@ export class LackedCache {
 
   #keep(known: Known): void {
     const present = this.#known
-    if (known.entries.length > lackedMax.entries) return void this.#giveUp(known)
+    if (known.entries.length > lackedMax.entries || known.characters > lackedMax.characters)
+      return void this.#giveUp(known)
     if (known.sequence < this.#floor || known.documents < present.documents) return
     if (known.documents === present.documents && known.sequence < present.sequence) return
     this.#known = known
-    if (this.#keys.size > 2 * lackedMax.entries) return void this.#restart()
+    if (this.#keys.size > 2 * lackedMax.entries || this.#keyCharacters > lackedMax.characters)
+      return void this.#restart()
     const shown = this.#writes.findLastIndex(({ sequence }) => sequence <= known.sequence) + 1
-    if (shown > 2 * keptWrites) this.#floor = this.#writes.splice(0, shown - keptWrites).at(-1)?.sequence as number
+    const isLarge = this.#writeCharacters > lackedMax.characters / 2
+    if (!isLarge && shown <= 2 * keptWrites) return
+    const dropped = this.#writes.splice(0, isLarge ? shown : shown - keptWrites)
+    this.#floor = dropped.at(-1)?.sequence ?? this.#floor
+    this.#writeCharacters -= charactersIn(dropped)
   }
 
   #giveUp({ documents }: Known): undefined {
@@ -165,8 +177,12 @@ export class LackedCache {
     this.#known = nothingAt(this.#floor)
     this.#writes = []
     this.#keys = new Set()
+    this.#writeCharacters = this.#keyCharacters = 0
   }
 }
+
+const charactersIn = (writes: readonly WrittenKey[]): number =>
+  writes.reduce((sum, { key, range }) => sum + key.length + (range?.end?.length ?? 0), 0)
 
 /** Returns the smallest span that contains all deleted ranges; undefined if there is none. */
 function hullOfRanges(writes: readonly WrittenKey[]): Span | undefined {
@@ -184,6 +200,7 @@ const nothingAt = (sequence: number): Known => ({
   sequence,
   fromMs: 0,
   entries: noEntries,
+  characters: 0,
   untilMs: Number.POSITIVE_INFINITY,
   rest: everything,
   documents: 0

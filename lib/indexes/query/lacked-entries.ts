@@ -16,6 +16,8 @@ import { Ranking } from './results.ts'
 /** A longer list is given up. Merging one of this length takes about a millisecond. */
 export const lackedMax = { entries: 65_536, characters: 2 ** 22 } as const
 
+export const charactersOf = ({ rank, key }: LackedEntry): number => rank.length + key.length
+
 /** Collects the entries that the index lacks for some documents. */
 export class LackedCollector implements WorkCounter {
   isSliceOver = false
@@ -44,8 +46,9 @@ export class LackedCollector implements WorkCounter {
     if (document === undefined) return false
     for (const term of yield* this.#termsOf(document)) {
       if (!this.#lacks(term, document)) continue
-      this.#ranking.add({ rank: term + key, key, expiresAt: document.expiresAt })
-      this.#characters += term.length + 2 * key.length
+      const entry = { rank: term + key, key, expiresAt: document.expiresAt }
+      this.#ranking.add(entry)
+      this.#characters += charactersOf(entry)
       if (reader.spend(1)) yield
     }
     return true

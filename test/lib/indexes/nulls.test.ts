@@ -243,6 +243,37 @@ describe('the first page by a field', () => {
     expect(silent.close).toHaveBeenCalledOnce()
   })
 
+  describe('with long keys', () => {
+    const longKeys = (round: number): string[] => Array.from({ length: 20 }, (_, i) => `z${round}-${i}`.padEnd(20_000))
+
+    async function warmed(): Promise<JsonDb> {
+      const db = await withRecords(numbered, { memtableBytes: 2 ** 27 })
+      await db.index('n', 'n').ready
+      await warm(db)
+      return db
+    }
+
+    test('scans again once the nulls of many small updates are too large', async () => {
+      const db = await warmed()
+      const costs: number[] = []
+      for (let round = 0; round < 6; round++) {
+        await db.batch(longKeys(round).map((key) => ({ type: 'put', key, value: {} })))
+        costs.push(await cost(db))
+      }
+      expect(costs).toEqual([3, 3, 3, 3, 3, count + 3])
+    })
+
+    test('keeps only the recent writes for earlier snapshots', async () => {
+      const db = await warmed()
+      await using snapshot = db.snapshot()
+      for (let round = 0; round < 12; round++) {
+        await db.batch(longKeys(round).map((key) => ({ type: 'put', key, value: { n: count } })))
+        expect(await cost(db)).toBe(3)
+      }
+      expect(await cost(db, { ...first, snapshot })).toBe(count + 3)
+    })
+  })
+
   test('forgets expired entries, but not for an earlier snapshot', async () => {
     let nowMs = Date.UTC(2030, 0)
     const db = await withRecords(numbered, { clock: () => nowMs })
