@@ -19,21 +19,26 @@ export interface OwnerLog {
   open(since: { readonly sequence: number; readonly lineage: Lineage }): { next(): Promise<Slice>; close(): void }
 }
 
-/** Reads go on while the owner is busy or gone. So a query waits no longer than this, and then scans. */
-const waitMsMax = 250
+/** The logs whose owner has not yet answered a request for which a query has stopped waiting. */
+const overdue = new WeakSet<OwnerLog>()
 
-/** Resolves to undefined if the owner does not answer in time. `shown` is the sequence of the read. */
+/**
+ * Reads go on while the owner is busy or gone. So this resolves to undefined if the owner does not answer within `waitMs`,
+ * and at once while an earlier answer is overdue. `shown` is the sequence of the read.
+ */
 export async function keysWrittenByOwner(
   log: OwnerLog,
   space: number,
   shown: number,
-  after: LogMark | undefined
+  after: LogMark | undefined,
+  waitMs: number
 ): Promise<WrittenKeys | undefined> {
   const { lineage } = log
   const markAt = (sequence: number): LogMark => ({ space, index: 0, sequence, lineage })
   const lost = { shown, mark: markAt(shown), keys: undefined }
   if (after?.space !== space) return lost
   if (after.sequence >= shown) return { shown, mark: after, keys: [] }
+  if (overdue.has(log)) return undefined
   const reader = log.open({ sequence: after.sequence, lineage })
   const answer = reader.next().then(
     ({ operations, sequence }) => {
@@ -44,7 +49,11 @@ export async function keysWrittenByOwner(
     },
     () => lost
   )
-  return withinMs(timers, waitMsMax, answer, 'The owner is slow.')
-    .catch(() => undefined)
+  return withinMs(timers, waitMs, answer, 'The owner is slow.')
+    .catch(() => {
+      overdue.add(log)
+      void answer.then(() => overdue.delete(log))
+      return undefined
+    })
     .finally(() => reader.close())
 }

@@ -276,10 +276,10 @@ export class LocalReader implements QueryReader {
     return awaited(this.store.countAt(record.id, span, this.snapshot, this.signal))
   }
 
-  writtenKeys(after: LogMark | undefined): Steps<WrittenKeys | undefined> {
+  writtenKeys(after: LogMark | undefined, waitMs: number): Steps<WrittenKeys | undefined> {
     const { context } = this.store
     if (!context.settings.attach) return fetched(this, () => this.source.source.writtenKeys?.(this.#space, after))
-    return awaited(keysWrittenByOwner(context.dispatcher.source, this.#space, this.snapshot.sequence, after))
+    return awaited(keysWrittenByOwner(context.dispatcher.source, this.#space, this.snapshot.sequence, after, waitMs))
   }
 
   ownKeys(): Iterable<string> {

@@ -33,10 +33,15 @@ interface Known {
 const keptWrites = 1_024
 const writesMax = 2 ** 17
 const pageEntries = 128
+/** A query waits for the log about as long as its scan would take, and at most this long. */
+const waitMsMax = 250
+const readsPerMs = 200
 
 export class LackedCache {
   /** The documents that queries have read in vain, and that it may scan. */
   credit = 0
+  /** The documents that the last scan of a query has read in vain. */
+  scanReads = 0
   #mark: LogMark | undefined
   /** All writes behind `#floor` and up to `#mark`. */
   #writes: WrittenKey[] = []
@@ -85,9 +90,10 @@ export class LackedCache {
 
   /** Reads the log up to the state of the reader, and returns the sequence of that. */
   *#follow(reader: QueryReader): Steps<number | undefined> {
+    const waitMs = Math.min(waitMsMax, Math.ceil(this.scanReads / readsPerMs))
     for (;;) {
       const after = this.#mark
-      const part = yield* reader.writtenKeys(after)
+      const part = yield* reader.writtenKeys(after, waitMs)
       if (part === undefined) return undefined
       // Another query has read this part meanwhile.
       if (after !== this.#mark) continue

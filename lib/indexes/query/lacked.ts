@@ -76,6 +76,7 @@ export function noteWastedReads({ reader, conjuncts }: Selection, wasted: number
     if (!acceptsNull(one) || one.lacked !== undefined || !one.index.isComplete || !mayCache(reader, one)) continue
     const cache = cacheOf(one.index) ?? new LackedCache()
     cache.credit += wasted + wastedMin
+    cache.scanReads = wasted
     caches.set(one.index.record, cache).set(one.index.definition, cache)
   }
 }

@@ -76,8 +76,8 @@ export interface QueryReader {
   /** Returns the document at a key. This method and `termsOf` may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
   termsOf(document: Document, condition: Condition): ReadonlySet<string>
-  /** @see Source.writtenKeys */
-  writtenKeys(after: LogMark | undefined): Steps<WrittenKeys | undefined>
+  /** `Source.writtenKeys`. If it has to ask the owner of the database, it waits no longer than `waitMs`. */
+  writtenKeys(after: LogMark | undefined, waitMs: number): Steps<WrittenKeys | undefined>
   /** Tells a transaction that the reads so far belong to a plan that is given up. */
   abandonPlan?(): void
   /** Throws if the entries that were read from `source` may be those of another build. */

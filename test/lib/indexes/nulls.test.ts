@@ -1,5 +1,6 @@
 // Null and absent fields, the types of bounds, and what queries cost that include entries which an index lacks.
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
+import { timers } from '../../../lib/base/timers.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { open, verify } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -237,10 +238,19 @@ describe('the first page by a field', () => {
     await owner.index('n', 'n').ready
     await warm(db)
     await db.put('z', {})
-    const silent = { next: () => new Promise<never>(() => {}), close: vi.fn() }
-    vi.spyOn(Database.componentsOf(db).dispatcher.source, 'open').mockReturnValue(silent)
-    expect(await keysOf(db, first)).toBe('z k0 k1')
+    const { source } = Database.componentsOf(db).dispatcher
+    let fail = (_: Error): void => {}
+    const silent = { next: () => new Promise<never>((_, reject) => (fail = reject)), close: vi.fn() }
+    const opening = vi.spyOn(source, 'open').mockReturnValue(silent)
+    const after = vi.spyOn(timers, 'after')
+    onTestFinished(() => after.mockRestore())
+    for (let round = 0; round < 3; round++) expect(await keysOf(db, first)).toBe('z k0 k1')
     expect(silent.close).toHaveBeenCalledOnce()
+    // A scan of 3 000 entries takes about 15 ms.
+    expect(after.mock.calls.map(([ms]) => ms)).toContain(15)
+    opening.mockRestore()
+    fail(new Error('The owner has ended.'))
+    await warm(db)
   })
 
   describe('with long keys', () => {
