@@ -22,7 +22,7 @@ import { byIds, type IndexStore, type Scan } from '../local/store.ts'
 import { noTerms } from '../model/attribute.ts'
 import { type Document, documentOf, type HashDocument, type IndexSource, ValueDocument } from '../model/document.ts'
 import { markKey } from '../model/records.ts'
-import { beyond, contains, type Span } from '../model/spans.ts'
+import { beyond, contains, isEmpty, type Span } from '../model/spans.ts'
 import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { Condition } from '../query/query.ts'
 import {
@@ -240,6 +240,12 @@ export class LocalReader implements QueryReader {
     const reads = (isOfAllPlans ? undefined : this.#queryReads) ?? this.#transaction.attempt.readSet
     reads.noteScan(tracked)
     return tracked
+  }
+
+  *trackKeys(span: Span): Steps<void> {
+    if (isEmpty(span)) return
+    const entries = yield* awaited(this.store.countAt(this.#space, span, this.snapshot, this.signal, this.#readsHashes))
+    this.track({ index: undefined, span }, false, true)?.end(entries)
   }
 
   abandonPlan(): void {

@@ -45,7 +45,7 @@ function* findAll(reader: QueryReader, query: PlannedQuery, conditions: readonly
     const { index } = condition
     if (!index.isComplete) condition.lacked = undefined
     else if (lacksByForm(condition) && !isPastNulls(condition, query))
-      condition.lacked = mayCache(reader, condition) ? yield* cached(reader, index) : undefined
+      condition.lacked = mayCache(reader, condition, query) ? yield* cached(reader, condition, query) : undefined
     else condition.lacked = mayHaveExpiring(index) ? yield* ofExpiring(reader, index) : noEntries
   }
 }
@@ -59,21 +59,47 @@ function isPastNulls(condition: Condition, { order, after, reverse }: PlannedQue
 }
 
 // The log does not list every change of a hash. Programs that list the nulls of one field store them with an option.
-const mayCache = (reader: QueryReader, { index, term }: Condition): boolean =>
-  !reader.isInTransaction && !index.definition.coversHashes && term !== nullTerm
+const mayCache = (reader: QueryReader, condition: Condition, query: PlannedQuery): boolean =>
+  !condition.index.definition.coversHashes &&
+  condition.term !== nullTerm &&
+  (!reader.isInTransaction || scansAllKeys(condition, query))
 
-function* cached(reader: QueryReader, index: StoredIndex): Steps<readonly LackedEntry[] | undefined> {
+/**
+ * Whether the query reads its whole range of keys if there are few nulls. The cache makes a transaction depend on that
+ * range, so other queries have fewer conflicts without it.
+ */
+function scansAllKeys(condition: Condition, { where, order, nearest, reverse, limit }: PlannedQuery): boolean {
+  if (nearest !== undefined || conjunctsOf(where).length > 1) return false
+  if ((limit ?? Number.POSITIVE_INFINITY) === Number.POSITIVE_INFINITY) return true
+  return order === condition && condition.term === undefined && (reverse !== true || !hasOneField(condition))
+}
+
+const hasOneField = ({ index }: Condition): boolean => typeof index.definition.fields === 'string'
+
+function* cached(
+  reader: QueryReader,
+  condition: Condition,
+  query: PlannedQuery
+): Steps<readonly LackedEntry[] | undefined> {
+  const { index } = condition
   const cache = cacheOf(index)
   if (cache === undefined) return undefined
   caches.set(index.record, cache).set(index.definition, cache)
-  return yield* cache.entriesFor(reader, index)
+  const entries = yield* cache.entriesFor(reader, index)
+  if (entries === undefined || !reader.isInTransaction) return entries
+  // A scan stops when the nulls have filled the limit.
+  if (hasOneField(condition) && entries.length >= (query.limit ?? Number.POSITIVE_INFINITY)) return undefined
+  // The put of a null leaves no trace in the index.
+  yield* reader.trackKeys?.(query.keys ?? everything) ?? []
+  return entries
 }
 
 /** Notes how many documents a search has read beyond its result. */
-export function noteWastedReads({ reader, conjuncts }: Selection, wasted: number): void {
+export function noteWastedReads({ reader, conjuncts, query }: Selection, wasted: number): void {
   if (wasted < wastedMin) return
   for (const one of conjuncts) {
-    if (!acceptsNull(one) || one.lacked !== undefined || !one.index.isComplete || !mayCache(reader, one)) continue
+    if (!acceptsNull(one) || one.lacked !== undefined || !one.index.isComplete || !mayCache(reader, one, query))
+      continue
     const cache = cacheOf(one.index) ?? new LackedCache()
     cache.credit += wasted + wastedMin
     cache.scanReads = wasted

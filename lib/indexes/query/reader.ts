@@ -63,6 +63,8 @@ export interface QueryReader {
   page(request: PageRequest): Steps<IndexPage>
   /** With `isOfAllPlans`, the range stays recorded after `abandonPlan`. */
   track(extent: Extent, reverse: boolean, isOfAllPlans?: boolean): Tracker | undefined
+  /** Makes a transaction depend on all documents in a span, without reading them. */
+  trackKeys?(span: Span): Steps<void>
   /** Estimates the number of keys. It may stop counting above `keysMax`. */
   estimate(extent: Extent, keysMax: number): Steps<number>
   /** Whether the entries of a complete index prove that their documents have their terms. */

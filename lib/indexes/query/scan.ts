@@ -41,6 +41,9 @@ export class Scan implements Candidates {
   #rest: Span | undefined
   #tracker: Tracker | undefined
   #entries: readonly IndexEntry[] = []
+  /** The entries of the page that are not lacked, and the number of those that were taken. */
+  #stored: readonly IndexEntry[] = []
+  #storedAt = 0
   #at = 0
   #passed = 0
 
@@ -56,7 +59,10 @@ export class Scan implements Candidates {
     if (this.#at === this.#entries.length) return undefined
     const entry = this.#entries[this.#at++] as IndexEntry
     const through = this.#ranges.condition
-    this.#tracker?.pass(entry[0])
+    if (this.#tracker !== undefined && entry === this.#stored[this.#storedAt]) {
+      this.#tracker.pass(entry[0])
+      this.#storedAt++
+    }
     const term = through && (through.term ?? termIn(through.index, entry[0], entry[1]))
     return { key: entry[through === undefined ? 0 : 1], through, term, earlier: this.#earlier, ahead: entry[2] }
   }
@@ -74,10 +80,12 @@ export class Scan implements Candidates {
     // The entries that are read in vain are at most half as many as those before them.
     const limit = Math.min(pageEntriesMax, Math.max(1, wanted, this.#passed >> 1))
     const request = { index, span: this.#rest, reverse, limit, readsDocuments }
-    const page = withLacked(yield* this.#reader.page(request), request, condition?.lacked)
+    const stored = yield* this.#reader.page(request)
+    const page = withLacked(stored, request, condition?.lacked)
+    this.#stored = stored.entries
     this.#entries = page.entries
     this.#rest = page.rest
-    this.#at = 0
+    this.#at = this.#storedAt = 0
     this.#passed += page.entries.length
     return true
   }

@@ -3,6 +3,7 @@ import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest
 import { timers } from '../../../lib/base/timers.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { open, verify } from '../../../lib/index.ts'
+import { LocalReader } from '../../../lib/indexes/local/reader.ts'
 import { scratch } from '../../support/directory.ts'
 import { type JsonDb, modes, openAs } from '../support/modes.ts'
 import { collectWarnings } from '../support/warnings.ts'
@@ -310,6 +311,58 @@ describe('the first page by a field', () => {
       }
     }
     await Promise.all([0, 1, 2, 3].map(worker))
+  })
+
+  test.each(modes)('in a transaction stops scanning in %s', async (mode) => {
+    const { db, owner } = await openAs(mode)
+    await owner.load(Object.entries(numbered))
+    await owner.index('n', 'n').ready
+    const reads = vi.spyOn(LocalReader.prototype, 'document')
+    onTestFinished(() => reads.mockRestore())
+    const taken: string[] = []
+    const take = async (): Promise<number> => {
+      reads.mockClear()
+      await db.transaction(async (tx) => {
+        const key = await keysOf(tx, { orderBy: 'n', limit: 1 })
+        taken.push(key)
+        tx.put(key, { n: count + taken.length })
+      })
+      return reads.mock.calls.length
+    }
+    // Another thread or process also scans if the owner is slow to answer.
+    while ((await take()) > 1) expect(taken.length).toBeLessThan(mode === 'the owner' ? 4 : 200)
+    expect(taken).toEqual(taken.map((_, n) => `k${n}`))
+  })
+
+  test.each([
+    ['a field that becomes null', (db: JsonDb) => db.put('k2000', { n: null }), 'k2000 y k0'],
+    ['a null that gets a value', (db: JsonDb) => db.put('y', { n: 9 }), 'k0 k1 k2'],
+    ['a null in place of another entry', (db: JsonDb) => Promise.all([db.del('k999'), db.put('z', {})]), 'y z k0'],
+    ['no write', async () => {}, undefined]
+  ])('in a transaction merges the nulls, and is checked after %s', async (_, write, second) => {
+    const db = await withRecords({ ...numbered, y: {} })
+    await db.index('n', 'n').ready
+    await warm(db)
+    const seen: string[] = []
+    await db.transaction(async (tx) => {
+      if (seen.push(await keysOf(tx, first)) === 1) await write(db)
+      tx.put('result', { n: count })
+    })
+    expect(seen).toEqual(['y k0 k1', second ?? []].flat())
+  })
+
+  test('in a transaction does not depend on other entries if it needs no scan', async () => {
+    const db = await withRecords(numbered)
+    await db.index('n', 'n').ready
+    await warm(db)
+    let runs = 0
+    await db.transaction(async (tx) => {
+      await tx.query({ ...first, reverse: true })
+      await tx.query({ ...first, range: { gte: 'k1', lt: 'k2' } })
+      if (++runs === 1) await db.put('z', {})
+      tx.put('result', { n: 0 })
+    })
+    expect(runs).toBe(1)
   })
 
   test('in a transaction conflicts with a new entry that lacks the field', async () => {
