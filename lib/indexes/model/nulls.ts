@@ -13,8 +13,10 @@ import type { FieldDeclaration } from './declaration.ts'
 export type NullColumns = 'none' | 'later' | 'all'
 
 export const nullTerm = '\x10'
+/** The first byte of a term of several columns. */
+export const rowTag = '\x60'
 /** The first bytes of a term of several columns whose first one is null. */
-export const nullRowPrefix = '\x60\x10'
+export const nullRowPrefix: string = rowTag + nullTerm
 /** It sorts behind all index keys. */
 export const expiringTerm = '\x70'
 

@@ -12,17 +12,25 @@
 import { types } from 'node:util'
 import { invalid } from '../../base/errors.ts'
 import { shown } from '../../bytes/explained.ts'
-import { hasNull, type NullColumns, nullTerm } from '../model/nulls.ts'
-import { behind, intersection, isEmpty, prefixed, type Span, type TermCoder, termSpanOf } from '../model/spans.ts'
+import { hasNull, type NullColumns, nullRowPrefix, nullTerm, rowTag } from '../model/nulls.ts'
+import {
+  behind,
+  everything,
+  intersection,
+  isEmpty,
+  prefixed,
+  type Span,
+  type TermCoder,
+  termSpanOf
+} from '../model/spans.ts'
 import type { IndexFields, IndexRange } from '../model/types.ts'
 
 /** The byte behind the tags of all types in the encoding 'ordered'. */
 const typesEnd = '\x70'
 const nonNull: Span = { start: '\x20', end: typesEnd }
-const rowTag = '\x60'
 const boundNames = ['prefix', 'gt', 'gte', 'lt', 'lte'] as const
-const nullRows = { start: '\x60\x10', end: '\x60\x11' }
-const nulls = { start: '\x10', end: '\x11' }
+const nullRows = prefixed(nullRowPrefix, everything)
+const nulls = prefixed(nullTerm, everything)
 
 /** Throws if the prefix or a bound has a form that no key of these fields has. */
 export function checkBounds(fields: IndexFields, range: IndexRange): void {
@@ -55,7 +63,7 @@ const isHighest = (column: unknown): boolean =>
     ? highestTexts.test(column)
     : column === Number.POSITIVE_INFINITY || Array.isArray(column) || types.isUint8Array(column)
 
-/** Returns the sorted spans of the terms that meet the bounds. `withNulls`: also {} accepts every key. */
+/** Returns the sorted spans of the terms that meet the bounds. With `withNulls`, a range without bounds also accepts null. */
 export function fieldSpansOf(fields: IndexFields, range: IndexRange, coder: TermCoder, withNulls: boolean): Span[] {
   const { eq, prefix, gt, gte, lt, lte } = range
   const isSingle = typeof fields === 'string'

@@ -93,11 +93,11 @@ export class Condition {
 
   /** Returns the condition that accepts every index key, which in an index by field includes null. */
   static ofAll(index: StoredIndex): Condition {
-    return new Condition(index, allKeys)
+    return new Condition(index, {}, undefined, true)
   }
 
-  /** `range` is a range of index keys, or one term as a string. */
-  constructor(index: StoredIndex, range: IndexRange | string, attribute?: Attribute) {
+  /** `range` is a range of index keys, or one term as a string. With `withNulls`, the range {} also accepts null. */
+  constructor(index: StoredIndex, range: IndexRange | string, attribute?: Attribute, withNulls = false) {
     const { definition, record } = index
     const stored = attribute ?? (definition.attributes[0] as Attribute)
     let accepted: Accepted
@@ -112,7 +112,7 @@ export class Condition {
         if (stored.wholeKeysOf !== undefined && needsCheck(range)) coder = wholeTerms
         else if (stored.exactKeysOf !== undefined && hasLongIntegers(range)) coder = exactTerms
         const isPlain = coder === storedTerms && isEquality(range)
-        const spans = isPlain ? [] : spansIn(range, fields, coder)
+        const spans = isPlain ? [] : spansIn(range, fields, coder, withNulls)
         accepted = isPlain ? equalityWith(stored.prefix + termOf(range.eq)) : acceptedIn(spans, listed, stored, coder)
         if (fields !== undefined) {
           this.nullColumns = listed === undefined ? nullColumnsOf(fields, range, spans, coder) : nullColumnsIn(listed)
@@ -167,13 +167,10 @@ export interface LackedEntry extends Ranked {
 
 export const noEntries: readonly LackedEntry[] = []
 
-/** Unlike another empty range, this one accepts null. */
-const allKeys: IndexRange = {}
-
-function spansIn(range: IndexRange, fields: IndexFields | undefined, coder: TermCoder): Span[] {
+function spansIn(range: IndexRange, fields: IndexFields | undefined, coder: TermCoder, withNulls: boolean): Span[] {
   if (fields === undefined) return [termSpanOf(range, coder)]
   checkBounds(fields, range)
-  return fieldSpansOf(fields, range, coder, range === allKeys)
+  return fieldSpansOf(fields, range, coder, withNulls)
 }
 
 function equalityWith(term: string): Accepted {
