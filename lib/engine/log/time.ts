@@ -20,6 +20,9 @@ export const aheadAdvice: string =
 /** The speed of a time that is ahead of the clock. */
 export const slowSpeed = 0.9
 
+/** A reading of the monotonic clock costs a call of the addon. For this long after one, the date stands in for it. */
+const trustedMs = 100
+
 /** A follower gets the time of its owner by `reach`, and should not get ahead of it. */
 export type TimeRole = 'owner' | 'follower' | 'member'
 
@@ -38,6 +41,7 @@ export class Time {
   /** The last reading of the clock, and the monotonic time to which `#lastMs` belongs. */
   #dateMs = 0
   #readAtMs = 0
+  #trustedUntilMs = 0
   /** Set while the time is ahead of the clock. */
   #anchor: TimeAnchor | undefined
   /** The time for ages and timers. In a member it follows the local clock, which `now` does not. */
@@ -120,13 +124,21 @@ export class Time {
   }
 
   #advanceTo(dateMs: number): void {
+    if (this.#anchor === undefined && dateMs > this.#dateMs && dateMs < this.#trustedUntilMs) {
+      this.#readAtMs += dateMs - this.#dateMs
+      this.#dateMs = this.#lastMs = dateMs
+    } else this.#compareClocks(dateMs)
+  }
+
+  #compareClocks(dateMs: number): void {
     const monotonicMs = timers.monotonicMs()
+    this.#trustedUntilMs = dateMs + trustedMs
     const setbackMs = this.#dateMs - dateMs
     let timeMs = this.#lastMs
     if (setbackMs > aheadMsMax) {
       // The date says nothing about the time since the last reading. A follower may have seen it run until the setback.
       const speed = this.#role === 'owner' && this.#anchor === undefined ? 1 : slowSpeed
-      if (timeMs > 0) timeMs += Math.floor(speed * (monotonicMs - this.#readAtMs))
+      if (timeMs > 0) timeMs += Math.floor(speed * Math.max(0, monotonicMs - this.#readAtMs))
     } else if (this.#anchor !== undefined) timeMs = Math.max(timeMs, timeAfter(this.#anchor, dateMs, monotonicMs))
     this.#lastMs = Math.max(timeMs, dateMs)
     this.#dateMs = dateMs
