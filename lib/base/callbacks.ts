@@ -61,7 +61,9 @@ export function runDecider<Operation, Decided extends { readonly operations?: re
     faultIn(decided, decidedNames) !== undefined ||
     !(decided.operations === undefined || Array.isArray(decided.operations))
   )
-    throw invalid('The function of decide must return { operations, result }, and no other field. Nothing was written.')
+    throw invalid(
+      'The function of decide must return { operations, result }, and no other field. No operation was written.'
+    )
   if (written.length > 0)
     for (const operation of decided.operations ?? [])
       runWatched(refusing(scope, written, invalid, replacedWriteText), checkOperation, operation)

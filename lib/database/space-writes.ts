@@ -376,7 +376,8 @@ export class SpaceWrites {
     const writes = this.#writesFor(operation)
     const { keyEncoding } = encodingsOf(operation, writes.#encodings)
     if (operation.type === 'deleteRange') checkNoneUpdating(writes.#space, boundsToDelete(operation.range, keyEncoding))
-    else checkNotUpdating(writes.#space, encodeKey(keyEncoding, operation.key))
+    else if (operation.type === 'put' || operation.type === 'del')
+      checkNotUpdating(writes.#space, encodeKey(keyEncoding, operation.key))
   }
 
   // Checks that the space of an operation belongs to this database.

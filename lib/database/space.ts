@@ -748,7 +748,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * happens in between. The function gets the entries in the order of the keys (undefined for a missing key) and the
    * time of the database in milliseconds since 1970. It must be synchronous. If it throws, nothing is written, and the
    * call rejects with its error. It is called once, except with `shared` or `attach`: there it runs again if another
-   * process or thread has changed one of the entries meanwhile. If it writes to a given key itself, an operation on that key is refused.
+   * process or thread has changed one of the entries meanwhile. If it writes to a given key itself and
+   * returns an operation on that key, the call rejects, and only the function's own write is made.
    *
    * @example
    * const taken = await db.decide(['stock', 'sold'], ([stock, sold]) => {
