@@ -2,18 +2,16 @@
 import { cpSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
-import { timers } from '../../../lib/base/timers.ts'
 import { type Database, type OpenOptions, open, resetTime, restore } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
+import { holdMonotonicClock } from '../support/monotonic.ts'
 
 const [minuteMs, hourMs, yearMs] = [60_000, 3_600_000, 365 * 86_400_000]
 
 /** A machine whose date and monotonic clock move only when the test says so. */
 function machine() {
-  const now = { dateMs: Date.now(), monotonicMs: Math.ceil(timers.monotonicMs()) + hourMs }
-  const { monotonicMs } = timers
-  timers.monotonicMs = () => now.monotonicMs
-  onTestFinished(() => void Object.assign(timers, { monotonicMs }))
+  const now = Object.assign(holdMonotonicClock(), { dateMs: Date.now() })
+  now.monotonicMs += hourMs
   const [path, clock] = [scratch(), () => now.dateMs]
   const pass = (ms: number): void => {
     now.dateMs += ms

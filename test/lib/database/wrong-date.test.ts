@@ -9,6 +9,7 @@ import { becomeMember } from '../../../lib/member/member.ts'
 import { keyOption } from '../../../lib/options/values.ts'
 import { scratch } from '../../support/directory.ts'
 import { failureOf } from '../support/databases.ts'
+import { holdMonotonicClock } from '../support/monotonic.ts'
 
 const [hourMs, yearMs] = [3_600_000, 365 * 86_400_000]
 type Options = OpenOptions<'utf8', 'utf8'>
@@ -36,6 +37,7 @@ async function expectExpiry(db: Database, date: { ms: number }): Promise<void> {
 }
 
 test.each([{}, { readOnly: true }, { shared: true }])('open with %j warns once', async (mode) => {
+  holdMonotonicClock()
   const { path, clock } = await afterWrongDate()
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => warn.mockRestore())

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import { failureOf, openMemory } from '../../support/databases.ts'
+import { holdMonotonicClock } from '../../support/monotonic.ts'
 
 const start = 1_700_000_000_000
 
@@ -81,6 +82,7 @@ test.each(places)('no kind of read returns an expired entry in %s', async (_, mo
 })
 
 test('an expired entry never reappears: with the clock set back, after flush, compaction and reopening', async () => {
+  holdMonotonicClock()
   const { db, clock, fs } = await opened()
   await db.put('a', 'old')
   await db.flush()
