@@ -19,10 +19,11 @@ export type {
   VerifyBackupOptions
 } from './backup/copies/backups.ts'
 export type { CopyOptions } from './backup/copies/cancellation.ts'
-export type { Checkpoint } from './backup/copies/checkpoint.ts'
+export type { Checkpoint, CheckpointOptions } from './backup/copies/checkpoint.ts'
 export { destroy } from './backup/copies/destroy.ts'
 export type { VerifiedEncryption } from './backup/copies/key-check.ts'
 export type { Restored, RestoreOptions } from './backup/copies/restore.ts'
+export type { TakeoverOption } from './backup/copies/takeover.ts'
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
 export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'

@@ -5,6 +5,7 @@
 
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
+import { checkUnused } from '../backup/archive/restore/unused.ts'
 import { VarveError } from '../base/errors.ts'
 import { refuseBuildOutput } from '../disk/build-output.ts'
 import { wrap } from '../disk/data-key.ts'
@@ -33,7 +34,7 @@ import { firstReservedBytes } from '../engine/log/log.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
 import { Retention } from '../engine/log/retention.ts'
-import { withNewLineage, withSession } from '../engine/tree/lineage.ts'
+import { renamed, withNewLineage, withSession } from '../engine/tree/lineage.ts'
 import { type OpenedTable, poolingOf } from '../engine/tree/lsm-tree.ts'
 import { currentManifest, Manifest, manifestSteps } from '../engine/tree/manifest.ts'
 import { openTables } from '../engine/tree/open-tables.ts'
@@ -102,8 +103,7 @@ export async function recover(
   try {
     const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
     held.add(lock)
-    if (role === 'standalone' && restoresIfMissing(settings))
-      await restoreMissing(disk, directory, settings, environment)
+    if (role === 'standalone') await consultArchive(disk, directory, settings, environment)
     const engine = createEngine(disk, settings)
     held.add(engine)
     return await recoverLocked(disk, directory, settings, environment, { role, lock, engine, held })
@@ -113,6 +113,20 @@ export async function recover(
   }
 }
 
+// The lock is held, so that no other process can create the database and begin its archive meanwhile.
+async function consultArchive(
+  disk: Disk,
+  directory: string,
+  settings: Settings,
+  environment: Environment
+): Promise<void> {
+  if (settings.archive === undefined || !mayCreate(settings)) return
+  if (restoresIfMissing(settings)) return restoreMissing(disk, directory, settings, environment)
+  const names = await disk.list(directory)
+  if (isNew(names) && !names.includes(restoringName)) await checkUnused(settings.archive, directory)
+}
+
+const isNew = (names: readonly string[]): boolean => !names.includes(currentName) && !names.some(holdsData)
 const restoresIfMissing = ({ archive, readOnly }: Settings): boolean => archive?.restoreIfMissing === true && !readOnly
 const mayCreate = (settings: Settings): boolean =>
   !settings.readOnly && (settings.createIfMissing || restoresIfMissing(settings))
@@ -132,7 +146,7 @@ export async function enter(outside: Disk, directory: string, settings: Settings
 /** Refuses another store, a wrong key, and a new database that a build would delete. It has to come before the lock, which writes to LOCK. */
 export async function checkDirectory(outside: Disk, directory: string, settings: Settings): Promise<void> {
   const names = await refuseOtherStore(outside, directory)
-  if (mayCreate(settings) && !names.includes(currentName) && !names.some(holdsData)) refuseBuildOutput(directory)
+  if (mayCreate(settings) && isNew(names)) refuseBuildOutput(directory)
   if (mayHaveKey(names, settings)) await findKey(outside, directory, names, settings.encryptionKey)
 }
 
@@ -276,9 +290,10 @@ async function stateForWriting(
   role: Role
 ): Promise<State> {
   const version = { ...state.version, options: optionsAtOpen(state.version.options, settings) }
+  if (version.lineage?.ended === undefined) return { ...state, version }
   // All members that found a cluster without data must begin at the same position.
-  const staysEmpty = role === 'joining' && version.flushed.index === 0
-  if (version.lineage?.ended === undefined || staysEmpty) return { ...state, version }
+  if (role === 'joining' && version.flushed.index === 0)
+    return { ...state, version: { ...version, lineage: renamed(version.lineage, random) } }
   const number = numberAfter(names, state)
   const next = { version: withNewLineage(version, random), nextNumber: number + 1 }
   await (await Manifest.create(disk, directory, number, next.version, next.nextNumber)).close()

@@ -2,8 +2,7 @@
 
 import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
-import type { CopyOptions } from '../backup/copies/cancellation.ts'
-import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
+import { type Checkpoint, type CheckpointOptions, checkpoint } from '../backup/copies/checkpoint.ts'
 import { unlessInterrupted } from '../base/abort.ts'
 import { checkArguments } from '../base/arguments.ts'
 import type { DataFormat } from '../base/data-format.ts'
@@ -385,7 +384,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @example
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
-  async checkpoint(directory: string, options: CopyOptions = {}): Promise<Checkpoint> {
+  async checkpoint(directory: string, options: CheckpointOptions = {}): Promise<Checkpoint> {
     return this.components.admin.copy((source) => checkpoint(source, directory, options))
   }
 

@@ -1,6 +1,12 @@
 // What the command line, the console and the simulator need to work on directories and buckets.
 
-export { encryptionOfCopies, planRestore, refusePlainCopyOf, restoreSystemRecord } from '../backup/backups.ts'
+export {
+  checkArchiveUnused,
+  encryptionOfCopies,
+  planRestore,
+  refusePlainCopyOf,
+  restoreSystemRecord
+} from '../backup/backups.ts'
 export { openBucket } from '../backup/buckets/bucket.ts'
 export { about } from '../base/addon.ts'
 export { valueEncodingOf } from '../bytes/encodings.ts'

@@ -16,7 +16,7 @@ import { memberPatience, withRetries } from '../disk/retries.ts'
 import { startTask } from '../disk/tasks.ts'
 import type { EntryLog } from '../engine/log/entry-log.ts'
 import { KeptView } from '../engine/read/kept-view.ts'
-import { ancestryOf, type Lineage, withOrigins } from '../engine/tree/lineage.ts'
+import { continuing, type Lineage } from '../engine/tree/lineage.ts'
 import type { FlushedState, TableFile } from '../engine/tree/version.ts'
 
 export interface IncomingTable {
@@ -103,7 +103,7 @@ async function switchTo(
   const remove = tree.version.levels.flatMap((files, level) => files.map(({ number }) => ({ level, number })))
   const added = moved.map(({ table }) => table)
   const lineage = ofSender && {
-    ...withOrigins(tree.version.lineage, ancestryOf(ofSender)),
+    ...continuing(tree.version.lineage, ofSender),
     ancestors: ofSender.ancestors
   }
   const around = {

@@ -5,7 +5,7 @@ import type { Components } from '../components/components.ts'
 import { openComponents } from '../database/open.ts'
 import { parseName } from '../disk/files.ts'
 import type { LogEntry } from '../engine/log/entry.ts'
-import { lineageOf, skipped, withOrigins } from '../engine/tree/lineage.ts'
+import { continuing, lineageOf, skipped } from '../engine/tree/lineage.ts'
 import { fileBytesOf } from '../engine/tree/version.ts'
 import { realEnvironment } from '../options/options.ts'
 import { Member, type MemberOptions } from './member.ts'
@@ -78,7 +78,7 @@ export class Survivor {
     const flushed = skipped({ ...applied, membership }, this.#components.environment.random)
     const member = { clusterId, memberId: identity.memberId, sinceIndex: flushed.index }
     const { version } = this.#components.tree
-    const lineage = withOrigins(version.lineage, [lineageOf(version).line])
+    const lineage = continuing(version.lineage, lineageOf(version))
     await this.#components.installer.install({ add: [], remove: [], flushed, member, lineage }, [], [])
   }
 

@@ -123,7 +123,9 @@ class Restore {
 
   /** `varve restore` continues an incomplete download, which has the file RESTORE.tmp. */
   async download(url, flags) {
-    const line = `test -e ${restored}/RESTORE.tmp || rm -rf ${restored} && ${varveLine('restore', url, restored, ...flags)} && chown -R varve:varve ${restored}`
+    // The nodes may still run 0.8.0, which takes the archive over without the flag.
+    const takeover = '$(varve restore --help | grep -om1 -e --take-over-archive)'
+    const line = `test -e ${restored}/RESTORE.tmp || rm -rf ${restored} && ${varveLine('restore', url, restored, ...flags)} ${takeover} && chown -R varve:varve ${restored}`
     const advice = `What has arrived may be left in ${restored} for the next attempt. If the volume is too small, use --delete-data.${olderNodes(this.#outputs)}`
     const answers = await this.#step(`${first} downloads and verifies ${url}.`, [first], line, advice, downloadSeconds)
     this.#say(answers.get(first).text)

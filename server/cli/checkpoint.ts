@@ -2,6 +2,7 @@
 // possible.
 
 import { Command } from 'commander'
+import type { TakeoverOption } from '../../lib/index.ts'
 import { copyingFromServed, type JsonFlag } from '../tooling/local/copying.ts'
 import { importPhaseAt, warnOfImport } from '../tooling/local/open-import.ts'
 import { examples, plural, print, printJson } from '../tooling/terminal/output.ts'
@@ -13,10 +14,13 @@ export const checkpointCommand = (): Command =>
     )
     .argument('<dir>', 'data directory')
     .argument('<target>', 'directory of the copy; it must be empty or not exist')
+    .option('--take-over-archive', 'the copy replaces its original, and takes over its archive when it is served')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve checkpoint ./data ./data-before-upgrade'))
-    .action(async (dir: string, target: string, { json }: JsonFlag) => {
-      const made = await copyingFromServed('checkpoint', dir, (db, options) => db.checkpoint(target, options))
+    .action(async (dir: string, target: string, { json, takeOverArchive }: JsonFlag & TakeoverOption) => {
+      const made = await copyingFromServed('checkpoint', dir, (db, options) =>
+        db.checkpoint(target, { ...options, takeOverArchive })
+      )
       if (made === undefined) return
       warnOfImport([await importPhaseAt(target)], 'copy')
       if (json) printJson(made)

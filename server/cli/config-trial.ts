@@ -7,7 +7,7 @@ import { dirname, join, resolve, sep } from 'node:path'
 import { open } from '../../lib/index.ts'
 import { messageOf } from '../../lib/internal/base.ts'
 import { ownerOf } from '../../lib/internal/member.ts'
-import { checkNoOtherStore, clusterFileName, keyOption } from '../../lib/internal/tools.ts'
+import { checkArchiveUnused, checkNoOtherStore, clusterFileName, keyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { isWildcard } from '../base/net/addresses.ts'
 import { refuseRestoredSet, refuseShard } from '../cluster/shards/copies/directory.ts'
@@ -159,13 +159,18 @@ function dataAfter(error: unknown): Data {
   }
 }
 
-/** A server without data does not start unless it can read the archive. The check sends no request to a bucket. */
-async function readArchive({ config: { archive } }: Effective): Promise<Pick<Data, 'fault' | 'warning'>> {
-  if (archive.url === undefined || !archive.restoreIfMissing) return {}
-  if (!archive.url.startsWith('file:'))
-    return { warning: `${archive.url} was not checked. Without data, the server starts only if it can read it.` }
+/** The archive decides whether a server without data starts. The check sends no request to a bucket. */
+async function readArchive(effective: Effective): Promise<Pick<Data, 'fault' | 'warning'>> {
+  const { url, restoreIfMissing, bucket } = effective.config.archive
+  // An empty member may join a cluster that has the data.
+  if (url === undefined || (!restoreIfMissing && isMember(effective))) return {}
+  if (!url.startsWith('file:')) {
+    const condition = restoreIfMissing ? 'it can read it' : 'it is empty'
+    return { warning: `${url} was not checked. Without data, the server starts only if ${condition}.` }
+  }
   try {
-    await foldersIn(archive.url, archive.bucket)
+    if (restoreIfMissing) await foldersIn(url, bucket)
+    else await checkArchiveUnused({ url, ...bucket }, resolve(effective.config.storage.dataDir))
     return {}
   } catch (error) {
     return { fault: messageOf(error) }

@@ -1,7 +1,7 @@
 // `varve restore <dest> <dir>`: makes a data directory from a backup, or from a moment of an archive.
 
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { Restored, RestoreOptions } from '../../lib/index.ts'
+import type { Restored, RestoreOptions, TakeoverOption } from '../../lib/index.ts'
 import { planRestore } from '../../lib/internal/tools.ts'
 import { copyAdvice, recordAt } from '../cluster/shards/copies/directory.ts'
 import type { ImportPhase } from '../core/store/import-record.ts'
@@ -16,12 +16,15 @@ import { parseCount } from './backup.ts'
 import { setAt } from './copies/places.ts'
 import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'
 
-interface RestoreFlags extends JsonFlag, BucketFlags, SetFlags {
+interface RestoreFlags extends JsonFlag, BucketFlags, SetFlags, TakeoverOption {
   readonly backup?: number
   readonly dryRun?: boolean
   readonly unsharded?: boolean
   readonly sequence?: number
 }
+
+const besideArchive =
+  'This copy leaves the archive to its original, because --take-over-archive was not given. Serve it without that archive.'
 
 export const restoreCommand = (): Command =>
   addBucketFlags(new Command('restore'))
@@ -40,6 +43,7 @@ export const restoreCommand = (): Command =>
     .addOption(
       new Option('--sequence <n>', 'last write to take from an archive').argParser(parseSequence).conflicts('backup')
     )
+    .option('--take-over-archive', 'the copy replaces its original, and takes over its archive when it is served')
     .option('--shard <name>', 'with shards: check the whole set, and restore only this shard of the new cluster')
     .option('--cluster-id <id>', 'with --shard: the id that the restore of the first shard has printed')
     .option('--accept-loss', 'with shards: restore although slots have two owners or none')
@@ -55,9 +59,9 @@ export const restoreCommand = (): Command =>
     .addHelpText(
       'after',
       examples(
-        'varve restore /mnt/backups ./data',
-        'varve restore /mnt/backups ./data --backup 3',
-        'varve restore s3://bucket/orders ./data --time "10 minutes ago"'
+        'varve restore /mnt/backups ./data --take-over-archive',
+        'varve restore /mnt/backups ./copy --backup 3',
+        'varve restore s3://bucket/orders ./data --time "10 minutes ago" --take-over-archive'
       )
     )
     .action((dest: string, dir: string, flags: RestoreFlags) =>
@@ -71,7 +75,8 @@ async function restore(dest: string, dir: string, flags: RestoreFlags): Promise<
     const set = flags.unsharded ? undefined : await setAt(dest, access)
     checkFlags(dest, flags, set !== undefined)
     if (set !== undefined) return { shards: await restoreSet(set, dir, flags, access) }
-    return lib.restore(dest, dir, { ...options, ...bucket, ...(await keysOfRestore()), ...momentOf(flags) })
+    const asked = { ...momentOf(flags), takeOverArchive: flags.takeOverArchive }
+    return lib.restore(dest, dir, { ...options, ...bucket, ...(await keysOfRestore()), ...asked })
   })
   if (restored === undefined) return
   const phases: (ImportPhase | undefined)[] = []
@@ -80,6 +85,7 @@ async function restore(dest: string, dir: string, flags: RestoreFlags): Promise<
   if (flags.json) return printJson(restored)
   if ('shards' in restored) return printShards(restored.shards, flags)
   print(`${dir}: ${summaryOf(restored)}`)
+  if (restored.series !== undefined && !flags.takeOverArchive) say(besideArchive)
   const record = await recordAt(dir, await keyFor(dir))
   if (record !== undefined) say(copyAdvice(dir, record))
 }

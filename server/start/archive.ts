@@ -1,8 +1,8 @@
 // The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
 
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
-import { invalid } from '../../lib/internal/base.ts'
-import type { KeyOption } from '../../lib/internal/tools.ts'
+import { invalid, messageOf } from '../../lib/internal/base.ts'
+import { checkArchiveUnused, type KeyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
 import { foldersIn, hasCopies, isSet } from '../cluster/shards/copies/folders.ts'
 import type { Log } from '../core/logging/log.ts'
@@ -52,7 +52,7 @@ export async function restoreMissing(
   if (folders.some(isSet) || (mayBeShard && hasCopies(folders))) {
     throw invalid(
       `This group has no data, and cannot tell whether it is a new shard or has a copy in ${archive.url}. ` +
-        'If it has lost its data, use "varve restore". If it is new, start it once without archive.restore_if_missing.'
+        'If it has lost its data, use "varve restore --take-over-archive". If it is new, start it once without archive.restore_if_missing.'
     )
   }
   try {
@@ -60,6 +60,16 @@ export async function restoreMissing(
   } catch (error) {
     if (codeOf(error) !== 'VARVE_NOT_FOUND') throw error
   }
+}
+
+/** A group that may become a shard has none, because it shares the archive's URL with the shards that it joins. */
+export function objectionToEmpty(
+  directory: string,
+  archive: ArchiveOptions | undefined,
+  mayBeShard: boolean
+): Promise<string | undefined> {
+  if (archive === undefined || archive.restoreIfMissing || mayBeShard) return Promise.resolve(undefined)
+  return checkArchiveUnused(archive, directory).then(() => undefined, messageOf)
 }
 
 /** For a leader that stops. Its successor may be stopping, too, and would then upload nothing. */

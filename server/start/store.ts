@@ -18,7 +18,7 @@ import type { BackupSource, PlaceCheck } from '../core/backup/backups.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { DatabaseStoreOptions } from '../core/store/stand-alone.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
-import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
+import { type ArchiveContext, archiveOptionsOf, objectionToEmpty, restoreMissing, uploadRest } from './archive.ts'
 import { codeOf, failure, keyAdviceIn, rejectable } from './errors.ts'
 import { isMember } from './validation.ts'
 
@@ -157,6 +157,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
       release: version(),
       engine,
       seed,
+      objectionToEmpty: () => objectionToEmpty(directory, archive, mayBeShard),
       checkData,
       onOpen,
       ...(signal && { signal })

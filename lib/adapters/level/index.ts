@@ -16,7 +16,7 @@ import {
   type Backup,
   type BackupOptions,
   type Checkpoint,
-  type CopyOptions,
+  type CheckpointOptions,
   type Database,
   destroy,
   type ExpiryOptions,
@@ -224,7 +224,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   }
 
   /** Creates an independent copy of the database in an empty or missing directory. */
-  checkpoint(directory: string, options?: CopyOptions): Promise<Checkpoint> {
+  checkpoint(directory: string, options?: CheckpointOptions): Promise<Checkpoint> {
     return this.#whenOpen((db) => db.checkpoint(directory, options))
   }
 

@@ -32,6 +32,7 @@ import { KeyCheck } from '../copies/key-check.ts'
 import { Keyring, storageKeyOptionNames } from '../copies/keyring.ts'
 import { type BackupRepository, withRepository } from '../copies/repository/repository.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
+import { checkTakeover } from '../copies/takeover.ts'
 import { mayContinueAfter, Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
 import { type ChainKeys, isDamagedOrCold } from './log/chain.ts'
@@ -78,7 +79,9 @@ export function restoreAny(
 ): Promise<Restored> {
   checkPath('restore', dest)
   checkPath('restore', directory)
-  checkOptions('restore', options, ['backup', 'time', 'sequence', ...storageKeyOptionNames, ...bucketOptionNames])
+  const ownNames = ['backup', 'time', 'sequence', 'takeOverArchive']
+  checkOptions('restore', options, [...ownNames, ...storageKeyOptionNames, ...bucketOptionNames])
+  checkTakeover(options)
   warnOfUnsetKey(options, 'storageKey', `restore does not encrypt ${directory}`)
   const moment = momentOf(options)
   const keyring = new Keyring(options)
@@ -92,7 +95,7 @@ export function restoreAny(
       plain: async (place) => {
         if (time === undefined && sequence === undefined)
           return restoreIn(place, path, ofPlain, realEnvironment, onlyKey, outage)
-        const { storageKey, allowPlain, ...ofBucket } = ofPlain
+        const { storageKey, allowPlain, takeOverArchive, ...ofBucket } = ofPlain
         await backupsIn(place, realEnvironment, ofBucket)
         throw withoutLog(place)
       },
@@ -112,7 +115,7 @@ export function restoreAny(
             route
           )
           await restoration.load()
-          await target.finish(restoration.version, random(16))
+          await target.finish(restoration.version, random(16), options)
           return restoration.result
         } catch (error) {
           await target.discard(mayContinueAfter(cancellation.reason(error)))

@@ -13,8 +13,12 @@ import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
 import { idText } from './catalogue.ts'
 import type { CopySource } from './source.ts'
 import { copyTable, linkFile } from './tables.ts'
+import { checkTakeover, type TakeoverOption } from './takeover.ts'
 import { Target } from './target.ts'
 import { type TableSink, transferTables } from './transfer.ts'
+
+/** Options of `checkpoint`. */
+export interface CheckpointOptions extends CopyOptions, TakeoverOption {}
 
 /** The result of `checkpoint`. */
 export interface Checkpoint {
@@ -33,10 +37,11 @@ export interface Checkpoint {
 export async function checkpoint(
   source: CopySource,
   directory: string,
-  options: CopyOptions = {}
+  options: CheckpointOptions = {}
 ): Promise<Checkpoint> {
   checkPath('checkpoint', directory)
-  checkOptions('checkpoint', options)
+  checkOptions('checkpoint', options, ['takeOverArchive'])
+  checkTakeover(options)
   const path = source.outside.absolute(directory)
   refuseBuildOutput(path)
   const cancellation = new Cancellation('The checkpoint', source.closing, options.signal)
@@ -46,7 +51,7 @@ export async function checkpoint(
   try {
     const version = await transferTables(source, sink, options, cancellation)
     cancellation.check()
-    await sink.target?.finish(version, source.random(16))
+    await sink.target?.finish(version, source.random(16), options)
     const tables = filesOf(version.levels)
     const flushMs = Math.round(sink.begunMs - startMs)
     const linkMs = Math.round(timers.monotonicMs() - sink.begunMs)

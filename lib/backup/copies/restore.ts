@@ -16,10 +16,11 @@ import { withDisk } from './environment.ts'
 import { Keyring, type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { RestoredTables } from './restored-tables.ts'
+import type { TakeoverOption } from './takeover.ts'
 import { mayContinueAfter, Target } from './target.ts'
 
 /** Options of `restore`. */
-export interface RestoreOptions extends CopyOptions, BucketOptions, StorageKeyOptions {
+export interface RestoreOptions extends CopyOptions, BucketOptions, StorageKeyOptions, TakeoverOption {
   /** The number of the backup. Default: the newest backup. */
   readonly backup?: number
   /** Only for an archive: restores the writes up to this time. A text needs its zone, as in `2026-01-31T12:00:00Z`. */
@@ -62,7 +63,7 @@ export async function restoreIn(
 ): Promise<Restored> {
   checkDestination('restore', dest)
   checkPath('restore', directory)
-  checkOptions('restore', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
+  checkOptions('restore', options, ['backup', 'takeOverArchive', ...storageKeyOptionNames, ...bucketOptionNames])
   const keyring = new Keyring(options)
   const cancellation = new Cancellation('The restore', options.signal)
   cancellation.check()
@@ -82,7 +83,7 @@ export async function restoreIn(
       target ??= await Target.forRestore(disk, path, { keyring, catalogue, random })
       tables ??= new RestoredTables(repository, target, cancellation)
       await tables.load(catalogue, progress)
-      await target.finish(versionOf(catalogue), random(16))
+      await target.finish(versionOf(catalogue), random(16), options)
       target = undefined
       return { id: catalogue.id, tables: catalogue.tables.length, bytes, sequence: catalogue.flushed.sequence }
     }

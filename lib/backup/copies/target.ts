@@ -36,14 +36,15 @@ import { encodeStateSteps, putInForce } from '../../engine/tree/manifest.ts'
 import { lastNumberOf, type TableFile, type Version, withoutMembership } from '../../engine/tree/version.ts'
 import type { Catalogue } from './catalogue.ts'
 import type { Keyring } from './keyring.ts'
+import type { TakeoverOption } from './takeover.ts'
 
 /**
  * The version of a checkpoint or backup. A copy is an independent database, even that of a member. It has no log, so no
  * record above the flushed ones can be missing.
  */
-export function versionOfCopy(version: Version): Version {
+export function versionOfCopy(version: Version, { takeOverArchive = false }: TakeoverOption = {}): Version {
   const { levels, flushed, options, timeAnchor, dataFormat } = version
-  const lineage = lineageOfCopy(version)
+  const lineage = lineageOfCopy(version, takeOverArchive)
   return {
     levels,
     flushed: withoutMembership(flushed),
@@ -198,12 +199,12 @@ export class Target {
   }
 
   /** Makes the directory a database with this version, and releases it. */
-  async finish(version: Version, identity: Uint8Array): Promise<void> {
+  async finish(version: Version, identity: Uint8Array, options?: TakeoverOption): Promise<void> {
     const { disk } = this
     const name = manifestName(manifestNumberOf(version))
     this.#names.push(identityName, name, temporaryName(identityName), temporaryName(currentName))
     if (disk.key !== undefined) this.#names.push(temporaryName(keyName), ...keyNames)
-    await finishCopy(disk, this.directory, versionOfCopy(version), identity)
+    await finishCopy(disk, this.directory, versionOfCopy(version, options), identity)
     if (this.#isRestore) await disk.unlink(join(this.directory, restoringName))
     native.release(this.#lock)
     disk.release()

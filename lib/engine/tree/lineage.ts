@@ -11,6 +11,8 @@
 //    A cluster has no sessions, because it never takes back a committed write.
 // 4. `restoreIfMissing` also restores the end of the log. The lineages that have written it are the *ancestors*, and
 //    their positions stay valid.
+// 5. A database may take over the archive of its *predecessors*. A copy has none, unless it was made with
+//    `takeOverArchive`. A cluster has those of the directory that it began with, and that directory's own lineage.
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
@@ -50,17 +52,29 @@ export function ancestryOf({ line, fork, origins = [] }: Lineage = ofEarlierVers
   return [line, fork?.origin.line ?? unnamed, ...origins].filter((one) => one !== unnamed)
 }
 
-export function withOrigins(lineage: Lineage | undefined, ids: readonly string[]): Lineage {
-  const origins = [...new Set([...ids, ...(lineage?.origins ?? [])])].slice(0, originsMax)
-  return { ...(lineage ?? ofEarlierVersions), origins }
+/** The lineage itself, and those whose archive it may take over. */
+export function predecessorsOf({ line, fork, predecessors = [] }: Lineage = ofEarlierVersions): string[] {
+  const fenced = fork?.seal === undefined ? unnamed : fork.origin.line
+  return [line, fenced, ...predecessors].filter((one) => one !== unnamed)
+}
+
+const joined = (newer: readonly string[], older: readonly string[] = []): string[] =>
+  [...new Set([...newer, ...older])].slice(0, originsMax)
+
+/** For a member that continues the data of `former`, which is that of another member or of a former cluster. */
+export function continuing(lineage: Lineage = ofEarlierVersions, former: Lineage): Lineage {
+  const origins = joined(ancestryOf(former), lineage.origins)
+  return { ...lineage, origins, predecessors: joined(predecessorsOf(former), lineage.predecessors) }
 }
 
 /** A copy of a member does not share the cluster's lineage, because it may have entries that were never committed. */
-export function lineageOfCopy(version: Version): Lineage {
+export function lineageOfCopy(version: Version, takesOver: boolean): Lineage {
   const { member, lineage = ofEarlierVersions } = version
   const kept =
-    member === undefined ? lineage : withOrigins(undefined, [lineageOf(version).line, ...ancestryOf(lineage)])
-  return { ...kept, ended: lineage.ended ?? 'copied' }
+    member === undefined
+      ? lineage
+      : { ...ofEarlierVersions, origins: joined([lineageOf(version).line], ancestryOf(lineage)) }
+  return { ...kept, predecessors: takesOver ? ancestryOf(kept) : undefined, ended: lineage.ended ?? 'copied' }
 }
 
 /**
@@ -77,8 +91,12 @@ export function withNewLineage(version: Version, random: Random): Version {
   const flushed = skipped(version.flushed, random)
   const origin = pointAt(before, version.flushed.sequence)
   const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }
-  const inherited = { ...(before.ended === 'copied' && { fork }), ...(before.origins && { origins: before.origins }) }
-  return { ...version, flushed, lineage: { ...newLineage(random), ...inherited } }
+  return { ...version, flushed, lineage: { ...renamed(before, random), ...(before.ended === 'copied' && { fork }) } }
+}
+
+/** A new lineage that keeps only where the data has come from. */
+export function renamed({ origins, predecessors }: Lineage, random: Random): Lineage {
+  return { ...newLineage(random), ...(origins && { origins }), ...(predecessors && { predecessors }) }
 }
 
 /** Begins a session after this sequence. */

@@ -105,6 +105,8 @@ export interface Lineage {
   readonly ancestors?: readonly Ancestor[] | undefined
   /** If the data has been in a cluster: the lineages that it has come from, the newest first. */
   readonly origins?: readonly string[]
+  /** The lineages whose archive this database may take over, the newest first. */
+  readonly predecessors?: readonly string[] | undefined
   /** Why the next open for writing begins a new lineage. */
   readonly ended?: 'copied' | 'repaired'
 }

@@ -102,7 +102,7 @@ describe('an archive', () => {
   ])('is not taken over by a plain restore until %s', async (_, key) => {
     const { place, write, checkRefused, keysRestored } = await world()
     const restored = scratch()
-    await restore(place, restored, { backup: (await backups(place))[0]?.id as number })
+    await restore(place, restored, { backup: (await backups(place))[0]?.id as number, takeOverArchive: true })
     await checkRefused(restored)
     await rewrite(restored, { newEncryptionKey: key ?? null })
     await write(restored, key, 'b')

@@ -21,6 +21,10 @@ writeFileSync(at('leveldb', 'MANIFEST-000002'), 'leveldb.BytewiseComparator')
 const [key, otherKey] = ['ab'.repeat(32), 'cd'.repeat(32)]
 await (await open(at('encrypted'), { encryptionKey: key })).close()
 await (await open(at('plain'))).close()
+const used = { url: `file://${at('used')}` }
+const archived = await open(at('archived'), { archive: used })
+await archived.flushArchive()
+await archived.close()
 
 const tls = { cert: at('a', 'cert.pem'), key: at('a', 'key.pem'), ca: at('a', 'ca.pem') }
 const auth = { password: 'secret' }
@@ -101,6 +105,7 @@ const late: Row[] = [
 ]
 
 const ofSingle: Row[] = [
+  ['archive.restore_if_missing', { archive: used }],
   ['needs peers', { node: { role: 'follower' } }],
   ['needs peers', { replication: { advertise: 'n1:9100' } }],
   ['requires no password', { server: { host: '0.0.0.0' } }],

@@ -82,7 +82,7 @@ test('a server without its key writes no copy, says so everywhere, and continues
     await using db = await open(await encryptedLater({ url }), { encryptionKey })
     await db.backup(dir)
   }
-  await restore(place, path, { backup: (await backups(place))[0]?.id as number })
+  await restore(place, path, { backup: (await backups(place))[0]?.id as number, takeOverArchive: true })
   const lines: string[] = []
   const write = (line: string): void => void lines.push(line)
   const config = { archive: { url }, backup: { dir, every: '1s' }, storage: { compression: 'none' as const } }

@@ -46,7 +46,10 @@ test('a new server starts from the archive, with all databases and users, and ne
   expect(await redis.acl('USERS')).toContain('ann')
   expect(log()).toContain('archive-restoring')
 
+  await expect(start({ restore_if_missing: false })).rejects.toThrow('archive.restore_if_missing')
+  s3.fault = denied
   const stranger = await start({ restore_if_missing: false })
+  s3.fault = undefined
   await expect.poll(stranger.log).toContain('archive-conflict')
   expect(await stranger.http('metrics')).toContain('varve_archive_state{state="conflict"} 1')
 })

@@ -1,11 +1,12 @@
 // Decides whether a database may write to an archive that it has not written last, and where its timeline begins.
 //
-// Only a successor takes an archive over: a restored, repaired or recovered form of a database that has written to it.
+// Only a successor takes an archive over: the repaired or recovered form of a database that has written to it, or a
+// copy that was made for that purpose.
 // A replaced lineage never returns, so two databases do not take the archive from each other in turn. writers.ts decides
 // between the copies of one lineage.
 
 import { VarveError } from '../../../base/errors.ts'
-import { ancestryOf } from '../../../engine/tree/lineage.ts'
+import { ancestryOf, predecessorsOf } from '../../../engine/tree/lineage.ts'
 import { emptyVersion } from '../../../engine/tree/version.ts'
 import type { Chain } from '../log/chain.ts'
 import type { Link, LogObjectHeader } from '../log/log-object.ts'
@@ -14,6 +15,7 @@ import type { LocalLog } from './local-log.ts'
 const causes = {
   replaced: 'Another database has taken over the archive',
   diverged: 'A second writer or a newer copy of this directory has written to the archive',
+  copied: 'This database is a copy that was made without takeOverArchive, and its original owns the archive',
   foreign: 'Another database owns the archive'
 } as const
 
@@ -32,15 +34,18 @@ export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, 
   // `restoreIfMissing` must not discard what a faster container, or the former writer, has uploaded after its fence.
   const isAtOrigin = tail.lineage.line === origin?.line && tail.last.sequence === origin.sequence
   if (seal !== tail.number && !isAtOrigin) throw conflict(chain, 'replaced')
+  const predecessors = predecessorsOf(local.version.lineage)
   const origins = ancestryOf(local.version.lineage)
   let isSuccessor = false
+  let isCopy = false
   for await (const { link } of chain.stretches(tail.number)) {
     if (link.lineage.line === lineage.line) throw conflict(chain, 'replaced')
-    isSuccessor ||= link.database === database || origins.includes(link.lineage.line)
+    isSuccessor ||= link.database === database || predecessors.includes(link.lineage.line)
+    isCopy ||= origins.includes(link.lineage.line)
     // The lineage did not exist before the timeline from which it was copied.
     if (link.lineage.line === lineage.fork?.origin.line) break
   }
-  if (!isSuccessor) throw conflict(chain, 'foreign')
+  if (!isSuccessor) throw conflict(chain, isCopy ? 'copied' : 'foreign')
 }
 
 /**

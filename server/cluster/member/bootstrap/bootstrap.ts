@@ -143,6 +143,12 @@ export class Bootstrap {
     this.#advance()
   }
 
+  /** Reports that the record must not be persisted. The other nodes are told why. */
+  rejected(sentence: string): void {
+    this.#wanted = undefined
+    this.#fault = sentence
+  }
+
   #advance(): void {
     if (this.#wanted !== undefined || this.#fault !== undefined || this.#record?.isFormed === true) return
     const statements = this.#peers.flatMap(({ heard }) => heard ?? [])

@@ -22,8 +22,8 @@ export interface BootstrappingOptions {
   readonly peers: readonly ExpectedPeer[]
   /** The last record that was persisted. */
   readonly record?: BootstrapRecord | undefined
-  /** Resolves once the record is durable. */
-  readonly persist: (record: BootstrapRecord) => Promise<void>
+  /** Resolves once the record is durable, or else with the reason why the cluster must not be formed. */
+  readonly persist: (record: BootstrapRecord) => Promise<string | void>
   readonly mintClusterId: () => string
   readonly clock: Clock
   /** The interval between two statements to a peer. */
@@ -137,9 +137,10 @@ export class Bootstrapping {
     if (record !== undefined) {
       this.#isPersisting = true
       this.#persist(record).then(
-        () => {
+        (objection) => {
           this.#isPersisting = false
-          this.#machine.persisted(record)
+          if (objection === undefined) this.#machine.persisted(record)
+          else this.#machine.rejected(objection)
           // The statement has changed, so the peers are asked again at once.
           this.#wakeSignal.wake()
           this.#advance()

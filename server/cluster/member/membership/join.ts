@@ -31,6 +31,8 @@ export interface JoinOptions {
   readonly engine: MemberOptions
   /** May put a database into the directory. Only the node that plans a new cluster calls it, if no node holds data. */
   readonly seed?: (() => Promise<void>) | undefined
+  /** Asked by the same node if it has no `seed`. Resolves with the reason why no cluster may begin without data. */
+  readonly objectionToEmpty?: (() => Promise<string | undefined>) | undefined
   readonly clock: Clock
   readonly electionTimeoutMs?: number
   /** Measures the free space of the directory, in place of the file system. */
@@ -85,9 +87,12 @@ export class Join {
       self: { ...self, holdsData, wantsToLead, version: newestClusterVersion },
       peers,
       record,
-      persist: (next) => {
+      persist: async (next) => {
         const plansEmpty = !next.isFormed && next.plan.dataHolder === none && next.plan.members[0]?.id === self.id
-        return plansEmpty && options.seed !== undefined ? Promise.reject(mustSeed) : metadata.saveBootstrap(next)
+        if (plansEmpty && options.seed !== undefined) throw mustSeed
+        const objection = plansEmpty ? await options.objectionToEmpty?.() : undefined
+        if (objection === undefined) await metadata.saveBootstrap(next)
+        return objection
       },
       mintClusterId: randomUUID,
       clock,

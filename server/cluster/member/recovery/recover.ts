@@ -132,7 +132,7 @@ async function checkedMemberList(
 
 function faultOf(chosen: Examined, others: readonly Examined[]): string | undefined {
   const { directory, id, term, lastIndex } = chosen
-  const instead = `Use another survivor, or start a new cluster from a copy: "varve checkpoint ${directory} <target>".`
+  const instead = `Use another survivor, or start a new cluster from a copy: "varve checkpoint ${directory} <target> --take-over-archive".`
   const stranger = others.find(({ clusterId }) => clusterId !== chosen.clusterId)
   if (stranger !== undefined) return `${stranger.directory} and ${directory} belong to different clusters.`
   const { retired } = chosen.metadata.state

@@ -71,7 +71,9 @@ test('plain backups and an archive do not share a place, and a path names an arc
   expect(await restore(archived, scratch())).toMatchObject({ sequence: 2, series: 1 })
   expect(await archiveSpans(plain)).toEqual([])
   await expect(restore(plain, scratch(), { sequence: 1 })).rejects.toThrow('without a log')
-  const other = await world.open(scratch(), { url: pathToFileURL(plain).href })
+  const existing = scratch()
+  await (await open(existing)).close()
+  const other = await world.open(existing, { url: pathToFileURL(plain).href })
   await expect(other.flushArchive()).rejects.toThrow('a URL of its own')
 })
 
