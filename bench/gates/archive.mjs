@@ -12,6 +12,7 @@ import { waitFor, withNodes } from '../support/nodes.mjs'
 import { floor, hundredths, limit, median, printRows } from '../support/report.mjs'
 import { isTrial, sized } from '../support/trial.mjs'
 import { idle } from './archive/idle.mjs'
+import { rolling } from './archive/rolling.mjs'
 import { configOf, startProxy, startSeaweed, startSink } from './archive/servers.mjs'
 
 const MiB = 2 ** 20
@@ -178,7 +179,8 @@ const parts = {
     const limitsOf = (row) => Object.entries(bounds).map(([unit, most]) => limit(row.name, row[unit], most, unit))
     return { rows, limits: rows.flatMap(limitsOf) }
   },
-  idle
+  idle,
+  rolling
 }
 
 export async function run({ only = ['rate', 'stores', 'loss', 'cluster'], flags, UsageError, ...request }) {

@@ -84,7 +84,7 @@ groups:
           summary: "{{ $labels.instance }} could not write its log, and takes no writes."
           description: "Look at its disk, then start it again."
       - alert: VarveDiskFull
-        expr: varve_health{state="stopped"} == 1
+        expr: varve_health{state="stopped"} == 1 unless ignoring (state) varve_archive_state{state="conflict"} == 1
         labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.instance }} is full, so it stores nothing more."
@@ -145,8 +145,8 @@ groups:
         expr: varve_archive_state{state="conflict"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "The archive of {{ $labels.instance }} has another writer, so this node uploads nothing."
-          description: "Stop one of them, or give it another archive.url."
+          summary: "The archive of {{ $labels.instance }} has another writer, so this node refuses writes."
+          description: "Stop this node, or keep its data with npx --no-install varve backup --take-over-archive."
       - alert: VarveArchiveLacksKey
         expr: varve_archive_lacks_key == 1
         labels: { severity: critical }

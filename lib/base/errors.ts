@@ -30,7 +30,7 @@ export const errorCodes = {
   VARVE_NO_GROUP: 'The stream or its consumer group does not exist.',
   VARVE_HISTORY_GONE:
     'A change feed or an archive needs changes that were removed from the log, or that belong to another history.',
-  VARVE_ARCHIVE_CONFLICT: 'Another database writes to the archive.',
+  VARVE_ARCHIVE_CONFLICT: 'Another database writes to the archive, so this one refuses writes.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   VARVE_BUCKET: 'A bucket cannot be reached or has refused a request, or there are no credentials for it.',
   VARVE_ENCRYPTION_KEY: 'The encryption key is wrong or missing, or was given for data that is not encrypted.',
@@ -211,6 +211,9 @@ export function poisoned(cause: Error): VarveError {
 }
 
 /** @internal */
+export const isArchiveConflict = (error: unknown): error is VarveError =>
+  error instanceof VarveError && error.code === 'VARVE_ARCHIVE_CONFLICT'
+
 export const isCorruption = (error: unknown): error is VarveError =>
   error instanceof VarveError && error.code === 'VARVE_CORRUPTION'
 

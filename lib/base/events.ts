@@ -6,7 +6,8 @@ import { nearest } from './nearest.ts'
 /**
  * Whether the database accepts writes: 'ok'; 'slowed' while writes resolve later, because flushes and compactions do
  * not keep up, or while `memoryBytes` is too small to be kept; 'stopped' while puts are refused for lack of disk space
- * or file descriptors, or because the disk keeps failing; 'poisoned' if the files could not be written.
+ * or file descriptors, because the disk keeps failing, or because the archive has another writer; 'poisoned' if the files
+ * could not be written.
  */
 export type HealthState = 'ok' | 'slowed' | 'stopped' | 'poisoned'
 
@@ -69,7 +70,7 @@ export interface Events {
   readonly damage: { readonly file: string; readonly error: VarveError | undefined }
   /**
    * An upload to the archive has failed and is tried again. With the code VARVE_HISTORY_GONE the archive has a gap. With
-   * VARVE_ARCHIVE_CONFLICT it has another writer, and the uploads have ended. With VARVE_CORRUPTION it has lost an
+   * VARVE_ARCHIVE_CONFLICT it has another writer, and writes are refused. With VARVE_CORRUPTION it has lost an
    * object, and gets a new base backup.
    */
   readonly 'archive-error': { readonly error: Error }

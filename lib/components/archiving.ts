@@ -1,5 +1,6 @@
 // Connects an open database with its archive.
 
+import { Admission } from '../backup/archive/writer/admission.ts'
 import { Archiver } from '../backup/archive/writer/archiver.ts'
 import { LocalLog } from '../backup/archive/writer/local-log.ts'
 import { openBucket } from '../backup/buckets/bucket.ts'
@@ -20,12 +21,13 @@ export function startArchiver(
     // A listener that throws must not end the uploads.
     queueMicrotask(() => components.emit(event, detail))
   }
-  const bucketAt = (url: string) => openBucket(url, settings, environmentOf)
+  const bucketAt = (url: string) => openBucket(url, { ...settings, isBackground: true }, environmentOf)
   const local = new LocalLog(components)
   const source = { ...copySourceOf(components), clock: local.dates.now }
   components.time.onRecord = local.dates.noteRecord
   const keyring = new Keyring({ storageKey: components.settings.encryptionKey })
   const { closeDeadline } = components
-  components.archiver = new Archiver({ settings, bucketAt, local, source, keyring, closeDeadline, emit })
+  const admission = new Admission(components)
+  components.archiver = new Archiver({ settings, bucketAt, local, admission, source, keyring, closeDeadline, emit })
   components.log.onFlush = components.archiver.noteFlush
 }

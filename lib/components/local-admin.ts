@@ -76,6 +76,10 @@ export class LocalAdmin implements Admin {
     return this.#withArchiver('backupToArchive', (archiver) => archiver.makeBase(incremental))
   }
 
+  takeOverArchive(): Promise<Backup> {
+    return this.#withArchiver('takeOverArchive', (archiver) => archiver.makeBase(true, true))
+  }
+
   async #withArchiver<Result>(call: string, use: (archiver: Archiver) => Promise<Result>): Promise<Result> {
     this.#components.checkOwner()
     const { archiver, writer } = this.#components

@@ -97,6 +97,7 @@ export interface Admin {
   flush(): Promise<void>
   flushArchive(): Promise<void>
   backupToArchive(incremental: boolean): Promise<Backup>
+  takeOverArchive(): Promise<Backup>
   drain(): Promise<void>
   compact(span: CompactedSpan): Promise<void>
   resume(): Promise<void>

@@ -1,5 +1,6 @@
 // The storage of a cluster member.
 
+export { appliedInConflict } from '../engine/tree/health.ts'
 export {
   type Batch,
   batchesOf,

@@ -13,9 +13,12 @@ export interface ArchiveOptions extends BucketOptions {
   readonly intervalMs?: number | undefined
   /** The longest time in milliseconds between base backups of a database that is written to. Default: one day. */
   readonly baseIntervalMs?: number | undefined
-  /** For how many milliseconds each moment stays restorable. The newest one always does. Default: 7 days. */
+  /**
+   * For how many milliseconds each moment stays restorable. The newest one always does. Default: the retention
+   * that the archive has recorded, and 7 days for a new one.
+   */
   readonly keepMs?: number | undefined
-  /** The longest time in milliseconds that `close` waits for the last uploads. Default 5000. */
+  /** The longest time in milliseconds that `close`, or the end of the program, waits for the last uploads. Default 5000. */
   readonly closeTimeoutMs?: number | undefined
   /**
    * If the directory has no database, `open` restores the newest state of the archive and takes it over. It rejects if
@@ -34,7 +37,6 @@ export interface ArchiveOptions extends BucketOptions {
 export interface ArchiveSettings extends ArchiveOptions {
   readonly intervalMs: number
   readonly baseIntervalMs: number
-  readonly keepMs: number
   readonly closeTimeoutMs: number
   readonly restoreIfMissing: boolean
 }
@@ -65,7 +67,10 @@ export function archiveSettingsOf(options: ArchiveOptions): ArchiveSettings {
     ...options,
     intervalMs: bytesOption('archive.intervalMs', options.intervalMs, 1000, 1, dayMs),
     baseIntervalMs: bytesOption('archive.baseIntervalMs', options.baseIntervalMs, dayMs, 1, most),
-    keepMs: keepMs === Number.POSITIVE_INFINITY ? most : bytesOption('archive.keepMs', keepMs, 7 * dayMs, 0, most),
+    keepMs:
+      keepMs === undefined
+        ? undefined
+        : bytesOption('archive.keepMs', keepMs === Number.POSITIVE_INFINITY ? most : keepMs, 0, 0, most),
     closeTimeoutMs: bytesOption('archive.closeTimeoutMs', options.closeTimeoutMs, 5000, 0, dayMs),
     keepOnAbort: flag('archive.keepOnAbort', options.keepOnAbort, false),
     restoreIfMissing: flag('archive.restoreIfMissing', options.restoreIfMissing, false)

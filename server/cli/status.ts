@@ -67,12 +67,17 @@ async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
   if (health !== undefined) fields.push({ name: 'health', value: health, line: `Health: ${health}` })
   if (named('encrypted') === '1') fields.push(encryptionField(info))
   if (named('archive_lacks_key') === '1') fields.push({ name: 'archive', value: 'lacks key', line: lacksKeyLine })
+  if (named('archive_state') === 'conflict') fields.push({ name: 'archive', value: 'conflict', line: conflictLine })
   const phase = phaseNamed(named('import_phase'))
   if (phase !== undefined)
     fields.push({ name: 'importPhase', value: phase, line: `Import: ${phase}. ${openImportNote(phase)}` })
   if (uptime !== undefined) fields.push({ name: 'uptimeSeconds', value: +uptime, line: `Uptime: ${timeText(+uptime)}` })
   return fields
 }
+
+const conflictLine =
+  'Archive: it has another writer, so this server refuses writes. Restore the archive, or keep the data of this server ' +
+  'with "npx --no-install varve backup --take-over-archive".'
 
 const lacksKeyLine =
   'Archive: it is encrypted and this server has no key, so it cannot upload. Stop the server, run ' +

@@ -5,7 +5,7 @@
  * - 'ok': the last upload has succeeded, and the last audit has found all that a restore needs.
  * - 'failing': the last upload has failed and is tried again, the archive is damaged and gets a new base backup,
  *   another copy of the directory claims it, or it is encrypted and this database has no key.
- * - 'conflict': another database writes to the archive. This one uploads nothing more.
+ * - 'conflict': another database writes to the archive, or is taking it over. This one refuses writes.
  * - 'standby': this member of a cluster does not lead, so another one uploads.
  */
 export type ArchiveState = 'starting' | 'ok' | 'failing' | 'conflict' | 'standby'

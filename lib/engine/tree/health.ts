@@ -5,7 +5,7 @@
 //             tables take more than `memoryBytes`, so reads have no cache
 //   stopped   the disk is full or nearly full: puts are refused; deletes, flushes and compactions use the reserve, and
 //             reads work as usual. Or writers would wait for a flush or compaction that gets no descriptor or keeps
-//             failing: all writes are refused until it succeeds
+//             failing: all writes are refused until it succeeds. Or the archive has another writer (`conflict`)
 //   poisoned  the log or the manifest could not be written. All writes are refused until the database is opened again
 //
 // The lock, which a network file system may lose, and the free space are checked after each new log segment, flush and
@@ -113,6 +113,11 @@ export class Health {
   readonly counts = { stops: 0 }
   /** The error for all writes while background work cannot make room. A plain field, because each write reads it. */
   writeRefusal: VarveError | undefined = undefined
+  /**
+   * The error for writes while another database has the archive. Single puts and deletes in the system space pass, so
+   * that users can be administered. It is not part of `refusal`, which background work takes for a lack of room.
+   */
+  conflict: VarveError | undefined = undefined
 
   constructor(context: HealthContext) {
     this.#context = context
@@ -123,7 +128,7 @@ export class Health {
 
   get state(): HealthState {
     if (this.#poison !== undefined) return 'poisoned'
-    if (this.refusal !== undefined) return 'stopped'
+    if ((this.conflict ?? this.refusal) !== undefined) return 'stopped'
     const { tree, isOverBudget } = this.#context
     return tree.pressure() !== 'none' || isOverBudget() ? 'slowed' : 'ok'
   }
@@ -392,6 +397,12 @@ export class Health {
     this.reportChange()
   }
 
+  noteConflict(error: VarveError | undefined): void {
+    this.conflict = error
+    // A listener that throws must not end the uploads.
+    queueMicrotask(() => this.reportChange())
+  }
+
   /** A flush or compaction may have freed space, so the next check follows at once. */
   noteFreedSpace(): void {
     if (this.#stop !== undefined) {
@@ -442,7 +453,7 @@ export class Health {
       })
       await this.#measuring
     }
-    const failure = this.#poison ?? this.refusal
+    const failure = this.#poison ?? this.conflict ?? this.refusal
     if (failure !== undefined) throw failure
   }
 
@@ -467,6 +478,10 @@ export class Health {
     await this.#checkingLock
   }
 }
+
+/** The error for a write that was applied before the conflict was known, and has not been acknowledged. */
+export const appliedInConflict = ({ code, message }: VarveError): VarveError =>
+  new VarveError(code, `The write was applied here, but the archive may lack it. ${message}`)
 
 const reasonOf = (refusal: Error): 'descriptors' | 'io' => (isOutOfDescriptors(refusal) ? 'descriptors' : 'io')
 

@@ -22,7 +22,7 @@ import type { FileGc } from '../tree/file-gc.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import { memtableEntryBytes } from '../tree/memtable-size.ts'
-import type { PendingRecord } from './pending-record.ts'
+import { type PendingRecord, rejectRecord } from './pending-record.ts'
 
 export interface BackpressureContext {
   readonly tree: LsmTree
@@ -54,6 +54,8 @@ export class Backpressure {
   writtenBytes = 0
   /** Returns what writers have to wait for, if the removal of dead collections is behind. */
   keepUpWithOrphans: (() => Promise<void> | undefined) | undefined
+  /** Set by the archiver while it does not know that its archive is its own. A rejection fails the writers of a record. */
+  beforeAnswer: (() => Promise<void>) | undefined
   /** If it is not 0, the first writers wait for the flushes that are due, and for compactions of this many bytes. */
   overdueBytes = 0
   #overdue: Promise<void> | undefined
@@ -102,15 +104,29 @@ export class Backpressure {
   /** Resolves the promise of the record's writers, at once or later. */
   admit(record: PendingRecord): void {
     const delay = this.#delayOf(record) ?? this.#context.turn.spend(record.weight)
-    if (delay === undefined) record.resolve()
-    else void delay.then(record.resolve)
+    if (delay === undefined) this.#answer(record, record.resolve)
+    else this.#answerAfter(delay, record, record.resolve)
   }
 
   /** The same for the writers that have waited for a sync. */
   admitDurable(record: PendingRecord): void {
     const delay = this.#delayOf(record)
-    if (delay === undefined) record.resolveDurable()
-    else void delay.then(record.resolveDurable)
+    if (delay === undefined) this.#answer(record, record.resolveDurable)
+    else this.#answerAfter(delay, record, record.resolveDurable)
+  }
+
+  #answer(record: PendingRecord, resolve: () => void): void {
+    if (this.beforeAnswer === undefined || record.isSystem) resolve()
+    else this.#answerIf(this.beforeAnswer(), record, resolve)
+  }
+
+  // These two are methods of their own, because V8 allocates the variables of closures at the start of their function.
+  #answerAfter(delay: Promise<unknown>, record: PendingRecord, resolve: () => void): void {
+    void delay.then(() => this.#answer(record, resolve))
+  }
+
+  #answerIf(allowed: Promise<void>, record: PendingRecord, resolve: () => void): void {
+    this.#track(allowed.then(resolve, (error: Error) => rejectRecord(record, error)))
   }
 
   /** Precedes a synchronous write. It may run listeners. REQUIRES: no thread is writing. */

@@ -12,6 +12,8 @@ export interface PendingRecord {
   isDurable: boolean
   /** Whether it was written within `Writer.own`. */
   isOwn: boolean
+  /** Whether it has only single puts and deletes in the system space. @see Health.conflict */
+  isSystem: boolean
   /** The callers also wait for this, because a cache into which they have put is behind with its evictions. */
   eviction: Promise<void> | undefined
   /** The promise of the callers that wait until the write is on disk; undefined if there are none. */
@@ -37,6 +39,7 @@ export function newRecord(): PendingRecord {
     weight: 0,
     isDurable: true,
     isOwn: false,
+    isSystem: false,
     eviction: undefined,
     written,
     resolve: lastResolve,

@@ -59,6 +59,10 @@ export class RecordWriter {
 
   /** Writes the record on the event loop, and empties the batch. */
   write(record: PendingRecord, batch: Batch): void {
+    if (this.#refuses(record)) {
+      batch.reset()
+      return
+    }
     try {
       this.#apply(record, batch, record.durable !== undefined, !this.#isThreadWriting())
     } catch (error) {
@@ -66,6 +70,14 @@ export class RecordWriter {
       return
     }
     this.answer(record)
+  }
+
+  // A conflict may have begun while the record was open, or in the write queue.
+  #refuses(record: PendingRecord): boolean {
+    const { conflict } = this.#context.health
+    if (conflict === undefined || record.isSystem) return false
+    rejectRecord(record, conflict)
+    return true
   }
 
   /** @see Backpressure.catchUp */
@@ -128,6 +140,7 @@ export class RecordWriter {
     const { engine, log, tree, clock } = this.#context
     const { frame, payloadBytes, operations } = batch
     const { memtable } = tree
+    if (this.#refuses(record)) return () => batch.free()
     try {
       if (this.failure !== undefined) throw this.failure
       log.expect(record.isDurable)

@@ -117,10 +117,10 @@ export class Writer {
     expiresAtMs: number
   ): Promise<void> {
     // A nearly full disk still accepts puts into the system space (id 0): an administrator needs a login to free space.
-    const refusal = this.#refusal() ?? (space === 0 ? undefined : this.#context.health.refusal)
+    const refusal = this.#refusal(space === 0) ?? (space === 0 ? undefined : this.#context.health.refusal)
     if (refusal !== undefined) return Promise.reject(refusal)
     this.#batch.put(space, key, value, expiresAtMs)
-    return this.#join(sync)
+    return this.#join(sync, space === 0)
   }
 
   /** Stores keys and values that are spans of one buffer. Each put is a separate write. */
@@ -134,10 +134,10 @@ export class Writer {
   }
 
   del(space: number, key: string | Uint8Array, sync: boolean): Promise<void> {
-    const refusal = this.#refusal()
+    const refusal = this.#refusal(space === 0)
     if (refusal !== undefined) return Promise.reject(refusal)
     this.#batch.del(space, key)
-    return this.#join(sync)
+    return this.#join(sync, space === 0)
   }
 
   /**
@@ -511,21 +511,24 @@ export class Writer {
   }
 
   /** Every write call begins here. Returns the error with which it has to fail, if there is one. */
-  #refusal(): Error | undefined {
+  #refusal(isSystem = false): Error | undefined {
     this.interrupt()
     if (this.#closed && !this.#isAtFront) return new VarveError('VARVE_CLOSED', 'The database is closed.')
-    return this.#recordWriter.failure ?? this.#context.refusal ?? this.#context.health.writeRefusal
+    const { refusal, health } = this.#context
+    return this.#recordWriter.failure ?? refusal ?? health.writeRefusal ?? (isSystem ? undefined : health.conflict)
   }
 
   /** Returns the promise for the operations that were just added to `#batch`, and opens a record if none is open. */
-  #join(sync: boolean): Promise<void> {
+  #join(sync: boolean, isSystem = false): Promise<void> {
     let record = this.#record
     if (record === undefined) {
       record = newRecord()
+      record.isSystem = true
       this.#record = record
       this.#microtasks++
       void resolved.then(this.#submitIfLast)
     }
+    if (!isSystem) record.isSystem = false
     const isDurable = sync || this.#context.durability === 'sync'
     if (!isDurable) record.isDurable = false
     const result = isDurable ? durablePart(record) : record.written

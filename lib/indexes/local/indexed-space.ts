@@ -4,7 +4,7 @@
 // database, by a reader at the first use.
 
 import { noop } from '../../base/empty.ts'
-import { invalid, VarveError } from '../../base/errors.ts'
+import { invalid, isArchiveConflict, VarveError } from '../../base/errors.ts'
 import { features } from '../../base/features.ts'
 import { nearest } from '../../base/nearest.ts'
 import type { Range, Source } from '../../base/source.ts'
@@ -544,7 +544,8 @@ export class IndexedSpace implements Derived {
 
   // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.
   #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
-    const maySucceed = live === undefined || isFull(live.failure) || isTransientIoError(live.failure)
+    const maySucceed =
+      live === undefined || [isFull, isTransientIoError, isArchiveConflict].some((is) => is(live.failure))
     if (definition !== undefined && maySucceed) void Promise.resolve().then(() => this.#maintain(name))
   }
 

@@ -3,7 +3,8 @@
 // Node.js reports that by `beforeExit`, but not while the syncs and compactions for other processes keep the event loop
 // busy. That case is inferred from the active resources. A wrong guess costs a takeover, so it is made only once.
 
-import { threadState } from '../../base/thread-state.ts'
+import { onBeforeExit } from '../../base/before-exit.ts'
+import type { Cancel } from '../../base/clock.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 
 /** Counts that rise with the messages of this process, and with the writes of all. */
@@ -16,21 +17,13 @@ const checkMs = 1_000
 /** The standard streams are listed although they keep no process alive. */
 const streams = ['PipeWrap', 'TTYWrap']
 
-/** All databases share one listener of the process. */
-const { exits, beforeExit } = threadState('exits', () => {
-  const calls = new Set<() => void>()
-  const callAll = (): void => {
-    for (const call of calls) call()
-  }
-  return { exits: calls, beforeExit: callAll }
-})
-
 const hasOtherWork = (): boolean =>
   process.connected === true || process.getActiveResourcesInfo?.().every((name) => streams.includes(name)) !== true
 
 export class ExitWatch {
   readonly #activity: () => Activity | undefined
   readonly #onExit: () => void
+  readonly #stopListening: Cancel
   readonly #alarm = new Alarm(() => this.#check())
   #last: Activity | undefined
 
@@ -38,8 +31,7 @@ export class ExitWatch {
   constructor(activity: () => Activity | undefined, onExit: () => void) {
     this.#activity = activity
     this.#onExit = onExit
-    if (exits.size === 0) process.on('beforeExit', beforeExit)
-    exits.add(onExit)
+    this.#stopListening = onBeforeExit(onExit)
   }
 
   checkSoon(): void {
@@ -58,7 +50,6 @@ export class ExitWatch {
 
   close(): void {
     this.#alarm.end()
-    exits.delete(this.#onExit)
-    if (exits.size === 0) process.off('beforeExit', beforeExit)
+    this.#stopListening()
   }
 }

@@ -52,6 +52,8 @@ export type Task =
   | { readonly type: 'prepareCollections'; readonly format?: DataFormat }
   | CacheCall
   | { readonly type: 'backupToArchive'; readonly incremental: boolean }
+  /** Versions up to 0.8.0 answer with nothing. */
+  | { readonly type: 'takeOverArchive' }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }
   /** Versions up to 0.6.0 neither send nor read `givesWay`, and their pins never give way. */

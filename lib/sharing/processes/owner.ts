@@ -286,6 +286,8 @@ export class Owner {
         return components.admin[task.type]()
       case 'backupToArchive':
         return Buffer.from(JSON.stringify(await components.admin.backupToArchive(task.incremental)))
+      case 'takeOverArchive':
+        return Buffer.from(JSON.stringify(await components.admin.takeOverArchive()))
       case 'prepareCollections':
         return components.prepareFormat(dataFormatOf(task.format ?? features.collections.format))
       case 'takeTurn':

@@ -67,10 +67,18 @@ export class RemoteAdmin implements Admin {
     await this.#askAfterWrites({ type: 'flushArchive' })
   }
 
-  async backupToArchive(incremental: boolean): Promise<Backup> {
-    const answer = await this.#askAfterWrites({ type: 'backupToArchive', incremental })
+  backupToArchive(incremental: boolean): Promise<Backup> {
+    return this.#askForBase({ type: 'backupToArchive', incremental })
+  }
+
+  takeOverArchive(): Promise<Backup> {
+    return this.#askForBase({ type: 'takeOverArchive' })
+  }
+
+  async #askForBase(task: Task): Promise<Backup> {
+    const answer = await this.#askAfterWrites(task)
     if (answer.length > 0) return JSON.parse(answer.toString())
-    const text = `The owner of ${this.#directory} runs a version of varve without backupToArchive. Upgrade that process.`
+    const text = `The owner of ${this.#directory} runs a version of varve without ${task.type}. Upgrade that process.`
     throw new VarveError('VARVE_UNSUPPORTED', text)
   }
 

@@ -14,6 +14,7 @@ import { exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
 import { examples, print, printJson } from '../../tooling/terminal/output.ts'
 import { isBucketUrl, isServerUrl } from '../../tooling/terminal/paths.ts'
 import { refuseOptions, sourceOptions } from '../source-options.ts'
+import { conflictFindings } from './archive.ts'
 import { clusterFindings } from './cluster.ts'
 import { databaseFindings } from './database.ts'
 import { bad, type Finding, warning } from './finding.ts'
@@ -110,6 +111,7 @@ async function checkConfigured(file: string, flags: DoctorFlags): Promise<Result
   const { configuredCopyFindings } = await import('./copies.ts')
   const result = await checkDirectory(config.storage.dataDir, flags, file, config.shards.etcd.endpoints.length > 0)
   const others = [await configuredCopyFindings(file, config), await etcdFindings(config.shards.etcd)]
+  if (config.archive.url !== undefined) others.push(await conflictFindings(file))
   return { ...result, findings: [...result.findings, ...others.flat()] }
 }
 

@@ -1,6 +1,6 @@
 // BaseRequests: the base backups of the archive that clients have requested. A base can take hours, so a client gets the
 // number of its request, and polls for the outcome.
-import type { Backup, Database } from '../../../lib/index.ts'
+import type { Backup } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
 
 export interface BaseOutcome {
@@ -9,22 +9,25 @@ export interface BaseOutcome {
   readonly error?: string
 }
 
+/** `full` uploads all tables again, and `take-over` first ends a conflict. */
+export type BaseKind = 'incremental' | 'full' | 'take-over'
+
 export class BaseRequests {
   /** The outcome of the latest request that has ended. */
   last: BaseOutcome | undefined
-  readonly #make: Database['backupToArchive']
+  readonly #make: (kind: BaseKind) => Promise<Backup>
   #runs = 0
 
-  constructor(make: Database['backupToArchive']) {
+  constructor(make: (kind: BaseKind) => Promise<Backup>) {
     this.#make = make
   }
 
-  start(isFull: boolean): number {
+  start(kind: BaseKind): number {
     const run = ++this.#runs
     const end = (result: Omit<BaseOutcome, 'run'>): void => {
       if (run > (this.last?.run ?? 0)) this.last = { run, ...result }
     }
-    this.#make({ incremental: !isFull }).then(
+    this.#make(kind).then(
       (backup) => end({ backup }),
       (error: unknown) => end({ error: messageOf(error) })
     )

@@ -25,6 +25,7 @@ const replyCodes = new Map<string, ErrorCode>([
   ['VARVE_TOO_LARGE', 'TOO_LARGE'],
   ['VARVE_HISTORY_GONE', 'HISTORY_GONE'],
   ['VARVE_DISK_FULL', 'MISCONF'],
+  ['VARVE_ARCHIVE_CONFLICT', 'MISCONF'],
   ['VARVE_POISONED', 'MISCONF']
 ])
 

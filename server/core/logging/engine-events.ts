@@ -40,7 +40,8 @@ function logDamage(fields: object, log: Log): void {
 
 function logArchiveError(detail: unknown, log: Log): void {
   const { code, key, message: why } = (detail as { readonly error: NodeJS.ErrnoException & { key?: string } }).error
-  if (code === 'VARVE_ARCHIVE_CONFLICT') log.error({ event: 'archive-conflict', why }, 'the archive has another writer')
+  if (code === 'VARVE_ARCHIVE_CONFLICT')
+    log.error({ event: 'archive-conflict', why }, 'the archive has another writer, so writes are refused')
   else if (code === 'VARVE_HISTORY_GONE') log.error({ event: 'archive-gap', why }, 'the archive has a gap')
   else if (code === 'VARVE_CORRUPTION')
     log.error({ event: 'archive-damaged', why }, 'a file that the archive needs is damaged')

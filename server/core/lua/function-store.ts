@@ -3,7 +3,7 @@
 //
 //   functions    {"formatVersion":1,"libraries":[{"name":"locks","code":"#!lua name=locks…","functions":[…]}]}
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
-import type { Reply } from '../../base/protocol/reply.ts'
+import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { type Store, StoreError } from '../store/store.ts'
 import type { Script } from './cache.ts'
 import { type Library, scriptOfFunction, scriptOfLibrary } from './function-library.ts'
@@ -101,6 +101,9 @@ export class Libraries {
         await store.decide({ keys: [], decide: () => undefined })
         throw new StoreError('NO_LEADER', noLeaderTexts.changed)
       }
+      // A conflict lets the records of the server pass, but functions are data of its users.
+      const archive = store.engineStats()?.archive
+      if (archive?.state === 'conflict') return errorReply(archive.error ?? '', 'MISCONF')
       await store.records.put(recordKey, { formatVersion, libraries })
       this.#read = undefined
       // The change is stored, whether this read succeeds or not.

@@ -57,7 +57,13 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   refusalOf(bytes: number, usesReserve = false): Error | undefined {
-    return usesReserve && bytes <= this.#engine.reserveRoomBytes ? undefined : this.#engine.putRefusal
+    return (
+      this.conflict() ?? (usesReserve && bytes <= this.#engine.reserveRoomBytes ? undefined : this.#engine.putRefusal)
+    )
+  }
+
+  conflict(): Error | undefined {
+    return this.#engine.archiveConflict
   }
 
   roomBytes(): number {

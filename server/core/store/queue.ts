@@ -66,6 +66,8 @@ export interface QueuedDatabase {
   commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<unknown>
   /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
   refusalOf(bytes: number, usesReserve?: boolean): Error | undefined
+  /** The error for all writes while the archive has another writer. */
+  conflict?(): Error | undefined
   /** Once a batch has this size, further decisions are carried over. */
   roomBytes(): number
   /** The hash slots of this shard after all earlier batches. */
@@ -406,7 +408,8 @@ export class DecisionQueue {
   #runAll(source: Source, waiting: Waiting[], unitsLeft: number): Ran {
     const workspace = new Workspace(source, {
       checkRoom: roomCheckOf(this.#database),
-      checkReserve: roomCheckOf(this.#database, true)
+      checkReserve: roomCheckOf(this.#database, true),
+      refusal: this.#database.conflict?.()
     })
     const roomBytes = this.#database.roomBytes()
     const outcomes: DecisionOutcome[] = []

@@ -17,7 +17,9 @@ import { exposeServer, type ServerFigures } from './server.ts'
 export interface MetricSources {
   /** Undefined while the server is starting. */
   readonly server: ServerFigures | undefined
-  readonly database: (Pick<Database, 'stats' | 'health'> & Partial<Pick<Database, 'path' | 'putRefusal'>>) | undefined
+  readonly database:
+    | (Pick<Database, 'stats' | 'health'> & Partial<Pick<Database, 'path' | 'putRefusal' | 'archiveConflict'>>)
+    | undefined
   /** The cluster of a member that does not serve yet. */
   readonly view?: ClusterView | undefined
   /** The name of the member's shard. It labels all samples, so that queries can tell the groups apart. */
@@ -92,12 +94,13 @@ export function checksOf({
   waiting
 }: Pick<MetricSources, 'server' | 'database' | 'stalls' | 'waiting'>): Checks {
   if (server === undefined || database === undefined) return { accepting: waiting?.() ?? 'the server is starting' }
-  const { health } = database
+  const { health, putRefusal, archiveConflict } = database
   const slots = server.cluster?.shards?.health()?.ownProblem
   return {
     accepting: server.isStopping ? 'the server is stopping' : undefined,
     log: health === 'poisoned' ? 'a write of the log failed: start the server again' : undefined,
-    disk: health === 'stopped' ? stopReason(database.putRefusal) : undefined,
+    disk: health === 'stopped' && (putRefusal || !archiveConflict) ? stopReason(putRefusal) : undefined,
+    ...(archiveConflict === undefined ? {} : { archive: conflict }),
     ...(stalls?.reason === undefined ? {} : { stall: stalls.reason }),
     ...(server.cluster?.freshness?.isStale === true ? { reads: stale } : {}),
     ...(server.cluster === undefined ? {} : { leader: leaderFault(server.cluster) }),
@@ -114,14 +117,16 @@ export const warningsOf = ({ database, view }: Pick<MetricSources, 'database' | 
 
 /**
  * A server with a full disk answers reads and deletes, so it should keep its clients unless other members can take their
- * writes. If those can, it must not count as ready, because a disruption budget would let one of them stop.
+ * writes. If those can, it must not count as ready, because a disruption budget would let one of them stop. A conflict
+ * of the archive would follow the leadership, so it is always excused.
  */
 export function excusedChecksOf({ server, database }: Pick<MetricSources, 'server' | 'database'>): string[] {
   if (server === undefined || database?.health !== 'stopped') return []
+  const excused = database.archiveConflict === undefined ? [] : ['archive']
   const { cluster } = server
   // Equal disks fill together, and until the next reports arrive, the others seem to have room.
-  if (cluster === undefined || cluster.conditions?.hasJustStopped) return ['disk']
-  return cluster.assess?.().verdict === 'unavailable' ? ['disk'] : []
+  if (cluster === undefined || cluster.conditions?.hasJustStopped) return [...excused, 'disk']
+  return cluster.assess?.().verdict === 'unavailable' ? [...excused, 'disk'] : excused
 }
 
 /** For monitoring. Unlike readiness, these checks also fail because of another shard. */
@@ -141,6 +146,8 @@ export async function stopChecksOf({ database, view }: Pick<MetricSources, 'data
 }
 
 const stale = 'this member is cut off or behind the leader: reads wait or fail'
+const conflict =
+  'the archive has another writer: writes are refused; restore the archive, or run "varve backup --take-over-archive"'
 const noRoom = 'the disk has no room for the snapshot that this member needs: see its log'
 const damaged = 'a table of this member is damaged: it takes the tables of the leader'
 

@@ -20,6 +20,8 @@ export interface OwnServer {
    * port.
    */
   expectReady(): Promise<void>
+  /** The text of /readyz; empty if the configuration has no HTTP port. */
+  readiness(): Promise<string>
   /** The reasons of /clusterz; undefined if the server has no such route. */
   clusterProblems(): Promise<string[] | undefined>
   /** That of /clusterz; undefined if the server has none. */
@@ -37,6 +39,7 @@ export async function ownServer(file: string): Promise<OwnServer> {
       const [status, text] = (await ask('/readyz')) ?? [200, '']
       if (status !== 200) throw exit(exitCodes.failed, `The server is not ready.\n${text.trim()}`)
     },
+    readiness: async () => (await ask('/readyz'))?.[1] ?? '',
     clusterProblems: async () => {
       const [status, text] = (await ask('/clusterz')) ?? [404, '']
       return status === 200 ? [] : status === 503 ? text.trim().split('\n') : undefined

@@ -115,7 +115,7 @@ const takesIndex = /^(get(?!Into)|has|ttl|del(Sync)?$|batch|persist|drop|transac
 
 /** These select no entries. */
 const others = `backup backupToArchive checkpoint close connect describe drain flush flushArchive indexes off
-  on refresh resume snapshot space spaces stats verify withIndexes`.split(/\s+/)
+  on refresh resume snapshot space spaces stats takeOverArchive verify withIndexes`.split(/\s+/)
 
 const ofSpace = ['lib/database/space.ts', 'lib/collections/calls/collections.ts']
 const methods: Record<HostName, string[]> = {

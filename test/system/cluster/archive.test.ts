@@ -192,6 +192,36 @@ test('the archive follows a server that becomes a cluster, loses a member, is re
   expect((await archiveSpans(urlOf(s3), accessTo(s3))).map(({ series }) => series)).toEqual([1, 2, 3])
 })
 
+test('each leader of a replaced cluster refuses writes, until the cluster takes the archive over', async () => {
+  await using s3 = await startMockS3()
+  await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3) })
+  const replyTo = (...words: [string, ...string[]]) =>
+    expect.poll(() => callLeader(cluster, ...words).catch(String), patiently)
+  const changeLeader = async (): Promise<void> => {
+    const leader = await cluster.leader()
+    await cluster.kill(leader)
+    await cluster.restart(leader)
+  }
+  await answers(cluster, 'SET', 'a', '1').toBe('OK')
+  await uploaded(cluster)
+  await using next = await open(scratch(), { archive: { url: urlOf(s3), ...accessTo(s3), restoreIfMissing: true } })
+  await next.flushArchive()
+  await replyTo('SET', 'a', '1').toMatch(/MISCONF.*has taken over/)
+  await changeLeader()
+  await answers(cluster, 'INFO').toContain('archive_state:conflict')
+  await replyTo('DEL', 'a').toContain('MISCONF')
+  await answers(cluster, 'GET', 'a').toBe('1')
+
+  const takeOver = () =>
+    run(['backup', '--take-over-archive', '--host', '127.0.0.1', '--port', String(cluster.nodes[0]?.port)])
+  await expect.poll(takeOver, patiently).toMatchObject({ code: 0 })
+  await expect(next.flushArchive()).rejects.toThrow('has taken over')
+  await changeLeader()
+  await answers(cluster, 'SET', 'b', '1').toBe('OK')
+  await uploaded(cluster)
+  expect([...(await entriesAt(s3)).keys()]).toEqual(['a', 'b'])
+})
+
 test('a follower keeps the flushed log that the bucket lacks, and uploads it when it leads', async () => {
   await using s3 = await startMockS3()
   await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3) })

@@ -179,8 +179,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: varve, instance: "varve1:9080", state: conflict }
             exp_annotations:
-              summary: "The archive of varve1:9080 has another writer, so this node uploads nothing."
-              description: "Stop one of them, or give it another archive.url."
+              summary: "The archive of varve1:9080 has another writer, so this node refuses writes."
+              description: "Stop this node, or keep its data with npx --no-install varve backup --take-over-archive."
 
   - name: a member without the key of its archive
     interval: 1m

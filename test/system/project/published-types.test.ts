@@ -162,7 +162,8 @@ const client = await Client.connect()`
   expect(members.get('db')).toEqual(database)
   const ofDatabases = [
     ...['backup', 'checkpoint', 'close', 'describe', 'drain', 'dropSpace', 'flush', 'health', 'off', 'on', 'path'],
-    ...['backupToArchive', 'flushArchive', 'refresh', 'resume', 'snapshot', 'space', 'spaces', 'stats', 'transaction']
+    ...['backupToArchive', 'flushArchive', 'refresh', 'resume', 'snapshot', 'space', 'spaces', 'stats', 'transaction'],
+    'takeOverArchive'
   ]
   expect(members.get('space')).toEqual(database.filter((name) => !ofDatabases.includes(name)))
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])

@@ -127,6 +127,12 @@ export interface LogObjectHeader {
   readonly logSize?: LogSize | undefined
   /** The latest 'seal' that expires. Version 0.3.0 writes its fence before the download, and without this field. */
   readonly expiring?: number
+  /** The latest 'seal' after which the writer may upload the writes that it has acknowledged. */
+  readonly inviting?: number | undefined
+  /** The writer goes on, and uploads the writes that it acknowledges next within this time. */
+  readonly nextMs?: number | undefined
+  /** The latest timeline that `takeOverArchive` has begun. Its lineage may have written an earlier one. */
+  readonly takenOver?: number
   readonly dataFormat: DataFormat
   readonly last: Position
   readonly records?: PackedFacts | undefined

@@ -1,11 +1,12 @@
 // Archiver: the background work of a database with an archive. In rounds, it uploads the log (uploader.ts), audits the
 // archive (audit.ts), and starts the base backups that are due (bases.ts). It repeats failed work, and reports its state.
-// No write waits for it, and its pauses do not keep the process alive.
+// Its pauses do not keep the process alive, but a program that ends by itself waits for the last upload.
 
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
-import { sleep, WakeSignal } from '../../../base/clock.ts'
+import { onBeforeExit } from '../../../base/before-exit.ts'
+import { type Cancel, sleep, WakeSignal } from '../../../base/clock.ts'
 import { noop } from '../../../base/empty.ts'
-import { toVarveError, VarveError } from '../../../base/errors.ts'
+import { isArchiveConflict, toVarveError, VarveError } from '../../../base/errors.ts'
 import type { Emit } from '../../../base/events.ts'
 import { quietPauseMs } from '../../../base/rest.ts'
 import { timers } from '../../../base/timers.ts'
@@ -19,7 +20,9 @@ import { refusePlainCopy } from '../../copies/plain-copies.ts'
 import { type CopySource, locationOf } from '../../copies/source.ts'
 import { Chain } from '../log/chain.ts'
 import type { ArchiveState, ArchiveStats } from '../types.ts'
+import type { Admission } from './admission.ts'
 import { type BaseRequest, Bases } from './bases.ts'
+import { nextMsOf } from './fence.ts'
 import type { LocalLog } from './local-log.ts'
 import { Uploader } from './uploader.ts'
 import { disputedArchive } from './writers.ts'
@@ -28,6 +31,7 @@ export interface ArchiverContext {
   readonly settings: ArchiveSettings
   readonly bucketAt: (url: string) => Bucket
   readonly local: LocalLog
+  readonly admission: Admission
   readonly source: CopySource
   /** Has the key of the database, if there is one. */
   readonly keyring: Keyring
@@ -59,6 +63,8 @@ interface Goal {
   needsAudit: boolean
   readonly awaitsBases?: boolean
   readonly request?: BaseRequest
+  /** A conflict is ended by a new timeline. That is done only once, so that two callers do not take turns. */
+  takesOver?: boolean
 }
 
 interface Waiter extends Goal {
@@ -76,7 +82,9 @@ const handoverMs = 300
 /** Without writes, rounds are left out for up to this long. Audits, bases and pruning may be that late. */
 const restMsMax = 10_000
 
-const isConflict = (error: unknown): boolean => error instanceof VarveError && error.code === 'VARVE_ARCHIVE_CONFLICT'
+/** A listener of `beforeExit` that writes each time must not keep the process in a loop. */
+const exitUploadsMax = 3
+const exiting = Symbol('exiting')
 
 export class Archiver {
   readonly #context: ArchiverContext
@@ -96,6 +104,10 @@ export class Archiver {
   #hasHandoverFailed = false
   /** Why a handover has left writes to the next owner. */
   #backlogCause: Error | undefined
+  readonly #stopWatchingExit: Cancel | undefined
+  #exitUploadsLeft = exitUploadsMax
+  /** The number of running calls of `#finish`. */
+  #finishing = 0
   #isClosed = false
   #isWoken = false
   #round = 0
@@ -103,6 +115,8 @@ export class Archiver {
   #failuresInRow = 0
   /** Why the last round has failed. */
   #roundError: Error | undefined
+  /** It lasts through later failures of the bucket. */
+  #conflict: VarveError | undefined
   #reportedMs: number | undefined
 
   constructor(context: ArchiverContext) {
@@ -111,13 +125,16 @@ export class Archiver {
     this.#isLeading = !context.local.isMember
     this.#place = this.#placeAt(context.settings.url)
     this.#running = this.#run()
+    if (!context.local.isMember) this.#stopWatchingExit = onBeforeExit(() => void this.#uploadAtExit())
   }
 
   #placeAt(url: string): Place {
-    const { local, source, emit, bucketAt, settings, keyring } = this.#context
+    const { local, source, emit, bucketAt, settings, keyring, admission } = this.#context
     const uploader = new Uploader({
       keyring,
       local,
+      admission,
+      nextMs: () => (this.#finishing > 0 ? undefined : nextMsOf(settings.intervalMs)),
       clock: source.clock,
       identity: () => readIdentity(source.disk, source.directory),
       location: () => locationOf(source, this.#cluster?.addresses()),
@@ -157,12 +174,17 @@ export class Archiver {
     await bases.ended()
     this.#context.local.keepFrom(1)
     this.#place = this.#placeAt(url)
-    this.#roundError = undefined
+    this.#forgetErrors()
     bucket.close()
   }
 
-  #abortWork(): void {
-    this.#role.abort()
+  #forgetErrors(): void {
+    this.#roundError = this.#conflict = undefined
+    this.#context.admission.accept()
+  }
+
+  #abortWork(reason?: symbol): void {
+    this.#role.abort(reason)
     this.#role = new AbortController()
   }
 
@@ -182,7 +204,7 @@ export class Archiver {
     // A follower may apply an entry long after its date.
     if (isLeading) this.#context.local.dates.restart()
     this.#abortWork()
-    this.#roundError = undefined
+    this.#forgetErrors()
     this.#place.uploader.noteRoleChange()
     this.#reject(notLeading())
     this.#wake()
@@ -201,7 +223,14 @@ export class Archiver {
   get #error(): Error | undefined {
     const { bases, uploader } = this.#place
     if (!this.#isLeading) return undefined
-    return this.#roundError ?? bases.outage ?? bases.error ?? uploader.damage ?? this.#dispute
+    return (
+      this.#context.admission.refusal ??
+      this.#roundError ??
+      bases.outage ??
+      bases.error ??
+      uploader.damage ??
+      this.#dispute
+    )
   }
 
   get #dispute(): Error | undefined {
@@ -211,7 +240,7 @@ export class Archiver {
 
   get #state(): ArchiveState {
     if (!this.#isLeading) return 'standby'
-    if (this.#error !== undefined) return isConflict(this.#error) ? 'conflict' : 'failing'
+    if (this.#error !== undefined) return isArchiveConflict(this.#error) ? 'conflict' : 'failing'
     const { hasAudited, isCovered } = this.#place.uploader
     return hasAudited && isCovered ? 'ok' : 'starting'
   }
@@ -240,7 +269,7 @@ export class Archiver {
   }
 
   async #run(): Promise<void> {
-    const { local, keyring, source } = this.#context
+    const { local, keyring, source, settings } = this.#context
     const keys = { keyring, disk: source.disk }
     for (let quiet = { index: -1, sinceMs: 0 }; !this.#isClosed; ) {
       const { signal } = this.#role
@@ -248,37 +277,35 @@ export class Archiver {
       this.#round++
       this.#isWoken = false
       const waitMs = await this.#work(new Chain(this.#place.bucket, signal, keys)).catch((error: unknown) =>
-        signal.aborted ? 0 : this.#noteFailure(toVarveError(error))
+        signal.aborted ? (signal.reason === exiting ? backoff.mostMs : 0) : this.#noteFailure(toVarveError(error))
       )
       // The next flush drops these segments, too, and reports a fault of the disk.
       await local.trim().catch(() => undefined)
       this.#place.uploader.measureLagMs()
-      // A member may meet the timeline of its cluster later: the founder begins it.
-      if (isConflict(this.#roundError) && !local.isMember) return
-      if (waitMs > 0 && !this.#isWoken) await sleep(timers, waitMs, this.#wakeSignal)
-      if (waitMs > 0 && local.end.index === quiet.index) await this.#rest(timers.monotonicMs() - quiet.sinceMs)
+      if (waitMs <= 0 || this.#isWoken) continue
+      const quietMs = local.end.index === quiet.index ? timers.monotonicMs() - quiet.sinceMs : 0
+      const isIdle = quietMs >= settings.intervalMs / 2 && this.#isLeading && this.#error === undefined
+      await (isIdle ? this.#rest(waitMs, quietMs) : sleep(timers, waitMs, this.#wakeSignal))
     }
   }
 
-  // Leaves out rounds that would have nothing to upload. After a write, the next round comes at its usual time.
-  async #rest(quietMs: number): Promise<void> {
+  // Leaves out rounds that would have nothing to upload. The next write is uploaded at once, which reveals a conflict.
+  async #rest(waitMs: number, quietMs: number): Promise<void> {
     const { local, settings } = this.#context
     const { uploader, bases } = this.#place
     const { intervalMs } = settings
     const { end } = local
-    const beganMs = timers.monotonicMs()
-    const rounds = Math.floor(quietPauseMs(quietMs, 0, restMsMax) / intervalMs)
-    if (rounds === 0 || this.#isWoken || local.isMember || bases.isBusy || this.#error !== undefined) return
-    if (this.#waiters.size > 0 || !this.#isRestorable(end.index)) return
+    const hasWork = local.isMember || bases.isBusy || this.#waiters.size > 0 || !this.#isRestorable(end.index)
+    const rounds = hasWork ? 0 : Math.floor(quietPauseMs(quietMs + waitMs, 0, restMsMax) / intervalMs)
     const stopListening = local.changes.listen(() => {
       stopListening()
       uploader.measureLagMs(end)
       this.#wakeSignal.wake()
     })
-    const isEarly = (await sleep(timers, rounds * intervalMs, this.#wakeSignal)) === 'interrupted'
+    const isEarly = (await sleep(timers, waitMs + rounds * intervalMs, this.#wakeSignal)) === 'interrupted'
     stopListening()
-    if (isEarly && !this.#isWoken)
-      await sleep(timers, intervalMs - ((timers.monotonicMs() - beganMs) % intervalMs), this.#wakeSignal)
+    // A member uploads an entry only when it is committed.
+    if (isEarly && local.isMember && !this.#isWoken) await sleep(timers, pauseMs.soon, this.#wakeSignal)
   }
 
   // Returns the pause before the next round.
@@ -288,10 +315,11 @@ export class Archiver {
     const wanted = this.#urlOf === undefined ? url : await this.#urlOf()
     if (wanted !== url) return this.#moveTo(wanted).then(() => 0)
     if (!this.#isLeading) return uploader.follow(chain).then(() => pauseMs.standby)
-    if (!(await uploader.attach(chain))) return pauseMs.soon
+    if (!(await this.#attach(chain))) return pauseMs.soon
     const tailBefore = uploader.tail
     const isComplete = await uploader.upload(chain)
-    if (!uploader.isAttached || !(await this.#audit(chain, uploader.tail !== tailBefore))) return pauseMs.soon
+    if (!uploader.isAttached) return 0
+    if (!(await this.#audit(chain, uploader.tail !== tailBefore))) return pauseMs.soon
     const requests = [...this.#waiters].flatMap(({ request }) => (request && !request.made ? request : []))
     await bases.tend(chain, this.#waiters.size > 0, requests)
     if (!uploader.isAttached) return pauseMs.soon
@@ -304,6 +332,22 @@ export class Archiver {
     }
     for (const waiter of this.#waiters) if (this.#isDone(waiter)) waiter.end()
     return isComplete ? this.#context.settings.intervalMs - (timers.monotonicMs() - beganMs) : 0
+  }
+
+  async #attach(chain: Chain): Promise<boolean> {
+    const { uploader } = this.#place
+    try {
+      if (!(await uploader.attach(chain))) return false
+      if (this.#conflict !== undefined) this.#forgetErrors()
+      return true
+    } catch (error) {
+      const takers = [...this.#waiters].filter(({ takesOver }) => takesOver)
+      if (!isArchiveConflict(error) || takers.length === 0) throw error
+      this.#conflict = error
+      this.#context.admission.refuse(error)
+      if (await uploader.takeOver(chain)) for (const taker of takers) taker.takesOver = false
+      return false
+    }
   }
 
   // Callers do not wait through the pause before a base that they need.
@@ -343,17 +387,24 @@ export class Archiver {
 
   #noteFailure(error: Error): number {
     if (!this.#isLeading) return pauseMs.standby
-    if (isConflict(error) && !isConflict(this.#roundError)) this.#reportedMs = undefined
+    const { admission, local } = this.#context
+    if (isArchiveConflict(error) && this.#conflict === undefined) this.#reportedMs = undefined
     this.#roundError = error
     this.#report(error)
-    if (!isConflict(error)) {
+    if (!isArchiveConflict(error)) {
+      // Without the bucket, the end of a fence cannot be seen.
+      if (this.#conflict === undefined && !this.#place.uploader.isFenced) admission.accept()
       this.#rejectAfterAttempt(error)
       return backoffMs(++this.#failuresInRow, backoff)
     }
-    this.#context.local.keepFrom(Number.POSITIVE_INFINITY)
+    this.#conflict = error
+    admission.refuse(error)
+    local.keepFrom(Number.POSITIVE_INFINITY)
     this.#abortWork()
-    this.#reject(error)
-    return pauseMs.standby
+    for (const { takesOver, end } of this.#waiters) if (!takesOver) end(error)
+    if (this.#waiters.size > 0) return 0
+    // A member may meet the timeline of its cluster later: the founder begins it.
+    return local.isMember ? pauseMs.standby : Number.POSITIVE_INFINITY
   }
 
   #noteBaseEnd(error: Error | undefined): void {
@@ -386,17 +437,17 @@ export class Archiver {
     return this.#wait({ needsAudit: true })
   }
 
-  /** Like `flush`, with a base that begins after the call. */
-  async makeBase(incremental: boolean): Promise<Backup> {
+  /** Like `flush`, with a base that begins after the call. With `takesOver`, it first ends a conflict. */
+  async makeBase(incremental: boolean, takesOver = false): Promise<Backup> {
     const request: BaseRequest = { incremental }
-    await this.#wait({ needsAudit: true, request })
+    await this.#wait({ needsAudit: true, request, takesOver })
     return request.made as Backup
   }
 
   #wait(goal: Goal): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed())
     if (!this.#isLeading) return Promise.reject(notLeading())
-    if (isConflict(this.#roundError)) return Promise.reject(this.#roundError)
+    if (this.#conflict !== undefined && !goal.takesOver) return Promise.reject(this.#conflict)
     const { lastIndex } = this.#context.local
     return new Promise((resolve, reject) => {
       const cancelKeepAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
@@ -433,14 +484,40 @@ export class Archiver {
     }
     const limits = [limit(settings.closeTimeoutMs, () => true), this.#isHurried && limit(handoverMs, this.#isHurried)]
     limits.push(closeDeadline.changes.listen(() => closeDeadline.hasTimedOut && this.#wake()))
+    this.#finishing++
     try {
       await this.#wait({ needsAudit: hasNews && this.#isHurried?.() !== true, awaitsBases: true })
       return undefined
     } catch (error) {
       return error as Error
     } finally {
+      this.#finishing--
       for (const cancel of limits) cancel?.()
     }
+  }
+
+  // The program has run out of work without closing the database. It may go on afterwards, so the database stays open.
+  async #uploadAtExit(): Promise<void> {
+    const { admission, local, emit } = this.#context
+    // Later listeners of `beforeExit` may write, too.
+    await undefined
+    await admission.settled()
+    const { bases } = this.#place
+    const isNeeded = this.#hasUnsentWrites || (bases.isBusy && bases.outage === undefined)
+    if (!isNeeded || this.#finishing > 0 || this.#conflict !== undefined || this.#exitUploadsLeft-- <= 0) return
+    const cause = await this.#finish()
+    if (cause === undefined || this.#isClosed) return
+    this.#exitUploadsLeft = 0
+    // A socket that is still connecting would keep the process alive.
+    this.#abortWork(exiting)
+    if (!isArchiveConflict(cause) && !this.#isRestorable(local.lastIndex))
+      emit('archive-error', { error: this.#backlog('The program ended', cause) })
+  }
+
+  get #hasUnsentWrites(): boolean {
+    const { lastIndex } = this.#context.local
+    const { tail } = this.#place.uploader
+    return lastIndex > this.#openedIndex ? !this.#isRestorable(lastIndex) : lastIndex > (tail?.last.index ?? lastIndex)
   }
 
   /**
@@ -457,6 +534,7 @@ export class Archiver {
     const { local } = this.#context
     // The function may read the database, which is closed for that.
     this.#urlOf = undefined
+    this.#stopWatchingExit?.()
     const cause = await this.#finish()
     this.#isClosed = true
     this.#role.abort()
@@ -465,7 +543,7 @@ export class Archiver {
     await this.#running
     await this.#place.bases.ended()
     this.#place.bucket.close()
-    if (!cause || !this.#isLeading || isConflict(cause) || this.#isRestorable(local.lastIndex)) return
+    if (!cause || !this.#isLeading || isArchiveConflict(cause) || this.#isRestorable(local.lastIndex)) return
     this.#backlogCause = cause
     if (this.#isHurried === undefined || this.#hasHandoverFailed) this.reportBacklog()
   }
@@ -478,12 +556,15 @@ export class Archiver {
   reportBacklog(): void {
     const cause = this.#backlogCause
     this.#backlogCause = undefined
+    this.#context.emit('archive-error', { error: this.#backlog('The database was closed', cause) })
+  }
+
+  #backlog(event: string, cause: Error | undefined): VarveError {
     const what =
       this.#place.uploader.tail === undefined && this.#context.local.lastIndex <= this.#openedIndex
         ? 'could be checked; the next open uploads what it lacks'
         : 'had all writes; the next open uploads them'
-    const text = `The database was closed before its archive ${what}. ${cause?.message}`
-    this.#context.emit('archive-error', { error: new VarveError('VARVE_BUCKET', text, { cause }) })
+    return new VarveError('VARVE_BUCKET', `${event} before its archive ${what}. ${cause?.message}`, { cause })
   }
 }
 

@@ -2,16 +2,28 @@
 // steps. Only the 'start' of the restored database replaces that writer. If none follows in time, the writer continues.
 //
 // No clock decides which of the two gets the archive, because only one can create the next log object.
+//
+// A busy writer has acknowledged writes that it has not uploaded. So the first fence *invites* it to upload them, and a
+// second one follows when it has done so, or its time is over. The writer refuses writes from the first fence that it sees.
+//
+//   records (nextMs) → seal (inviting) → the last records → seal → start
 
 import { sleep } from '../../../base/clock.ts'
 import { VarveError } from '../../../base/errors.ts'
-import { timers } from '../../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../../base/timers.ts'
+import { gather } from '../../buckets/chunks.ts'
 import { Chain } from '../log/chain.ts'
 import { following, type Link } from '../log/log-object.ts'
 import { conflict } from './succession.ts'
 
 export const fenceTimeoutMs = 10_000
-const pollMs = 250
+const pollMs = { writer: 250, restore: 50 } as const
+/** The time that a writer gets beyond its interval, to find the fence and upload. */
+const lastUploadMs = 1_000
+/** A restore does not wait for a writer with a longer interval. */
+const intervalMsMax = 5_000
+/** S3 states its times in seconds. */
+const storeClockStepMs = 1_000
 const attemptsMax = 100
 const liftTimeoutMs = 2_000
 
@@ -20,6 +32,19 @@ export const busyWriter = ({ bucket }: Chain): VarveError =>
     'VARVE_ARCHIVE_CONFLICT',
     `The archive ${bucket.url} cannot be taken over while its writer uploads without pause. Stop that writer.`
   )
+
+export const fenced = ({ bucket }: Chain): VarveError =>
+  new VarveError(
+    'VARVE_ARCHIVE_CONFLICT',
+    `Another database is taking over the archive ${bucket.url}, so this database refuses writes. Send them to the other one. ` +
+      `If that does not start, writes resume within ${fenceTimeoutMs / 1000} seconds.`
+  )
+
+/** @see LogObjectHeader.nextMs */
+export const nextMsOf = (intervalMs: number): number | undefined =>
+  intervalMs > intervalMsMax ? undefined : intervalMs + lastUploadMs
+
+export const isInviting = ({ number, inviting }: Link): boolean => inviting === number
 
 /** The side of the restore. */
 export class Fence {
@@ -46,11 +71,24 @@ export class Fence {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const link = await chain.readLast((await chain.findEnd(Math.max(known, this.#number))).number)
       this.#number = link.number + 1
-      const fence = { ...following(link, 'seal', this.#clock()), expiring: this.#number }
+      const inviting = link.nextMs === undefined ? undefined : this.#number
+      const fence = { ...following(link, 'seal', this.#clock()), expiring: this.#number, inviting, nextMs: undefined }
       const sentMs = timers.monotonicMs()
-      if ((await chain.create(fence)) !== undefined) return sentMs
+      if ((await chain.create(fence)) === undefined) continue
+      if (link.nextMs === undefined) return sentMs
+      await this.#awaitWriter(Math.min(link.nextMs, intervalMsMax + lastUploadMs))
     }
     throw busyWriter(chain)
+  }
+
+  // Resolves when the writer has uploaded after the fence, or would have done so.
+  async #awaitWriter(nextMs: number): Promise<void> {
+    const chain = this.#chain
+    const beganMs = timers.monotonicMs()
+    const [last, fence] = await gather(chain.list(this.#number - 1, this.#number))
+    const passedMs = Math.max(0, (fence?.modifiedMs ?? 0) - (last?.modifiedMs ?? 0) - storeClockStepMs)
+    while (timers.monotonicMs() - beganMs < nextMs - passedMs && !(await chain.has(this.#number + 1)))
+      await sleep(keepAliveTimers, pollMs.restore, chain.signal)
   }
 
   /** Lets the writer continue at once, with a log object that changes nothing. It works after a cancellation, too. */
@@ -80,18 +118,26 @@ export class FenceWait {
     this.#clock = clock
   }
 
-  /** Whether the last log object is a fence that has not expired. If so, it resolves after a pause. */
-  async holds(chain: Chain, tail: Link, isStarting: boolean): Promise<boolean> {
-    if (tail.kind !== 'seal') return false
-    if (tail.number !== this.#number) {
+  /** Whether the last log object is a fence that has not expired, or the last upload after one. */
+  holds(chain: Chain, tail: Link, isStarting: boolean): boolean {
+    const isLastUpload = tail.inviting === this.#number && tail.inviting === tail.number - 1 && tail.kind === 'records'
+    if (tail.kind !== 'seal' && !isLastUpload) return false
+    if (tail.kind === 'seal' && tail.number !== this.#number) {
       if (tail.expiring !== tail.number && !isStarting) throw conflict(chain, 'replaced')
       // The date comes from another machine. It counts only at the start, or short processes would never get past it.
       const ageMs = isStarting ? Math.max(0, this.#clock() - tail.createdMs) : 0
       this.#number = tail.number
       this.#expiresMs = timers.monotonicMs() + fenceTimeoutMs - ageMs
     }
-    if (timers.monotonicMs() >= this.#expiresMs) return false
-    await sleep(timers, pollMs, chain.signal)
-    return true
+    return this.isRunning
+  }
+
+  /** Whether the last fence that was seen has time left. */
+  get isRunning(): boolean {
+    return timers.monotonicMs() < this.#expiresMs
+  }
+
+  async pause({ signal }: Chain): Promise<void> {
+    await sleep(timers, pollMs.writer, signal)
   }
 }

@@ -20,8 +20,9 @@ import { catalogueName } from '../../copies/repository/repository.ts'
 import { type Chain, damagedMax, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from '../log/log-object.ts'
 import { freeIfLong } from '../log/sealing.ts'
+import type { Admission } from './admission.ts'
 import { Audit, stampOf } from './audit.ts'
-import { FenceWait } from './fence.ts'
+import { FenceWait, fenced, isInviting } from './fence.ts'
 import { Lag } from './lag.ts'
 import type { LocalLog } from './local-log.ts'
 import { checkSuccessor, conflict, startOf } from './succession.ts'
@@ -32,6 +33,9 @@ export interface UploaderContext extends WritersContext {
   readonly clock: () => number
   /** Has the key of the database, if there is one. */
   readonly keyring: Keyring
+  readonly admission: Admission
+  /** @see LogObjectHeader.nextMs */
+  readonly nextMs: () => number | undefined
   readonly identity: () => Promise<string>
   /**
    * Rejects with VARVE_ENCRYPTION_KEY if the database must not write in plain text after an end of the chain that is
@@ -89,6 +93,10 @@ export class Uploader {
 
   get isAttached(): boolean {
     return this.#checkedMs !== undefined
+  }
+
+  get isFenced(): boolean {
+    return this.#context.admission.refusal !== undefined && this.#fence.isRunning
   }
 
   /** The number of the newest base backup; 0 if there is none. */
@@ -215,6 +223,7 @@ export class Uploader {
     if (number < this.#otherKeyNumber) this.#otherKeyNumber = 0
     const tail = number === 0 ? undefined : await chain.readLast(number)
     if (!this.hasAudited) this.#logSize = tail?.logSize
+    this.writers.noteEnd(tail)
     return tail
   }
 
@@ -243,6 +252,7 @@ export class Uploader {
     const lost = lacksLog || isDamagedOrCold(cause) ? await findLostEnd(chain, local) : undefined
     if (lost === undefined) throw cause
     await this.#checkKey(chain, lost)
+    this.writers.noteEnd(lost.link)
     const database = await identity()
     const number = lost.number + 1
     const nowMs = clock()
@@ -302,7 +312,7 @@ export class Uploader {
     if (tail?.lineage.line !== local.lineage.line) {
       if (!(await this.#begin(chain, tail))) return false
     } else {
-      if (await this.#fence.holds(chain, tail, this.#tail === undefined)) return false
+      if (this.#fence.holds(chain, tail, this.#tail === undefined)) return this.#giveWay(chain, tail)
       if (local.isUnapplied(tail.last.index)) return false
       if (local.isMember && tail.last.index > local.end.index && tail.last.term > local.end.term) {
         await this.#catchUp(chain)
@@ -313,7 +323,37 @@ export class Uploader {
       await this.#checkKey(chain, tail)
     }
     this.#checkedMs = timers.monotonicMs()
+    this.#context.admission.accept()
     return true
+  }
+
+  // A restore is about to take the archive over.
+  async #giveWay(chain: Chain, fence: Link): Promise<false> {
+    const { admission, local } = this.#context
+    const refusal = admission.refusal ?? fenced(chain)
+    if (isInviting(fence) && (await this.writers.mayContinue(fence))) {
+      await admission.refuseFurther(refusal)
+      await this.#checkKey(chain, fence)
+      this.#reach(fence)
+      if (fence.last.index < local.lastIndex) await this.upload(chain)
+    }
+    admission.refuse(refusal)
+    await this.#fence.pause(chain)
+    return false
+  }
+
+  /** Begins a timeline after whatever the archive has. Resolves to false if the other writer has uploaded first. */
+  async takeOver(chain: Chain): Promise<boolean> {
+    const { local, clock, identity } = this.#context
+    this.#audited = this.#damage = this.#restorable = undefined
+    const tail = await this.#readEnd(chain)
+    this.#logSize = undefined
+    await this.#checkKey(chain, tail)
+    const isOfCopy = tail?.lineage.line === local.lineage.line && !(await local.has(tail))
+    const writer = isOfCopy ? this.writers.evicting(tail) : undefined
+    const nowMs = clock()
+    const start = await startOf(tail, local, { database: await identity(), openedMs: nowMs, nowMs })
+    return this.#append(chain, { ...start, writer, takenOver: start.series }, undefined, tail)
   }
 
   // Afterwards a member has the entries of a later leader, unless that one leads a copy of the cluster.
@@ -360,6 +400,7 @@ export class Uploader {
       ...following(tail, 'records', clock()),
       ...local.describe(tail.last.sequence, last),
       logBytes: tail.logBytes + contentsBytes,
+      nextMs: isInviting(tail) && last.index === lastIndex ? undefined : this.#context.nextMs(),
       records: { firstIndex, bodyCrc, contentsCrc }
     }
     return (await this.#append(chain, header, bytes)) && last.index === lastIndex

@@ -15,11 +15,13 @@ export interface WritersContext {
   readonly local: LocalLog
   /** @see locationOf */
   readonly location: () => string
-  readonly keepMs: number
+  /** Undefined if the archive keeps the retention that it has recorded. */
+  readonly keepMs: number | undefined
 }
 
 /** For this long after a move, the retention of the former writer applies, too. */
 const formerKeepMs = 86_400_000
+const defaultKeepMs = 7 * 86_400_000
 
 export class Writers {
   readonly #context: WritersContext
@@ -31,6 +33,7 @@ export class Writers {
   /** The last log object that this process has found to be of its own history. */
   #shared: Link | undefined
   #hasLost = false
+  #recordedKeepMs = defaultKeepMs
 
   constructor(context: WritersContext) {
     this.#context = context
@@ -41,6 +44,15 @@ export class Writers {
     this.#inheritedIndex = this.#context.local.appendedIndex
   }
 
+  /** Notes the end of the chain, whoever has written it. */
+  noteEnd(link: Link | undefined): void {
+    this.#recordedKeepMs = link?.writer?.keepMs ?? this.#recordedKeepMs
+  }
+
+  get #keepMs(): number {
+    return this.#context.keepMs ?? this.#recordedKeepMs
+  }
+
   noteShared(link: Link): void {
     this.#shared = link
     this.#hasLost = false
@@ -48,7 +60,8 @@ export class Writers {
 
   /** A follower compares no records. */
   noteFollowed(link: Link): void {
-    if (link.writer?.location === this.#context.location() && !this.#hasLost) this.#shared = link
+    const isRegained = link.takenOver === link.series
+    if (link.writer?.location === this.#context.location() && (isRegained || !this.#hasLost)) this.noteShared(link)
   }
 
   noteCreated(link: Link): void {
@@ -67,8 +80,13 @@ export class Writers {
 
   /** The notes of a writer without a predecessor or a dispute. */
   get own(): WriterNotes {
-    const { location, keepMs } = this.#context
-    return { location: location(), keepMs: Math.min(keepMs, Number.MAX_SAFE_INTEGER) }
+    return { location: this.#context.location(), keepMs: this.#keepMs }
+  }
+
+  /** The notes of a timeline that replaces that of another copy, which ends with `tail`. */
+  evicting({ writer = this.own, number, last, lineage }: Link): WriterNotes {
+    const sessions = lineage.sessions.slice(-1)
+    return { ...this.own, evicted: { location: writer.location, number, last, lineage: { ...lineage, sessions } } }
   }
 
   /** The notes of a new log object, whose header has those of the one before it. */
@@ -89,7 +107,8 @@ export class Writers {
 
   /** A copy with a shorter retention must not prune what the original keeps. */
   keepMsAt(tail: Link | undefined, nowMs: number): number {
-    const { location, keepMs } = this.#context
+    const { location } = this.#context
+    const keepMs = this.#keepMs
     if (tail === undefined || this.isDisputed(tail)) return Number.POSITIVE_INFINITY
     const { writer } = tail
     if (writer === undefined) return keepMs
@@ -117,13 +136,10 @@ export class Writers {
   async answerTo(chain: Chain, tail: Link): Promise<WriterNotes | undefined> {
     if (this.#hasLost) return undefined
     const { own } = this
-    const { writer = own, number, last, lineage } = tail
+    const { writer = own } = tail
     const shared = this.#shared?.series === tail.series ? this.#shared : undefined
     const former = (await this.#wasWriter(chain, writer)) ? writer.former : undefined
-    if (shared !== undefined && (this.#firstOwn <= shared.number || former !== undefined)) {
-      const sessions = lineage.sessions.slice(-1)
-      return { ...own, evicted: { location: writer.location, number, last, lineage: { ...lineage, sessions } } }
-    }
+    if (shared !== undefined && (this.#firstOwn <= shared.number || former !== undefined)) return this.evicting(tail)
     const mayBeOriginal = writer.location === own.location || writer.location !== shared?.writer?.location
     const disputed = former?.number ?? (mayBeOriginal ? shared?.number : undefined)
     return disputed === undefined || writer.disputed !== undefined ? undefined : { ...writer, disputed }

@@ -18,6 +18,8 @@ export interface HttpRequest {
   readonly signal: AbortSignal
   /** Avoids the global agent of Node.js, which may use a proxy. */
   readonly isDirect?: boolean
+  /** The request stops keeping the process alive when it makes no progress. */
+  readonly isBackground?: boolean | undefined
 }
 
 export interface HttpReply {
@@ -28,6 +30,7 @@ export interface HttpReply {
 
 const replyBytesMax = 16 << 20
 const writeBytes = 128 << 10
+const backgroundSilenceMs = 1000
 
 export const bodyText = ({ body }: HttpReply): string => Buffer.concat(body).toString()
 
@@ -43,7 +46,8 @@ export function send({
   body = [],
   timeoutMs,
   signal,
-  isDirect
+  isDirect,
+  isBackground
 }: HttpRequest): Promise<HttpReply> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted()
@@ -57,6 +61,7 @@ export function send({
     )
     const stop = (): void => {
       watchdog.stop()
+      silence?.stop()
       stopListening()
     }
     const fail = (error: unknown): void => {
@@ -68,13 +73,18 @@ export function send({
       const cause = request.socket?.connecting ? lookupCause(url.hostname) : undefined
       fail(new Error(cause ?? `no answer within ${timeoutMs} ms`))
     })
+    const silence = isBackground ? startWatchdog(backgroundSilenceMs, () => request.socket?.unref()) : undefined
+    const onProgress = (): void => {
+      watchdog.reset()
+      silence?.reset()
+    }
     const stopListening = onAbort(signal, () => fail(new Error('aborted')))
     request.on('error', fail).on('response', (response) => {
       const chunks: Buffer[] = []
       let size = 0
       response.on('error', () => fail(new Error('the connection ended within the reply')))
       response.on('data', (chunk: Buffer) => {
-        watchdog.reset()
+        onProgress()
         chunks.push(chunk)
         size += chunk.length
         if (size > replyBytesMax) fail(new Error('the reply is too long'))
@@ -86,7 +96,7 @@ export function send({
         if (!request.writableEnded || request.writableLength > 0) request.destroy()
       })
     })
-    writeBody(request, body, watchdog.reset).catch(fail)
+    writeBody(request, body, onProgress).catch(fail)
   })
 }
 

@@ -143,7 +143,8 @@ export class S3Client {
       const [byte = 0] = this.#random(1)
       const pauseMs = backoffMs(failures, backoff, 1 - byte / 256)
       failingMs += pauseMs
-      await sleep(waits && outage?.isBackground ? timers : keepAliveTimers, pauseMs, signal)
+      const isBackground = this.#options.isBackground || (waits && outage?.isBackground)
+      await sleep(isBackground ? timers : keepAliveTimers, pauseMs, signal)
       checkSignal('The request', signal)
     }
   }
@@ -194,7 +195,7 @@ export class S3Client {
     const what = `${method} s3://${address.bucket}/${query?.['prefix'] ?? key} failed: ${url.origin}`
     let reply: HttpReply
     try {
-      reply = await send({ method, url, headers, body, timeoutMs, signal })
+      reply = await send({ method, url, headers, body, timeoutMs, signal, isBackground: this.#options.isBackground })
     } catch (error) {
       return { kind: 'transient', error: bucketError(`${what} cannot be reached (${reasonOf(error)}).`) }
     }

@@ -61,6 +61,8 @@ export interface WorkspaceOptions {
   readonly checkRoom?: (bytes: number) => void
   /** The same for puts with the flag `fromReserve`. */
   readonly checkReserve?: (bytes: number) => void
+  /** Each write throws this error, also one that frees space. */
+  readonly refusal?: Error | undefined
 }
 
 /** The reads and writes of single keys. */
@@ -76,6 +78,7 @@ export class Workspace implements Source {
   readonly #set: WriteSet
   readonly #checkRoom: WorkspaceOptions['checkRoom']
   readonly #checkReserve: WorkspaceOptions['checkReserve']
+  readonly #refusal: Error | undefined
   readonly #calls: (() => void)[] = []
   /** With the position of their call. */
   #undos: (readonly [at: number, undo: (error: unknown) => void])[] | undefined
@@ -96,6 +99,7 @@ export class Workspace implements Source {
     this.writes = this.#set.writes
     this.#checkRoom = options?.checkRoom
     this.#checkReserve = options?.checkReserve
+    this.#refusal = options?.refusal
   }
 
   get nowMs(): number {
@@ -311,6 +315,7 @@ export class Workspace implements Source {
 
   /** `put`, or without a value `del`, for the member of a collection. @see WriteSet.addMember */
   writeMember(space: number, key: Uint8Array, value: Uint8Array | undefined, ownFlags: number): void {
+    this.#checkWritable()
     if (value === undefined) this.#bytes += key.length + writeBytes
     const flags = value === undefined ? 0 : this.#countPut(key.length + value.length + writeBytes, ownFlags)
     this.#set.addMember(this.#inSource(space), key, value, flags)
@@ -327,8 +332,13 @@ export class Workspace implements Source {
     this.#set.addEntry(value === undefined ? entry : { ...entry, value: undefined }, id, 0)
   }
 
+  #checkWritable(): void {
+    if (this.#refusal !== undefined) throw this.#refusal
+  }
+
   /** Throws if there is no room for a put of this size. Returns its flags. */
   #countPut(bytes: number, ownFlags: number): number {
+    this.#checkWritable()
     const flags = (ownFlags & putFlags.shrinking) === 0 ? ownFlags | this.addedFlags : ownFlags
     if ((flags & putFlags.fromReserve) !== 0) {
       this.#checkReserve?.(this.bytes + bytes)
@@ -342,23 +352,27 @@ export class Workspace implements Source {
   }
 
   del(space: number, key: Uint8Array): void {
+    this.#checkWritable()
     this.#bytes += key.length + writeBytes
     this.#set.add({ type: 'del', space: this.#inSource(space), key })
   }
 
   /** Logs that an entry has expired at this time. */
   expire(space: number, key: Uint8Array, expiredAt: number): void {
+    this.#checkWritable()
     this.#bytes += key.length + writeBytes
     this.#set.add({ type: 'del', space: this.#inSource(space), key, expiredAt })
   }
 
   deleteRange(space: number, range: Range): void {
+    this.#checkWritable()
     this.#bytes += (range.gte?.length ?? 0) + (range.lt?.length ?? 0) + writeBytes
     this.#set.add({ type: 'deleteRange', space: this.#inSource(space), range })
   }
 
   /** Exchanges all entries of two spaces. */
   swap(one: number, other: number): void {
+    this.#checkWritable()
     const order = [...(this.#order ?? [])]
     ;[order[one], order[other]] = [this.#inSource(other), this.#inSource(one)]
     this.#order = order
@@ -430,6 +444,7 @@ export class Workspace implements Source {
    * has no swap. `spaceOf` translates the numbers of its spaces.
    */
   absorb(other: Workspace, spaceOf?: (space: number) => number): void {
+    if (other.writes.length > 0 || other.#order !== undefined) this.#checkWritable()
     if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)
     if (other.usesReserve) {
       this.#checkReserve?.(this.bytes + other.bytes)

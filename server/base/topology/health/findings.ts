@@ -105,7 +105,7 @@ function shortageText(name: string, { state, snapshotBytes, missingBytes, linked
 const troubleTexts = {
   damaged: 'has a damaged table, and takes the tables of the leader once that is an intact member. Check its disk.',
   stopped:
-    'stores no writes, because its disk is full or fails, or it has no file descriptors left. Its /readyz says which.',
+    'stores no writes, because its disk is full or fails, it has no file descriptors left, or its archive has another writer. Its /readyz says which.',
   stalled: 'has a disk that does not answer. Check the device and the log of the kernel.',
   silent: 'is connected, but does not report: it is starting, or it hangs. Check its /readyz and its log.'
 } as const

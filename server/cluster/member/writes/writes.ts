@@ -15,7 +15,14 @@
 // replaced without knowing it, and the new leader may have deleted the key. So the reply waits for the quorum.
 
 import { CacheMiss, noop, type Source, type Spans } from '../../../../lib/internal/base.ts'
-import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/internal/member.ts'
+import {
+  appliedInConflict,
+  type Batch,
+  batchesOf,
+  bodyOfBatch,
+  emptyBody,
+  type Member
+} from '../../../../lib/internal/member.ts'
 import { addWrite, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import type { Ownership } from '../../../base/topology/shards/ownership.ts'
@@ -62,6 +69,8 @@ export interface LeaderWritesContext {
  */
 const batchesInFlightAt = (roundTripMs: number): number => Math.max(1, Math.min(Math.round(roundTripMs), 64))
 
+const isNotEmpty = (writes: Writes): boolean => 'spans' in writes || writes.length > 0
+
 export class LeaderWrites {
   readonly #member: Member
   readonly #time: LogTime
@@ -99,7 +108,10 @@ export class LeaderWrites {
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
       commitInSlices: (workspace, check) => this.#commitInSlices(workspace, check),
       refusalOf: (bytes, usesReserve) =>
-        (usesReserve === true ? disks.reserveRefusalOf(bytes) : disks.refusal) ?? disks.refusalOf(bytes),
+        member.database.archiveConflict ??
+        (usesReserve === true ? disks.reserveRefusalOf(bytes) : disks.refusal) ??
+        disks.refusalOf(bytes),
+      conflict: () => member.database.archiveConflict,
       ownership: this.#ownership,
       roomBytes: () => this.#backlog.roomBytes
     }
@@ -205,6 +217,13 @@ export class LeaderWrites {
       throw index === 0 ? error : new StoreError('OUTCOME_UNKNOWN', 'Only some of the writes of a batch were proposed.')
     }
     await this.#proposals.wait(index)
+    if (order !== undefined || writes.some(isNotEmpty)) this.#checkArchived()
+  }
+
+  /** The leader may have lost its archive while an entry was committed. */
+  #checkArchived(): void {
+    const conflict = this.#member.database.archiveConflict
+    if (conflict !== undefined) throw appliedInConflict(conflict)
   }
 
   /** The lock is held until the entry is applied, so no decision needs its writes before that. */
@@ -217,8 +236,10 @@ export class LeaderWrites {
     }
     const batch = await this.#databases.encodeInSlices(workspace, idOfIn, (writes) => shiftExpiries(writes, leadMs))
     this.#checkLeads(term)
+    if (this.#member.database.archiveConflict !== undefined) throw this.#member.database.archiveConflict
     check()
     await this.#proposals.wait(this.#append(batch, this.#time.isSet ? this.#time.dueMs() : undefined))
+    this.#checkArchived()
   }
 
   /** Returns the index of the new entry. Throws if nothing was proposed. */

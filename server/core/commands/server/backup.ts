@@ -73,7 +73,15 @@ const start: Command = {
   serve: withOption('VARVE.BACKUP START', 'FULL', (backups, isFull) => integerReply(backups.start(isFull).run))
 }
 
-const startBase = withOption('VARVE.BACKUP BASE', 'FULL', ({ bases }, isFull) => integerReply(bases.start(isFull)))
+const startBase = withOption('VARVE.BACKUP BASE', 'FULL', ({ bases }, isFull) =>
+  integerReply(bases.start(isFull ? 'full' : 'incremental'))
+)
+
+function refusalOfBase({ server }: Caller): Reply | undefined {
+  const state = server.engineStats()?.archive?.state
+  if (state === undefined) return errorReply('this server has no archive: set archive.url')
+  return state === 'standby' ? errorReply('only the leader uploads to the archive: ROLE names it') : undefined
+}
 
 const base: Command = {
   name: 'VARVE.BACKUP BASE',
@@ -82,11 +90,18 @@ const base: Command = {
   group: 'varve',
   usage: '[FULL]',
   summary: 'Requests a base backup in the archive and answers the number of its run. FULL uploads all tables again.',
-  serve: (caller, args) => {
-    const state = caller.server.engineStats()?.archive?.state
-    if (state === undefined) return errorReply('this server has no archive: set archive.url')
-    if (state === 'standby') return errorReply('only the leader uploads to the archive: ROLE names it')
-    return startBase(caller, args)
+  serve: (caller, args) => refusalOfBase(caller) ?? startBase(caller, args)
+}
+
+const takeOver: Command = {
+  name: 'VARVE.BACKUP TAKEOVER',
+  arity: 2,
+  flags: ['admin', 'dangerous'],
+  group: 'varve',
+  summary: 'Like BASE, but first ends a conflict by a new timeline with the data of this server.',
+  serve: (caller) => {
+    const { backups } = caller.server
+    return refusalOfBase(caller) ?? (backups === undefined ? noBackups : integerReply(backups.bases.start('take-over')))
   }
 }
 
@@ -109,7 +124,12 @@ export const backupCommands: readonly Command[] = [
   bgsave,
   save,
   lastsave,
-  container({ name: 'VARVE.BACKUP', group: 'varve', summary: 'Backups of this server.' }, [start, base, status])
+  container({ name: 'VARVE.BACKUP', group: 'varve', summary: 'Backups of this server.' }, [
+    start,
+    base,
+    takeOver,
+    status
+  ])
 ]
 
 /** The fields of INFO that backup scripts for Redis read. */

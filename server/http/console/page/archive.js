@@ -8,7 +8,7 @@ const stateTexts = {
   starting: 'The archive has not answered yet, or waits for a base backup.',
   ok: 'The archive is in use.',
   failing: 'Uploads to the archive fail.',
-  conflict: 'The archive has another writer, so this node uploads nothing.',
+  conflict: 'The archive has another writer, so this node refuses writes.',
   standby: 'The leader uploads to the archive.'
 }
 
