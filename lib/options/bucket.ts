@@ -15,7 +15,7 @@ export interface BucketCredentials {
 
 /** Options of all calls that take the URL of a bucket. */
 export interface BucketOptions {
-  /** Requests to a failing bucket do not keep the process alive. @internal */
+  /** Requests to a silent bucket do not keep the process alive. @internal */
   readonly isBackground?: boolean | undefined
   /** The server, such as `https://s3.example.com`. Default: that of the AWS tools, else Amazon S3. */
   readonly endpoint?: string | undefined

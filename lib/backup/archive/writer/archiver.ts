@@ -285,7 +285,7 @@ export class Archiver {
       if (waitMs <= 0 || this.#isWoken) continue
       const quietMs = local.end.index === quiet.index ? timers.monotonicMs() - quiet.sinceMs : 0
       const isIdle = quietMs >= settings.intervalMs / 2 && this.#isLeading && this.#error === undefined
-      await (isIdle ? this.#rest(waitMs, quietMs) : sleep(timers, waitMs, this.#wakeSignal))
+      await (isIdle && this.#waiters.size === 0 ? this.#rest(waitMs, quietMs) : sleep(timers, waitMs, this.#wakeSignal))
     }
   }
 
@@ -295,7 +295,7 @@ export class Archiver {
     const { uploader, bases } = this.#place
     const { intervalMs } = settings
     const { end } = local
-    const hasWork = local.isMember || bases.isBusy || this.#waiters.size > 0 || !this.#isRestorable(end.index)
+    const hasWork = local.isMember || bases.isBusy || !this.#isRestorable(end.index)
     const rounds = hasWork ? 0 : Math.floor(quietPauseMs(quietMs + waitMs, 0, restMsMax) / intervalMs)
     const stopListening = local.changes.listen(() => {
       stopListening()

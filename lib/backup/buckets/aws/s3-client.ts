@@ -143,7 +143,7 @@ export class S3Client {
       const [byte = 0] = this.#random(1)
       const pauseMs = backoffMs(failures, backoff, 1 - byte / 256)
       failingMs += pauseMs
-      const isBackground = this.#options.isBackground || (waits && outage?.isBackground)
+      const isBackground = (this.#options.isBackground && ms >= this.#timeoutMs) || (waits && outage?.isBackground)
       await sleep(isBackground ? timers : keepAliveTimers, pauseMs, signal)
       checkSignal('The request', signal)
     }

@@ -126,12 +126,12 @@ describe('takeOverArchive', () => {
     'a replaced writer': async (world, path) => [path, await world.open(scratch(), { restoreIfMissing })]
   }
 
-  test.each(Object.keys(causes))('of %s lasts through restarts of both, and can be reversed', async (cause) => {
+  test.each(Object.entries(causes))('of %s lasts through restarts of both, and can be reversed', async (_, cause) => {
     const world = await archiveWorld()
     const first = await world.open()
     await world.write(first, 'a')
     await first.close()
-    const [path, other] = (await causes[cause]?.(world, first.path)) as [string, Database]
+    const [path, other] = await cause(world, first.path)
     await other.flushArchive()
     const db = await world.open(path)
     await learn(db)

@@ -44,7 +44,7 @@ test('a database with older data begins with a base, which close completes', asy
   expect(await world.keysAt()).toEqual(await original.keys().all())
 })
 
-test('another database, a copied directory and an old disk image upload nothing, and go on writing', async () => {
+test('another database, a copied directory and an old disk image upload nothing, and refuse writes', async () => {
   const world = await archiveWorld()
   const [path, twin, image] = [await filled(world, 'a'), scratch(), scratch()]
   for (const copy of [twin, image]) cpSync(path, copy, { recursive: true })
@@ -53,7 +53,7 @@ test('another database, a copied directory and an old disk image upload nothing,
   await world.write(await world.open(path), 'b')
   for (const db of [second, await world.open(image), await world.open()]) {
     await expect(world.write(db, 'x')).rejects.toMatchObject(conflict)
-    await db.put('y', 'y')
+    await expect(db.put('y', 'y')).rejects.toMatchObject(conflict)
     expect(db.stats().archive).toMatchObject({ state: 'conflict', chunks: 0 })
   }
   expect([world.codes(), await world.keysAt()]).toEqual([Array(3).fill(conflict.code), ['a', 'b']])
