@@ -214,6 +214,10 @@ export function poisoned(cause: Error): VarveError {
 export const isArchiveConflict = (error: unknown): error is VarveError =>
   error instanceof VarveError && error.code === 'VARVE_ARCHIVE_CONFLICT'
 
+/** The error for a write that was applied before the conflict was known, and has not been acknowledged. */
+export const appliedInConflict = ({ code, message }: VarveError): VarveError =>
+  new VarveError(code, `The write was applied here, but the archive may lack it. ${message}`)
+
 export const isCorruption = (error: unknown): error is VarveError =>
   error instanceof VarveError && error.code === 'VARVE_CORRUPTION'
 

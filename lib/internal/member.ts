@@ -1,7 +1,7 @@
 // The storage of a cluster member.
 
-export { appliedInConflict } from '../engine/tree/health.ts'
 export {
+  appliedInConflict,
   type Batch,
   batchesOf,
   becomeMember,

@@ -51,6 +51,7 @@ import { KeptLog } from './kept-log.ts'
 import { isNearLimit, logLimitsOf } from './log-limits.ts'
 
 export { byUrgency } from '../backup/copies/transfer.ts'
+export { appliedInConflict } from '../base/errors.ts'
 export type { Batch } from '../bytes/batch.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { subBatchesOf, subBatchOperationsMax } from '../bytes/sub-batches.ts'

@@ -479,10 +479,6 @@ export class Health {
   }
 }
 
-/** The error for a write that was applied before the conflict was known, and has not been acknowledged. */
-export const appliedInConflict = ({ code, message }: VarveError): VarveError =>
-  new VarveError(code, `The write was applied here, but the archive may lack it. ${message}`)
-
 const reasonOf = (refusal: Error): 'descriptors' | 'io' => (isOutOfDescriptors(refusal) ? 'descriptors' : 'io')
 
 const adviceOf = (missingBytes: number): string => (missingBytes > 0 ? `Free ${missingBytes} bytes` : 'Free some space')

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
+import { Client } from '../../../server/client/index.ts'
 import { type MockS3, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
@@ -73,6 +74,21 @@ test('a replaced server refuses writes, serves reads and its administrator, and 
   await next.redis.call('VARVE.BACKUP', 'BASE')
   await expect.poll(() => next.redis.info()).toContain('archive_state:conflict')
   await expect(next.redis.set('c', '1')).rejects.toThrow('MISCONF')
+})
+
+test('a server that is restarted in a conflict starts, and refuses the writes of varve/client', async () => {
+  const archive = { url, ...s3.options, intervalMs: 60_000, restoreIfMissing: true }
+  const old = await opened({ archive })
+  await old.put('a', '1')
+  await old.close()
+  await (await opened({ archive })).flushArchive()
+  const { encryption_key: _, ...keys } = archiveKeys(s3)
+  const config = { archive: keys, auth: { password: 'word' } }
+  const server = await served({ path: old.path, port: 0, config })
+  await expect.poll(() => redisOf(server).info()).toContain('archive_state:conflict')
+  await using client = await Client.connect({ host: '127.0.0.1', port: server.port, password: 'word' })
+  await expect(client.put('b', '1')).rejects.toThrow('has taken over')
+  expect([await client.get('a'), await client.get('b')]).toEqual(['1', undefined])
 })
 
 test('the command asks the owner of a shared directory', async () => {

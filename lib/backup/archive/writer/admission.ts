@@ -7,14 +7,17 @@
 // first look at the bucket, but only briefly, because an outage stops no write.
 
 import { sleep, WakeSignal } from '../../../base/clock.ts'
-import type { VarveError } from '../../../base/errors.ts'
+import { appliedInConflict, type VarveError } from '../../../base/errors.ts'
 import { keepAliveTimers } from '../../../base/timers.ts'
-import { appliedInConflict, type Health } from '../../../engine/tree/health.ts'
-import type { Writer } from '../../../engine/write/writer.ts'
+import type { Health } from '../../../engine/tree/health.ts'
 
 export interface AdmissionContext {
   readonly health: Pick<Health, 'conflict' | 'noteConflict'>
-  readonly writer: Pick<Writer, 'backpressure' | 'drain' | 'whenFree'>
+  readonly writer: {
+    readonly backpressure: { beforeAnswer: (() => Promise<void>) | undefined }
+    drain(): unknown
+    whenFree(work: () => void): Promise<void>
+  }
 }
 
 const firstLookMsMax = 500
@@ -64,7 +67,7 @@ export class Admission {
   /** Resolves when the log has the earlier writes that do not wait for anything. */
   async settled(): Promise<void> {
     const { writer } = this.#context
-    void writer.drain()
+    writer.drain()
     await writer.whenFree(() => undefined)
   }
 

@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs'
 import { describe, expect, test, vi } from 'vitest'
 import { timers } from '../../../../lib/base/timers.ts'
-import { archiveSpans, type Database, type OpenOptions } from '../../../../lib/index.ts'
+import { archiveSpans, type Database, type OpenOptions, open } from '../../../../lib/index.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -63,6 +63,15 @@ describe.each([{}, { shared: true }])('in a conflict, with the options %j', (opt
     await expect(next.put('x', 'x')).rejects.toMatchObject(conflict)
     expect([await world.keysAt(), await world.keysAt({ sequence: lastSequence })]).toEqual([[...'ac'], [...'ab']])
   })
+})
+
+test('an attached database is refused, too', async () => {
+  const { old } = await replaced()
+  await using attached = await open(old.path, { attach: true })
+  await learn(old)
+  await expect(attached.put('x', 'x')).rejects.toMatchObject(conflict)
+  await expect(attached.list('x').push('x')).rejects.toMatchObject(conflict)
+  expect(await attached.keys().all()).toEqual(['a'])
 })
 
 test('a write in the queue is refused, and one that waits for its answer is rejected', async () => {
