@@ -86,7 +86,7 @@ test('a server that is restarted in a conflict starts, and refuses the writes of
   const config = { archive: keys, auth: { password: 'word' } }
   const server = await served({ path: old.path, port: 0, config })
   await expect.poll(() => redisOf(server).info()).toContain('archive_state:conflict')
-  await using client = await Client.connect({ host: '127.0.0.1', port: server.port, password: 'word' })
+  await using client = await Client.connect({ host: '127.0.0.1', port: Number(server.port), password: 'word' })
   await expect(client.put('b', '1')).rejects.toThrow('has taken over')
   expect([await client.get('a'), await client.get('b')]).toEqual(['1', undefined])
 })
