@@ -12,7 +12,7 @@ import { EventEmitter } from 'node:events'
 import { deserialize, serialize } from 'node:v8'
 import { keyBytesMax } from '../base/keys.ts'
 import { isWellFormed } from '../bytes/codec.ts'
-import type { Codec, Space } from '../index.ts'
+import { type Codec, type Space, VarveError } from '../index.ts'
 import { expiryAfter, expiryAt } from './expiry.ts'
 import { boundOf, Source, type SourceOptions } from './source.ts'
 
@@ -20,7 +20,7 @@ import { boundOf, Source, type SourceOptions } from './source.ts'
 export type KeyvVarveOptions = SourceOptions
 
 /**
- * A store for Keyv. Each Keyv needs an adapter of its own, because it sets the adapter's namespace.
+ * A store for Keyv. It has one namespace, and throws VARVE_INVALID_ARGUMENT if a second Keyv asks for another.
  *
  * @example
  * const cache = new Keyv(new KeyvVarve('./cache'))
@@ -30,10 +30,13 @@ export class KeyvVarve extends EventEmitter {
   readonly opts = { dialect: 'etcd', url: '' }
   readonly #source: Source<Space<StoredKey, unknown>>
   #namespace: string | undefined
-  /** How many instances of Keyv 6 have taken the adapter. */
-  #keyvs6 = 0
-  /** The number of error listeners when the namespace was last set. Each Keyv adds one before it sets the namespace. */
-  #listeners: number | undefined
+  #isKeyv6 = false
+  /** How many instances of Keyv have taken the adapter since it was last disconnected. */
+  #keyvs = 0
+  /** The error listener of a Keyv that is taking the adapter, and has not yet set or read its namespace. */
+  #arriving: Listener | undefined
+  /** Whether a Keyv has set the namespace. Otherwise the program has, for all that use the adapter. */
+  #isNamespaceOfKeyv = false
 
   constructor(pathOrOptions: string | KeyvVarveOptions) {
     super()
@@ -47,22 +50,43 @@ export class KeyvVarve extends EventEmitter {
     )
   }
 
+  /** @internal */
+  override on(event: string | symbol, listener: Listener): this {
+    if (event === 'error' && forwardsErrors(listener)) {
+      this.#arriving = listener
+      queueMicrotask(() => {
+        if (this.#arriving === listener) this.#arriving = undefined
+      })
+    }
+    return super.on(event, listener)
+  }
+
+  // A Keyv 6 without a namespace reads that of the adapter instead of setting it.
   get namespace(): string | undefined {
+    if (this.#arriving !== undefined) this.#admit(this.#isNamespaceOfKeyv ? undefined : this.#namespace)
     return this.#namespace
   }
 
-  // A call does not say which Keyv it comes from, so the adapter cannot keep two of them apart.
   set namespace(namespace: string | undefined) {
-    const listeners = this.listenerCount('error')
-    const isSecondKeyv = this.#listeners === undefined ? this.#keyvs6 > 1 : listeners > Math.max(1, this.#listeners)
-    if (isSecondKeyv && namespace !== this.#namespace) {
-      process.emitWarning(
-        `Two instances of Keyv use one KeyvVarve. Both use the namespace '${namespace}' from here on, and clear each other's ` +
-          'entries. Give each a KeyvVarve of its own; these may have the same path.'
+    this.#admit(namespace)
+    this.#isNamespaceOfKeyv = this.#keyvs > 0
+    this.#namespace = namespace
+  }
+
+  // A call does not say which Keyv it comes from, so all that use the adapter must agree on the namespace.
+  #admit(namespace: string | undefined): void {
+    const arriving = this.#arriving
+    const keyvs = this.#keyvs + (arriving === undefined ? 0 : 1)
+    this.#arriving = undefined
+    if (keyvs > 1 && namespace !== this.#namespace) {
+      if (arriving !== undefined) this.off('error', arriving)
+      throw new VarveError(
+        'VARVE_INVALID_ARGUMENT',
+        "Another Keyv uses this KeyvVarve with another namespace, so they would read and clear each other's entries. " +
+          'Give each Keyv its own new KeyvVarve(path); these may have the same path.'
       )
     }
-    this.#listeners = listeners
-    this.#namespace = namespace
+    this.#keyvs = keyvs
   }
 
   /**
@@ -71,11 +95,11 @@ export class KeyvVarve extends EventEmitter {
    * @internal
    */
   get capabilities(): { readonly expires: true } {
-    this.#keyvs6++
+    this.#isKeyv6 = true
     return { expires: true }
   }
 
-  readonly #stored = (key: string): StoredKey => storedKeyOf(this.namespace ?? '', key)
+  readonly #stored = (key: string): StoredKey => storedKeyOf(this.#namespace ?? '', key)
 
   async get<Value>(key: string): Promise<Value | undefined> {
     const stored = this.#stored(key)
@@ -89,17 +113,19 @@ export class KeyvVarve extends EventEmitter {
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#source.space()).has(this.#stored(key))
+    const stored = this.#stored(key)
+    return (await this.#source.space()).has(stored)
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return (await this.#source.space()).hasMany(keys.map(this.#stored))
+    const stored = keys.map(this.#stored)
+    return (await this.#source.space()).hasMany(stored)
   }
 
   /** `expiry`: the milliseconds until the entry expires; under Keyv 6, the time at which it does. */
   async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
     const stored = this.#stored(key)
-    const options = this.#keyvs6 > 0 ? expiryAt(expiry) : expiryAfter(expiry)
+    const options = this.#isKeyv6 ? expiryAt(expiry) : expiryAfter(expiry)
     await (await this.#source.space()).put(stored, storedValueOf(stored, key, value), options)
     return true
   }
@@ -125,7 +151,7 @@ export class KeyvVarve extends EventEmitter {
   /** Removes the keys in one atomic batch. Resolves to whether all existed; under Keyv 6, to that for each key. */
   async deleteMany<Result = boolean>(keys: string[]): Promise<Result> {
     const existed = await this.#remove(keys)
-    return (this.#keyvs6 > 0 ? existed : !existed.includes(false)) as Result
+    return (this.#isKeyv6 ? existed : !existed.includes(false)) as Result
   }
 
   async #remove(keys: string[]): Promise<boolean[]> {
@@ -145,22 +171,29 @@ export class KeyvVarve extends EventEmitter {
 
   /** Removes all entries of the namespace. */
   async clear(): Promise<void> {
-    await (await this.#source.space()).clear({ prefix: [this.namespace ?? ''], keyEncoding: 'ordered' })
+    const prefix = [this.#namespace ?? '']
+    await (await this.#source.space()).clear({ prefix, keyEncoding: 'ordered' })
   }
 
   /** Iterates over the entries of a namespace in the order of their keys. */
-  async *iterator(namespace = this.namespace): AsyncGenerator<[key: string, value: string], void> {
+  async *iterator(namespace: string | undefined = this.#namespace): AsyncGenerator<[key: string, value: string], void> {
     const entries = (await this.#source.space()).iterator({ prefix: [namespace ?? ''], keyEncoding: 'ordered' })
     for await (const [key, value] of entries) yield entryOf(key as StoredKey, value) as [string, string]
   }
 
   /** Closes the database if the adapter has opened it and no other adapter uses it. */
   async disconnect(): Promise<void> {
+    this.#keyvs = 0
     await this.#source.close()
   }
 }
 
 export default KeyvVarve
+
+type Listener = Parameters<EventEmitter['on']>[1]
+
+/** A Keyv shows itself to its store only by the listener with which it passes errors on. Those of a program do not count. */
+const forwardsErrors = (listener: Listener): boolean => /\.emit\(\s*["'`]error["'`]/.test(String(listener))
 
 type StoredKey = [namespace: string, key: string | Uint8Array]
 

@@ -7,6 +7,7 @@ import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { open } from '../../../lib/index.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
 import { scratch } from '../../support/directory.ts'
+import { iteratorRunner } from '../../support/keyv-suite.ts'
 
 const { afterAll, describe, expect, test } = vitest
 
@@ -17,7 +18,7 @@ describe('the suite of Keyv', async () => {
   afterAll(() => db.close())
   const adapter = (): KeyvStoreAdapter => new KeyvVarve({ db })
   keyvTestSuite(vitest, Keyv, adapter)
-  keyvIteratorTests(vitest, Keyv, adapter)
+  keyvIteratorTests(iteratorRunner, Keyv, adapter)
 
   test('has passed with 42 tests', ({ task }) => {
     expect(task.suite?.tasks.filter(({ result }) => result?.state === 'pass')).toHaveLength(42)
@@ -33,7 +34,7 @@ describe('the suite of Keyv under Keyv 6', async () => {
   const it = (name: string, run: vitest.TestFunction): void => (name === onlyKeyv5 ? test.fails : test)(name, run)
   const runner = { ...vitest, it } as typeof vitest
   keyvTestSuite(runner, Keyv6 as unknown as typeof Keyv, adapter)
-  keyvIteratorTests(runner, Keyv6 as unknown as typeof Keyv, adapter)
+  keyvIteratorTests(iteratorRunner, Keyv6 as unknown as typeof Keyv, adapter)
 
   test('has passed with 41 tests', ({ task }) => {
     const passed = task.suite?.tasks.filter(({ name, result }) => name !== onlyKeyv5 && result?.state === 'pass')

@@ -1,8 +1,9 @@
 // Several users of one adapter or one directory.
 import { createRequire } from 'node:module'
+import { createCache } from 'cache-manager'
 import { Keyv } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv6'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { open } from '../../../lib/index.ts'
@@ -24,23 +25,59 @@ test('imported and required adapters share a database', async () => {
 
 describe.each([
   [5, (store: KeyvVarve, namespace?: string) => new Keyv(store, namespace ? { namespace } : {})],
-  [6, (store: KeyvVarve, namespace?: string) => new Keyv6(store, namespace ? { namespace } : {})]
+  [6, (store: KeyvVarve, namespace?: string) => new Keyv6(store, namespace ? { namespace } : {}) as unknown as Keyv]
 ])('Keyv %i', (_, keyvOf) => {
-  test.each(['a', undefined])('a second one with another namespace than %s causes a warning', (first) => {
-    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    const store = new KeyvVarve('unused')
-    keyvOf(store, first)
-    keyvOf(store, 'b')
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('Two instances')]])
+  test.each([
+    ['a', 'b'],
+    [undefined, 'b'],
+    ['a', undefined]
+  ])('one with the namespace %s keeps it, and a second one with %s is refused', async (first, second) => {
+    const store = new KeyvVarve(scratch())
+    const keyv = keyvOf(store, first)
+    await keyv.set('key', 'first')
+    expect(() => keyvOf(store, second)).toThrow('its own new KeyvVarve')
+    expect([await keyv.get('key'), store.listenerCount('error')]).toEqual(['first', 1])
+    await keyv.disconnect()
+    expect(keyvOf(store, 'b').namespace).toBe('b')
   })
 
-  test('a change of the namespace, and a second one with the same, cause none', () => {
-    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  test('a single one may change its namespace, and a second one may share it, but not change it', () => {
     const store = new KeyvVarve('unused').on('error', () => {})
-    keyvOf(store, 'a').namespace = 'b'
-    keyvOf(store, 'b')
-    expect(warn).not.toHaveBeenCalled()
+    const first = keyvOf(store, 'a')
+    store.on('error', () => {})
+    first.namespace = undefined
+    first.namespace = 'b'
+    const second = keyvOf(store, 'b')
+    expect(() => Object.assign(second, { namespace: 'c' })).toThrow('another namespace')
+    expect(store.namespace).toBe('b')
   })
+
+  test('clear removes the namespace that it was called for', async () => {
+    const store = new KeyvVarve(scratch())
+    const keyv = keyvOf(store, 'b')
+    await keyv.set('key', 'kept')
+    keyv.namespace = 'a'
+    const cleared = store.clear()
+    keyv.namespace = 'b'
+    await cleared
+    expect(await keyv.get('key')).toBe('kept')
+    await keyv.disconnect()
+  })
+})
+
+test('several of Keyv 6 take the namespace that the program has given to the adapter', () => {
+  const store = Object.assign(new KeyvVarve('unused'), { namespace: 'a' })
+  expect([new Keyv6(store).namespace, new Keyv6(store).namespace]).toEqual(['a', 'a'])
+})
+
+test('caches of cache-manager with an adapter each share a path, and clear only their own entries', async () => {
+  const path = scratch()
+  const cacheOf = (namespace: string) => createCache({ stores: [new Keyv({ store: new KeyvVarve(path), namespace })] })
+  const [users, pages] = [cacheOf('users'), cacheOf('pages')]
+  await Promise.all([users.set('key', 'user'), pages.set('key', 'page')])
+  await pages.clear()
+  expect([await users.get('key'), await pages.get('key')]).toEqual(['user', undefined])
+  await Promise.all([users.disconnect(), pages.disconnect()])
 })
 
 describe('Level with multithreading', () => {

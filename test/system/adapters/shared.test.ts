@@ -9,6 +9,7 @@ import { open } from '../../../lib/index.ts'
 import { atEndOfFile } from '../../support/cleanup.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
 import { scratch } from '../../support/directory.ts'
+import { iteratorRunner } from '../../support/keyv-suite.ts'
 import { Peer, patient } from '../processes/support/peers.ts'
 
 const { afterAll, afterEach, describe, expect, test } = vitest
@@ -28,7 +29,7 @@ describe('the suite of Keyv', () => {
   stopClockInKeyvSuite()
   const adapter = (): KeyvStoreAdapter => new KeyvVarve({ db })
   keyvTestSuite(vitest, Keyv, adapter)
-  keyvIteratorTests(vitest, Keyv, adapter)
+  keyvIteratorTests(iteratorRunner, Keyv, adapter)
 
   test('has passed with 42 tests', ({ task }) => {
     expect(task.suite?.tasks.filter(({ result }) => result?.state === 'pass')).toHaveLength(42)
