@@ -35,7 +35,7 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
 
   test('creates, searches, describes and drops a search index', async () => {
     const { client } = await connect()
-    const create = () => client.ft.create('i', { '$.n': { type: 'NUMERIC', AS: 'n' } }, { ON: 'JSON' })
+    const create = () => client.ft.create('i', { '$.n': { type: 'NUMERIC', AS: 'n' } }, { ON: 'JSON', PREFIX: 'a' })
     await create()
     await expect(create()).rejects.toThrow(/^Index already exists$/)
     await client.json.set('a', '$', { n: 1 })

@@ -199,6 +199,15 @@ function deletesDocuments(args: Arguments): boolean {
   return args.length > 1
 }
 
+/** JSON documents are stored as strings, so such an index also covers the strings of every other application. */
+function refuseWithoutPrefix({ on, prefixes }: Schema): void {
+  if (on !== 'json' || !prefixes.includes('')) return
+  fail(
+    'DD is refused for an index ON JSON without a PREFIX, because it would also delete every string with JSON text. ' +
+      'Drop the index without DD, and delete the documents by their keys or with FLUSHDB'
+  )
+}
+
 const batchMax = { limit: 1_000, bytesMax: 2 ** 20 } as const
 
 /** The index is dropped last, so the command can be repeated after a crash. */
@@ -209,6 +218,7 @@ function* deleteDocuments(db: Keyspace, args: Arguments): Steps<void> {
     if (index === undefined) return
     const { all, reader, compiled } = index
     checkGrants(db, compiled.schema)
+    refuseWithoutPrefix(compiled.schema)
     const { matches, isCut } = yield* runQuery(reader, {
       all,
       after,

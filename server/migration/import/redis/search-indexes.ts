@@ -2,7 +2,7 @@
 
 export const searchIndexesNote =
   'Search indexes are not imported. If the source has any, run their FT.CREATE again. ' +
-  'Unlike in Redis, an index ON JSON then also covers strings with JSON text, and FT.DROPINDEX DD deletes them.'
+  'Unlike in Redis, an index ON JSON then also covers strings with JSON text, and FT.DROPINDEX DD deletes those under its PREFIX.'
 
 /** The types under which RediSearch and valkey-search store their declarations in an RDB file. */
 export const isSearchModule = (type: string | undefined): boolean => type === 'ft_index0' || type === 'Vk-Search'

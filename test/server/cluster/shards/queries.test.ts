@@ -11,7 +11,7 @@ test('each member merges the results of all shards', async () => {
   await site.move('a', 'b', low)
   const follower = await patient(site.member('b', 2))
   const create =
-    'FT.CREATE ft ON JSON SCHEMA $.n AS n NUMERIC $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2'
+    'FT.CREATE ft ON JSON PREFIX 2 k { SCHEMA $.n AS n NUMERIC $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2'
   expect([await follower(create), await a(create)]).toEqual(['OK', expect.stringMatching(/already exists/)])
   await follower('VARVE.INDEX CREATE v VECTOR 1 l2')
   for (const ask of [a, follower]) {
@@ -52,6 +52,10 @@ test('each member merges the results of all shards', async () => {
       ['{b}2', long]
     ]
   ])
+  await a('FT.CREATE all ON JSON SCHEMA $.n AS n NUMERIC')
+  const count = await a('VARVE.COUNT')
+  expect(await follower('FT.DROPINDEX all DD')).toMatch(/^-.*without a PREFIX/)
+  expect([await a('VARVE.COUNT'), await a('FT.DROPINDEX all')]).toEqual([count, 'OK'])
   expect(await follower('FT.DROPINDEX ft DD')).toBe('OK')
   expect([await a('DBSIZE'), await follower('DBSIZE'), await a('FT._LIST')]).toEqual([0, 0, []])
 })

@@ -83,6 +83,17 @@ test('a restored backup has its index, which on a full disk answers, shrinks and
   expect([await send('FT.DROPINDEX i DD'), await send('DBSIZE'), await send('FT._LIST')]).toEqual(['OK', 0, []])
 })
 
+test.each([[[]], [['PREFIX', '0']], [['PREFIX', '1', '']], [['PREFIX', '2', 'doc:', '']]])(
+  'DD is refused for an index of JSON with %j, which covers all strings',
+  async (prefix) => {
+    const { send } = await searching()
+    await send('FT.CREATE i ON JSON', ...prefix, 'SCHEMA', '$.n', 'NUMERIC')
+    await send('SET session {}')
+    expect(await send('FT.DROPINDEX i DD')).toMatch(/^-.*without a PREFIX/)
+    expect([await send('FT.DROPINDEX i'), await send('GET session')]).toEqual(['OK', '{}'])
+  }
+)
+
 test('FT.INFO has its fields where node-redis 4 reads them', async () => {
   const { send } = await searching()
   await send('FT.CREATE i STOPWORDS 1 Foo SCHEMA f AS n NUMERIC SORTABLE')
