@@ -5,8 +5,9 @@ import { Command, Option } from 'commander'
 import type { Database } from '../../lib/index.ts'
 import type { ImportPhase } from '../core/store/import-record.ts'
 import { importPhaseIn } from '../core/store/open-import.ts'
+import { checkChoice, refuseOtherDatabases } from '../migration/export/choice.ts'
 import { Counts } from '../migration/export/counts.ts'
-import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from '../migration/export/dataset.ts'
+import { type Dataset, datasetOfDirectory, datasetOfServer } from '../migration/export/dataset.ts'
 import { formatOf, linesOf, type TextFormat } from '../migration/export/format.ts'
 import { type Chunks, writeExport } from '../migration/export/output.ts'
 import type { RdbContent, RdbNotes } from '../migration/export/rdb.ts'
@@ -28,7 +29,7 @@ import {
 } from '../tooling/connection/range.ts'
 import { withServerOrShards } from '../tooling/connection/shards.ts'
 import type { Wire } from '../tooling/connection/wire.ts'
-import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from '../tooling/local/directory.ts'
+import { spaceNeedsDirectory, spaceOf, withDirectory } from '../tooling/local/directory.ts'
 import { warnOfImport } from '../tooling/local/open-import.ts'
 import { exit, exitCodes } from '../tooling/terminal/exit.ts'
 import { examples, plural, printJson, say } from '../tooling/terminal/output.ts'
@@ -159,13 +160,13 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
     return await withServerOrShards(
       flags,
       async (wire) => {
-        if (flags.db === undefined) nameOthers(await filledDatabases(wire))
+        if (flags.db === undefined) refuseOtherDatabases(await filledDatabases(wire))
         const convert = conversionFor(await phasesOfServers([{ wire }]))
         return await use(convert(await pagesOfServer(wire, range)))
       },
       async (shards) => {
         if (flags.db === undefined)
-          nameOthers((await Promise.all(shards.map(({ wire }) => filledDatabases(wire)))).flat())
+          refuseOtherDatabases((await Promise.all(shards.map(({ wire }) => filledDatabases(wire)))).flat())
         const pin = async (wire: Wire): Promise<Dataset> => {
           const pages = await pagesOfServer(wire, range, true)
           return {
@@ -184,19 +185,10 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
     )
   }
   return await withDirectory(dir, true, async (db) => {
-    await checkSpaces(db, { space, database: flags.db })
-    if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
+    await checkChoice(db, { space, database: flags.db }, false)
     const convert = conversionFor(await phasesOfDirectory(db))
     return await use(convert(await pagesOfSpace(db, await spaceOf(db, space, flags.db))))
   })
-}
-
-function nameOthers(filled: readonly number[]): void {
-  const others = [...new Set(filled)]
-    .filter((database) => database !== 0)
-    .sort((a, b) => a - b)
-    .join(', ')
-  if (others !== '') say(`Only database 0 is exported. These have entries, too: ${others}. Export each with --db.`)
 }
 
 function formatOfName(file: string): ExportFormat {

@@ -5,19 +5,16 @@ import { features } from '../../../lib/internal/base.ts'
 import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
 import { filledDatabases } from '../../tooling/connection/databases.ts'
-import { type KeyRange, pagesOf, printable } from '../../tooling/connection/range.ts'
+import { type KeyRange, pagesOf } from '../../tooling/connection/range.ts'
 import { bytesIn, itemsIn } from '../../tooling/connection/replies.ts'
 import { isReplyError, type Wire } from '../../tooling/connection/wire.ts'
 import { spaceOf } from '../../tooling/local/directory.ts'
 import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
 import { say } from '../../tooling/terminal/output.ts'
+import { checkChoice, type Place } from './choice.ts'
 import { type Pages, pagesOfServer, pagesOfSpace, pin, pinnedOptions } from './sources.ts'
 
-export interface Choice {
-  /** Undefined for all. */
-  readonly database: number | undefined
-  /** A space of a directory, which becomes database 0. */
-  readonly space: string | undefined
+export interface Choice extends Place {
   readonly range: KeyRange
 }
 
@@ -83,26 +80,8 @@ async function estimateKeys(wire: Wire, databases: readonly number[]): Promise<n
   return counts.length === 0 ? undefined : counts.reduce((sum, [, , keys]) => sum + Number(keys), 0)
 }
 
-/** Refuses a space that does not exist. If nothing is chosen, it names the spaces that the export leaves out. */
-export async function checkSpaces(
-  db: Database<Buffer, Buffer>,
-  { space, database }: Omit<Choice, 'range'>
-): Promise<void> {
-  const { spaceNameOf } = await import('../../core/store/databases.ts')
-  const listOf = (names: readonly string[]): string => names.map((name) => printable(Buffer.from(name))).join(', ')
-  if (space !== undefined && !db.spaces().includes(space))
-    throw exit(
-      exitCodes.failed,
-      `${db.path} has no space ${listOf([space])}. It has: ${listOf(db.spaces()) || 'none'}.`
-    )
-  const numbered = databaseIndexes.slice(1).map(spaceNameOf)
-  const others = db.spaces().filter((name) => !numbered.includes(name))
-  if ((space ?? database) === undefined && others.length > 0)
-    say(`The file has no spaces, so these are not exported: ${listOf(others)}. Export each with --space.`)
-}
-
 export async function datasetOfDirectory(db: Database<Buffer, Buffer>, choice: Choice): Promise<Dataset> {
-  await checkSpaces(db, choice)
+  await checkChoice(db, choice, true)
   const open = async (database: number) => pagesOfSpace(db, await spaceOf(db, choice.space, database))
   const mayExpireFields = db.dataFormat >= features.fieldExpiry.format
   if (choice.space !== undefined)

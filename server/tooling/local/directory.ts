@@ -59,8 +59,3 @@ export async function spaceOf(db: Database<Buffer, Buffer>, name: string | undef
   const { Databases } = await import('../../core/store/databases.ts')
   return name === undefined ? new Databases(db, () => false).spaceOf(database) : db.space(name)
 }
-
-export async function filledDatabasesIn(db: Database<Buffer, Buffer>): Promise<number[]> {
-  const { Databases } = await import('../../core/store/databases.ts')
-  return (await new Databases(db, () => false).summaries()).map(({ database }) => database)
-}

@@ -22,16 +22,21 @@ async function exported(...flags: string[]) {
 }
 
 test.each(['a server', 'a directory'])(
-  '--db chooses a database of %s, and an export without it names the others',
+  '--db chooses a database of %s, and only an export as RDB works without it',
   async (kind) => {
     await using server = await startServer()
     const place = kind === 'a server' ? ['--port', String(server.port)] : ['--dir', scratch()]
     await run(['import', fileWith('in.jsonl', line('three')), '--db', '3', ...place])
     expect((await exported('--db', '3', ...place)).text).toBe(line('three'))
-    expect(await exported(...place)).toEqual({
-      text: '',
-      stderr: expect.stringMatching(/have entries, too: 3\. .*--db/)
-    })
+    for (const format of ['jsonl', 'csv']) {
+      expect(await run(['export', '-', '--format', format, ...place])).toEqual({
+        code: 2,
+        stdout: '',
+        stderr: expect.stringMatching(/have entries: 3\. .*--db/)
+      })
+    }
+    const whole = await run(['export', join(scratch(), 'all.rdb'), ...place])
+    expect(whole).toMatchObject({ code: 0, stderr: expect.stringContaining('the database 3') })
   }
 )
 
@@ -40,7 +45,7 @@ test('an import follows SELECT in a file of commands', async () => {
   const place = ['--port', String(server.port)]
   await run(['import', fileWith('commands', 'SELECT 2\nSET a two\nSELECT 0\nSET a zero\n'), ...place])
   expect((await exported('--db', '2', ...place)).text).toBe(line('two'))
-  expect((await exported(...place)).text).toBe(line('zero'))
+  expect((await exported('--db', '0', ...place)).text).toBe(line('zero'))
 })
 
 test('a number that no database has is refused', async () => {

@@ -39,15 +39,18 @@ test('a backup directory without backups does not pass', async () => {
   expect((await run(['backups', path])).stderr).toContain('nothing that can be restored')
 })
 
-test('an export refuses a missing space, and names those that it leaves out', async () => {
+test('an export refuses a missing space, and to leave out one that has entries', async () => {
   const [path, file] = [scratch(), join(scratch(), 'out')]
   const db = await open(path)
   await db.space('users').put('a', '1')
+  await db.space('void').put('a', '1')
+  await db.space('void').del('a')
   await db.close()
-  for (const format of ['jsonl', 'rdb']) {
+  for (const format of ['jsonl', 'csv', 'rdb']) {
     const args = ['export', file, '--format', format, '--dir', path]
     expect(await run([...args, '--space', 'user'])).toMatchObject({ code: 1, stderr: containing('It has: users') })
-    expect(await run(args)).toMatchObject({ code: 0, stderr: containing('are not exported: users') })
+    expect(await run(args)).toMatchObject({ code: 2, stderr: containing('have entries: users. ') })
+    expect(await run([...args, '--db', '0'])).toMatchObject({ code: 0 })
   }
 })
 

@@ -92,16 +92,13 @@ describe.runIf(redis7.isThere())('Redis loads', () => {
     expect(await run(['export', '-', '--format', 'rdb', ...as('some')])).toMatchObject({ code: 1, stdout: '' })
   })
 
-  test('a directory of the library, whose spaces are named and exported one by one', async () => {
+  test('a directory of the library, whose spaces are exported one by one', async () => {
     using directory = temporaryDirectory()
     const db = await open(directory.path)
     await db.put('top', '1')
     await db.space('users').hash('ada').set('name', 'Ada')
     await db.close()
-    expect(await exported('--dir', directory.path)).toMatchObject({
-      keys: ['0 top'],
-      stderr: expect.stringContaining('not exported: users. Export each with --space.')
-    })
+    expect((await exported('--dir', directory.path, '--db', '0')).keys).toEqual(['0 top'])
     expect((await exported('--dir', directory.path, '--space', 'users')).keys).toEqual(['0 ada'])
   })
 })

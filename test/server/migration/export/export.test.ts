@@ -187,6 +187,6 @@ test('an export of a directory reads database 0 also after a swap', async () => 
   await store.write([put('k', 'old'), { ...put('k', 'new'), database: 1 }])
   await store.decide({ keys: [], decide: ({ workspace }) => workspace.swap(0, 1) })
   await store.close()
-  await run(['export', file, '--dir', dir])
+  await run(['export', file, '--dir', dir, '--db', '0'])
   expect(readFileSync(file, 'utf8')).toContain('k,new')
 })
