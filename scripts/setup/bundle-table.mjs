@@ -94,7 +94,7 @@ const rules = [
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],
   ['s3', /^lib\/backup\/buckets\/aws\//],
-  ['buckets', /^lib\/(backup\/buckets\/|options\/bucket$|disk\/blinding$)/],
+  ['buckets', /^lib\/(backup\/buckets\/|options\/bucket$|disk\/(access|blinding)$)/],
   ['copies', /^lib\/(backup\/|repair\/|components\/copying$|database\/(\w+-copies|describe|other-stores)$)/],
   ['processes', /^lib\/sharing\/processes\//],
   ['sharing', /^lib\/(sharing\/|database\/inspector$|disk\/watch$|engine\/(read\/kept-view|tree\/manifest-tail)$)/],

@@ -38,11 +38,11 @@ export const bans: readonly Ban[] = [
     what: 'node:fs in the engine',
     pattern: /['"](node:)?fs(\/promises)?['"]/g,
     files: /^lib\//,
-    // The addon knows neither the owners nor the modes of files, which a temporary directory needs. Nor can it watch them,
-    // or resolve links.
+    // The addon knows neither the owners nor the modes of files, which temporary directories and copies need. Nor can it
+    // watch them, or resolve links.
     // The limits of cgroups are on no disk, and are needed without the addon.
     except: new RegExp(
-      `${localSocket.source}|^lib/(base/memory|database/temporary-directory|disk/(watch|build-output))\\.ts$`
+      `${localSocket.source}|^lib/(base/memory|database/temporary-directory|disk/(access|watch|build-output))\\.ts$`
     ),
     instead: 'lib/disk/fs.ts, the one door to the disk',
     look: 'text'

@@ -75,10 +75,15 @@ function* drained(chunks: Buffer[]): Generator<Buffer> {
   while (chunks.length > 0) yield chunks.shift() as Buffer
 }
 
+export interface BucketAccess extends BucketOptions {
+  /** New folders of a `file:` URL are no more readable than this path (disk/access.ts). */
+  readonly source?: string | undefined
+}
+
 /** Makes no request. The bucket has threads of its own, so a slow directory does not delay a database. */
 export function openBucket(
   url: string,
-  options: BucketOptions = {},
+  options: BucketAccess = {},
   environmentOf: () => Environment = realEnvironment
 ): Bucket {
   checkBucketOptions(url, options)
@@ -91,7 +96,7 @@ export function openBucket(
   const closing = new AbortController()
   const store =
     location.kind === 'file'
-      ? new FileStore(disk, location.path, random)
+      ? new FileStore(disk, location.path, random, options.source)
       : new S3Store(new S3Client(location.bucket, { ...options }, disk, random, closing.signal), location)
   const isConditional = options.requireConditionalWrites !== false
   const root = { url: location.url, store, environment, key, isConditional, closing, isProbed: false }

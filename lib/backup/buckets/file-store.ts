@@ -6,6 +6,7 @@
 import { dirname, join } from 'node:path'
 import { nativeCode, VarveError } from '../../base/errors.ts'
 import { checkPermission } from '../../base/permissions.ts'
+import { limitAccess } from '../../disk/access.ts'
 import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { makeDirectories } from '../../disk/directory.ts'
 import { type Disk, isLinkRefused, isNotFound } from '../../disk/fs.ts'
@@ -31,9 +32,12 @@ export class FileStore implements ObjectStore {
   readonly #disk: Disk
   readonly #root: string
   readonly #random: Environment['random']
+  readonly #source: string | undefined
   #hasRemovedStale = false
 
-  constructor(disk: Disk, root: string, random: Environment['random']) {
+  /** New folders are no more readable than `source`. */
+  constructor(disk: Disk, root: string, random: Environment['random'], source?: string) {
+    this.#source = source
     this.#disk = disk
     this.#root = join(root)
     this.#random = random
@@ -145,12 +149,21 @@ export class FileStore implements ObjectStore {
     for (let attempt = 1; ; attempt++) {
       try {
         if (attempt === 2 && (await this.#disk.statIfThere(this.#root)) === undefined) refuseBuildOutput(this.#root)
-        if (attempt > 1) await makeDirectories(this.#disk, dirname(path))
+        if (attempt > 1) await this.#makeFolder(dirname(path))
         return await work()
       } catch (error) {
         if (!isNotFound(error) || attempt === 10) throw error
       }
     }
+  }
+
+  async #makeFolder(folder: string): Promise<void> {
+    const disk = this.#disk
+    const root = this.#root
+    const source = this.#source
+    if ((await disk.statIfThere(folder)) !== undefined) return
+    for (const path of await makeDirectories(disk, folder))
+      if (source !== undefined && path.startsWith(root)) await limitAccess(disk, { path, root, isNew: true }, source)
   }
 
   // The new file `upload` tells the time of the file system, which may be that of another machine.

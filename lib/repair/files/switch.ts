@@ -7,6 +7,7 @@
 // repair finds the complete new manifest in it.
 
 import { linkFile } from '../../backup/copies/tables.ts'
+import { accessOf, limitAccess } from '../../disk/access.ts'
 import { currentName, join, keyName, manifestName, parseName, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { writeIdentity } from '../../disk/identity.ts'
@@ -79,6 +80,7 @@ async function keepOriginals(
   const number = 1 + Math.max(0, ...(await disk.list(lost)).map((name) => Number(name)).filter(Number.isSafeInteger))
   const kept = join(lost, String(number))
   await disk.makeDirectory(kept)
+  await limitAccess(disk, { path: kept, root: kept, isNew: true }, accessOf(directory))
   try {
     for (const name of originals) {
       const isLinked = await linkFile(disk, join(directory, name), disk, join(kept, name))

@@ -3,6 +3,7 @@
 
 import native from '#native'
 import { invalid } from '../../../base/errors.ts'
+import { limitAccess } from '../../../disk/access.ts'
 import { refuseBuildOutput } from '../../../disk/build-output.ts'
 import { lockDirectory, makeDirectories } from '../../../disk/directory.ts'
 import { join, parseName, tableName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
@@ -28,14 +29,25 @@ export class DirectoryFiles implements RepositoryFiles {
     this.#signal = signal
   }
 
-  /** The path must be absolute. */
-  static async open(outside: Disk, path: string, access: Access, signal?: AbortSignal): Promise<DirectoryFiles> {
+  /** The path must be absolute. New folders are no more readable than `source`. */
+  static async open(
+    outside: Disk,
+    path: string,
+    access: Access,
+    signal?: AbortSignal,
+    source?: string
+  ): Promise<DirectoryFiles> {
+    const make = async (folder: string, create: () => Promise<unknown>): Promise<void> => {
+      if ((await outside.statIfThere(folder)) !== undefined) return
+      await create()
+      await limitAccess(outside, { path: folder, root: path, isNew: true }, source ?? path)
+    }
     await checkPlace(outside, path)
     if ((await outside.statIfThere(join(path, 'backups'))) === undefined) {
       if (access !== 'add') throw noBackups(path)
       refuseBuildOutput(path)
     }
-    if (access === 'add' && (await outside.statIfThere(path)) === undefined) await makeDirectories(outside, path)
+    if (access === 'add') await make(path, () => makeDirectories(outside, path))
     const disk = await outside.hold(path)
     const files = new DirectoryFiles(disk, path, signal)
     try {
@@ -43,7 +55,8 @@ export class DirectoryFiles implements RepositoryFiles {
       if (access === 'read' || access === 'list') return files
       await checkNoDatabase(disk, path)
       files.#lock = await lockDirectory(disk, path, true)
-      for (const folder of ['tables', 'backups']) await disk.makeDirectory(join(path, folder))
+      for (const folder of [join(path, 'tables'), join(path, 'backups')])
+        await make(folder, () => disk.makeDirectory(folder))
       await disk.syncDirectory(path)
       return files
     } catch (error) {

@@ -8,15 +8,15 @@
 //  2. Files that no catalogue refers to are left over from an interrupted call. A backup uses one only after comparing it
 //     with its own table. While a catalogue is damaged nothing is removed, because it may refer to any table.
 
-import { pathToFileURL } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { VarveError } from '../../../base/errors.ts'
 import { isUrl } from '../../../base/urls.ts'
 import { checkPath } from '../../../disk/directory.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
-import { type BucketOptions, parseLocation } from '../../../options/bucket.ts'
+import { parseLocation } from '../../../options/bucket.ts'
 import { systemClock } from '../../../options/options.ts'
-import { Bucket, openBucket } from '../../buckets/bucket.ts'
+import { Bucket, type BucketAccess, openBucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
 import type { OutageWait } from '../../buckets/outage.ts'
@@ -82,14 +82,14 @@ export async function withRepository<Result>(
   outside: Disk,
   dest: Destination,
   access: Access,
-  options: BucketOptions & { readonly signal?: AbortSignal | undefined; readonly outage?: OutageWait | undefined },
+  options: BucketAccess & { readonly signal?: AbortSignal | undefined; readonly outage?: OutageWait | undefined },
   use: (repository: BackupRepository) => Promise<Result>
 ): Promise<Result> {
   const place = typeof dest === 'string' ? resolve(outside, dest, options) : dest
   let files: RepositoryFiles | undefined
   try {
     files = await (typeof place === 'string'
-      ? DirectoryFiles.open(outside, place, access, options.signal)
+      ? DirectoryFiles.open(outside, place, access, options.signal, options.source)
       : BucketFiles.open(place.waitingWith(options.outage), access, options.signal))
     const repository = new BackupRepository(
       files,
@@ -112,7 +112,7 @@ async function isEmpty(files: RepositoryFiles, access: Access): Promise<boolean>
 }
 
 // The path and the URL of a directory lead to the same kind of repository, so that both use the same lock.
-function resolve(outside: Disk, dest: string, options: BucketOptions): Destination {
+function resolve(outside: Disk, dest: string, options: BucketAccess): Destination {
   const location = isUrl(dest) ? parseLocation(dest) : undefined
   if (location?.kind === 's3') return openBucket(dest, options)
   const path = outside.absolute(location?.path ?? dest)
@@ -141,6 +141,12 @@ export class BackupRepository {
     this.place = files.place
     this.isLocal = files.isLocal
     this.tablesAtOnce = files.isLocal ? { quiet: 1, busy: 1 } : transfersAtOnce()
+  }
+
+  /** What a restored database must be no more readable than (disk/access.ts). */
+  accessOf(folder: 'backups' | 'log'): string {
+    const place = this.#files.placeOf(folder)
+    return place.startsWith('file:') ? fileURLToPath(place) : place
   }
 
   /** The oldest comes first. This reads none of them. */
