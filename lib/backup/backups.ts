@@ -29,7 +29,8 @@ import type { Restored, RestoreOptions } from './copies/restore.ts'
  * Creates a database from a backup. `dest` is the directory or URL of the backups, and `directory` the directory for the
  * database, which must be empty or missing. A damaged backup leaves nothing there. From an archive, it restores the
  * newest moment, or that of the option `time` or `sequence`. After VARVE_BUCKET or a crash, the same call continues with
- * the tables that have arrived.
+ * the tables that have arrived. If `dest` has backups of several databases, it lists them in an error unless `backup`
+ * chooses one.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT, VARVE_LOCKED, VARVE_DISK_FULL,
  * VARVE_ABORTED, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
@@ -96,9 +97,9 @@ export async function verifyBackup(dest: string, options: VerifyBackupOptions = 
 
 /**
  * Removes backups from the directory or bucket `dest`, and the table files that no remaining backup needs. With the
- * option `keep`, backups whose description is unreadable are never removed; with `remove` they can be. As long as there
- * is such a backup, no table file is removed, because the backup may need any of them. An archive also loses the log
- * before its oldest remaining base.
+ * option `keep`, each database keeps its own backups, and those whose description is unreadable are never removed; with
+ * `remove` they can be. As long as there is such a backup, no table file is removed, because the backup may need any of
+ * them. An archive also loses the log before its oldest remaining base.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_INVALID_ARGUMENT, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
  * @example

@@ -4,13 +4,17 @@
 
 import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
-import { loadVersion, withDatabase } from '../backup/copies/environment.ts'
+import { describedOf, type ListBackupsOptions } from '../backup/copies/backups.ts'
+import { type Described, databasesOf, descentOf, numbersText, rivalsOfNewest } from '../backup/copies/databases.ts'
+import { loadVersion, withDatabase, withDisk } from '../backup/copies/environment.ts'
+import { withRepository } from '../backup/copies/repository/repository.ts'
 import type { SourcePin } from '../backup/copies/source.ts'
-import { Target } from '../backup/copies/target.ts'
+import { Target, versionOfCopy } from '../backup/copies/target.ts'
 import { unlessAborted } from '../base/abort.ts'
 import { VarveError } from '../base/errors.ts'
 import { join, tableName } from '../disk/files.ts'
 import { Disk } from '../disk/fs.ts'
+import { readIdentity } from '../disk/identity.ts'
 import { filesOf } from '../engine/tree/version.ts'
 import { systemClock } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
@@ -79,6 +83,33 @@ export function withServedCopies<Result>(
       native.release(engine)
     }
   })
+}
+
+export interface BackupsOfDatabase {
+  /** The newest backup of this database, or of another member of its cluster. */
+  readonly newest: { readonly createdMs: number; readonly sequence: number } | undefined
+  /** The numbers of the backups that keep a restore from choosing this database; empty if there are none. */
+  readonly rivals: string
+}
+
+/** Tells the backups of an open database from the others in `dest`. */
+export async function backupsOfDatabase(
+  db: Database<unknown, unknown>,
+  dest: string,
+  options: ListBackupsOptions
+): Promise<BackupsOfDatabase> {
+  const { recovered, directory, tree } = Database.componentsOf(db)
+  const { listed } = await withDisk((disk) => withRepository(disk, dest, 'list', options, (one) => one.inventory()))
+  const database = await readIdentity(recovered.disk, directory)
+  const descent = descentOf({ ...versionOfCopy(tree.version), database })
+  const next: Described = { ...descent, isUnwritten: false, id: Number.POSITIVE_INFINITY, createdMs: 0 }
+  const databases = databasesOf([...describedOf(listed), next])
+  const newestId = databases[0]?.backups.at(-2)?.id
+  const rivals = rivalsOfNewest(databases).flatMap(({ backups }) => backups)
+  return {
+    newest: listed.find(({ id }) => id === newestId)?.catalogue,
+    rivals: numbersText(rivals.sort((a, b) => a.id - b.id))
+  }
 }
 
 /** `db.backup` that continues with a newer version only if `checkNewer` resolves after that version was pinned. */

@@ -55,7 +55,11 @@ export const backupCommand = (): Command =>
     .option('--online', 'has no effect, because a running server is detected')
     .option('--archive', 'make a base backup in the archive of the server, or of the processes that share dir')
     .option('--full', 'copy every table, also those that the backup directory already has')
-    .option('--keep <n>', 'with directories: afterwards remove all backups except the newest n', parseCount)
+    .option(
+      '--keep <n>',
+      'with directories: afterwards remove the backups of this database except the newest n',
+      parseCount
+    )
     .addHelpText(
       'after',
       examples(
@@ -110,8 +114,9 @@ async function backUpDirectory(dir: string, place: string, flags: BackupFlags): 
   })
   if (made === undefined) return
   warnOfImport([await importPhaseAt(dir)], 'copy')
+  const own = { ...bucket, databaseOf: made.id }
   const pruned =
-    keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...bucket, keep }))
+    keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...own, keep }))
   if (json) return printJson({ ...made, ...(pruned === undefined ? {} : { removed: pruned.removed }) })
   print(summaryOf(made, dest))
   if (pruned !== undefined && pruned.removed.length > 0) {
@@ -195,12 +200,44 @@ export const backupsCommand = (): Command =>
   addBucketFlags(new Command('backups'))
     .description('list backups, and the moments that an archive can restore; "varve verify" checks them')
     .argument('<dest|bucket>', 'backup directory, s3://bucket/prefix or file:///directory')
+    .option(
+      '--remove <numbers>',
+      'remove these backups instead, such as 1-7,9 of a database that is gone',
+      parseNumbers
+    )
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
-      examples('varve backups /mnt/backups', 'varve backups s3://bucket/orders', 'varve verify /mnt/backups')
+      examples(
+        'varve backups /mnt/backups',
+        'varve backups s3://bucket/orders',
+        'varve backups /mnt/backups --remove 1-7',
+        'varve verify /mnt/backups'
+      )
     )
-    .action(listBackups)
+    .action((dest: string, flags: JsonFlag & BucketFlags & { readonly remove?: readonly number[] }) =>
+      flags.remove === undefined ? listBackups(dest, flags) : removeBackups(dest, flags.remove, flags)
+    )
+
+const rangeMax = 1_000_000
+
+function parseNumbers(text: string, earlier: readonly number[] = []): number[] {
+  const numbers = text.split(',').flatMap((part) => {
+    const [, first, last = first] = /^(\d{1,15})(?:-(\d{1,15}))?$/.exec(part.trim()) ?? []
+    const length = Number(last) - Number(first) + 1
+    if (length >= 1 && length <= rangeMax) return Array.from({ length }, (_, at) => Number(first) + at)
+    throw new InvalidArgumentError('It must be numbers of backups or ranges of them, as in 1-7,9.')
+  })
+  return [...earlier, ...numbers]
+}
+
+async function removeBackups(dest: string, remove: readonly number[], flags: JsonFlag & BucketFlags): Promise<void> {
+  const bucket = await bucketOptionsOf(dest, flags)
+  const pruned = await copying('prune', (lib, { signal }) => lib.pruneBackups(dest, { ...bucket, signal, remove }))
+  if (pruned === undefined) return
+  if (flags.json) printJson(pruned)
+  else print(`removed ${plural(pruned.removed.length, 'backup')}, ${pruned.bytes} bytes`)
+}
 
 async function listBackups(dest: string, flags: JsonFlag & BucketFlags): Promise<void> {
   const bucket = await bucketOptionsOf(dest, flags)
@@ -231,10 +268,12 @@ interface Listing {
 
 function printListing(dest: string, found: Listing): void {
   const hasEncrypted = found.backups.some(({ isEncrypted }) => isEncrypted)
-  for (const { id, createdMs, tables, bytes, sequence, isEncrypted, error } of found.backups) {
+  const hasSeveral = new Set(found.backups.flatMap(({ database }) => database || [])).size > 1
+  for (const { id, createdMs, database, tables, bytes, sequence, isEncrypted, error } of found.backups) {
     const form = hasEncrypted ? `  ${isEncrypted ? 'encrypted' : 'plain'}` : ''
     const made = new Date(createdMs).toISOString()
-    print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}${form}`)
+    const source = hasSeveral ? `  database ${database}` : ''
+    print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}${source}${form}`)
   }
   for (const span of found.spans) print(`restorable  ${spanText(span)}  series ${span.series}`)
   if (found.backups.length + found.spans.length === 0) say(`${dest} has nothing that can be restored.`)

@@ -5,6 +5,7 @@
 // is written. The backup exists as soon as its catalogue does.
 
 import { invalid, VarveError } from '../../base/errors.ts'
+import { accessOf } from '../../disk/access.ts'
 import { readIdentity } from '../../disk/identity.ts'
 import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
@@ -12,7 +13,13 @@ import { OutageWait } from '../buckets/outage.ts'
 import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, storedOf } from './catalogue.ts'
 import { refusePlainCopy } from './plain-copies.ts'
-import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
+import {
+  type BackupRepository,
+  checkDestination,
+  type Destination,
+  type Listed,
+  withRepository
+} from './repository/repository.ts'
 import { type CopySource, locationOf } from './source.ts'
 import { storedTable } from './tables.ts'
 import { versionOfCopy } from './target.ts'
@@ -77,7 +84,12 @@ export async function backup(
       source.outside,
       dest,
       'add',
-      { ...options, signal: cancellation.signal, outage: new OutageWait(options, base !== undefined) },
+      {
+        ...options,
+        source: accessOf(source.directory),
+        signal: cancellation.signal,
+        outage: new OutageWait(options, base !== undefined)
+      },
       async (repository) => {
         if (base === undefined && (await repository.isArchive())) {
           throw invalid(
@@ -92,6 +104,11 @@ export async function backup(
   }
 }
 
+function firstIdOf(listed: readonly Listed[], database: string): number | undefined {
+  const oldest = listed.find(({ catalogue }) => catalogue?.database === database)
+  return oldest?.catalogue?.firstId ?? oldest?.id
+}
+
 class BackupRun implements TableSink {
   readonly #source: CopySource
   readonly #repository: BackupRepository
@@ -104,6 +121,7 @@ class BackupRun implements TableSink {
   readonly #made = new Set<string>()
   readonly #requestsAtStart: number | undefined
   #id = 0
+  #earlier: readonly Listed[] = []
 
   constructor(source: CopySource, repository: BackupRepository, options: BackupOptions, base: BaseOptions) {
     this.#source = source
@@ -132,6 +150,7 @@ class BackupRun implements TableSink {
       const described = {
         createdMs: clock(),
         database,
+        firstId: base.id === undefined ? firstIdOf(this.#earlier, database) : undefined,
         flushed,
         options,
         lineage,
@@ -169,6 +188,7 @@ class BackupRun implements TableSink {
     if (this.#base.id === undefined && listed.findLast(({ catalogue }) => catalogue)?.catalogue?.wrapped)
       await refusePlainCopy(this.#source, repository.place)
     this.#id = this.#base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
+    this.#earlier = listed
     await repository.collectBefore([...files.values()])
     const faultOf = await repository.tableFaults()
     const missing: TableFile[] = []

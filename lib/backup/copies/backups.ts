@@ -4,11 +4,12 @@ import { invalid, toVarveError, VarveError } from '../../base/errors.ts'
 import { isOutOfDescriptors } from '../../disk/fs.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
-import type { Environment } from '../../options/options.ts'
+import { type Environment, systemClock } from '../../options/options.ts'
 import { isCold } from '../buckets/cold.ts'
 import { OutageWait } from '../buckets/outage.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, openCatalogue } from './catalogue.ts'
+import { type Described, databasesOf, retainedTogether, rivalsOfNewest, severalDatabases } from './databases.ts'
 import { withDisk } from './environment.ts'
 import { KeyCheck, type VerifiedEncryption } from './key-check.ts'
 import { type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
@@ -45,6 +46,10 @@ export interface BackupInfo {
   readonly error?: string
 }
 
+/** The backups whose catalogues can be read. @internal */
+export const describedOf = (listed: readonly Listed[]): Described[] =>
+  listed.flatMap(({ id, catalogue }) => (catalogue === undefined ? [] : { ...catalogue, id }))
+
 const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
   id,
   createdMs: catalogue?.createdMs ?? 0,
@@ -76,8 +81,10 @@ export async function backupsIn(
 
 /** Options of `pruneBackups`. Either `keep` or `remove` must be given. */
 export interface PruneOptions extends ListBackupsOptions {
-  /** Keeps this many of the newest backups, and removes all older ones. */
+  /** Keeps this many of the newest backups of each database, and removes its older ones. */
   readonly keep?: number
+  /** With `keep`: prunes only the database that has made the backup with this number. @internal */
+  readonly databaseOf?: number
   /** Removes the backups with these numbers. */
   readonly remove?: readonly number[]
 }
@@ -102,7 +109,8 @@ export async function pruneBackupsIn(
   checkPruneOptions(dest, options)
   const prune = async (repository: BackupRepository): Promise<Pruned> => {
     const { listed, tables } = await repository.inventory()
-    const gone = toPrune(repository.place, listed, options)
+    const { keep, remove = [], databaseOf } = options
+    const gone = keep === undefined ? chosen(repository.place, listed, remove) : oldestOfEach(listed, keep, databaseOf)
     for (const one of gone) await repository.remove(one)
     return { removed: gone.map(({ id }) => id), ...(await repository.collect(gone, tables)) }
   }
@@ -120,12 +128,33 @@ export function checkPruneOptions(dest: Destination, options: PruneOptions): voi
   if (remove !== undefined && !(Array.isArray(remove) && remove.every((id) => Number.isSafeInteger(id)))) {
     throw invalid('remove must be an array of the numbers of backups.')
   }
-  checkOptions('pruneBackups', options, ['keep', 'remove', ...bucketOptionNames])
+  checkOptions('pruneBackups', options, [
+    'keep',
+    'remove',
+    ...('databaseOf' in options ? ['databaseOf'] : []),
+    ...bucketOptionNames
+  ])
 }
 
-/** @internal */
+/** The bases of an archive belong to one chain, whichever database has made them. @internal */
 export function toPrune(place: string, listed: readonly Listed[], { keep, remove = [] }: PruneOptions): Listed[] {
   return keep === undefined ? chosen(place, listed, remove) : oldest(listed, keep)
+}
+
+function oldestOfEach(listed: readonly Listed[], keep: number, databaseOf: number | undefined): Listed[] {
+  const groups = retainedTogether(describedOf(listed), systemClock())
+  const gone = groups.flatMap((backups) => {
+    const ids = new Set(backups.map(({ id }) => id))
+    if (databaseOf !== undefined && !ids.has(databaseOf)) return []
+    // A cold catalogue does not tell its database. One from before the first backup of this database is another's.
+    const sinceId = backups.reduce((first, { id, firstId = id }) => Math.min(first, firstId), Number.POSITIVE_INFINITY)
+    const mayBeOwn = ({ id, error }: Listed): boolean => error !== undefined && groups.length === 1 && id >= sinceId
+    return oldest(
+      listed.filter((one) => ids.has(one.id) || mayBeOwn(one)),
+      keep
+    )
+  })
+  return gone.sort((a, b) => a.id - b.id)
 }
 
 function oldest(listed: readonly Listed[], keep: number): Listed[] {
@@ -146,7 +175,8 @@ function pick<File extends CatalogueFile>(dest: string, listed: readonly File[],
 }
 
 /**
- * Returns the catalogue of the backup with this number, or of the newest one. Throws the reason if it cannot be read.
+ * Returns the catalogue of the backup with this number, or of the newest one. Throws the reason if it cannot be read, and
+ * refuses to choose between databases.
  * @internal
  */
 export async function catalogueOf(repository: BackupRepository, id?: number): Promise<Catalogue> {
@@ -157,9 +187,15 @@ export async function catalogueOf(repository: BackupRepository, id?: number): Pr
     const file = pick(repository.place, files, id)
     const read = await repository.read(file)
     if (read?.error !== undefined) throw read.error
+    if (read !== undefined && id === undefined && files.length > 1) await refuseSeveralDatabases(repository)
     if (read !== undefined) return read.catalogue
     removed.add(file.name)
   }
+}
+
+async function refuseSeveralDatabases(repository: BackupRepository): Promise<void> {
+  const databases = databasesOf(describedOf((await repository.inventory()).listed))
+  if (rivalsOfNewest(databases).length > 0) throw severalDatabases(repository.place, databases)
 }
 
 /** The result of `verifyBackup`. */

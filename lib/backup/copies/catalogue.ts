@@ -47,6 +47,8 @@ export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'timeAn
   readonly database: string
   /** Where the database ran (`locationOf`). Version 0.3.0 and temporary copies do not write it. */
   readonly location?: string | undefined
+  /** The number of the database's first backup in this place, if that is an earlier one. Not up to version 0.8.0. */
+  readonly firstId?: number | undefined
   /** Only in a base of an archive: the number and lineage of its timeline. Version 0.3.0 does not write it. */
   readonly timeline?: { readonly series: number; readonly line: string } | undefined
   readonly flushed: FlushedState
@@ -72,12 +74,12 @@ const associatedOf = (outline: object): Buffer => Buffer.from(`varve catalogue${
 export async function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Promise<Buffer> {
   const plain = await inTurns(encodePlain(catalogue))
   if (dataKey === undefined) return plain
-  const { id, createdMs, database, location, timeline, flushed, lineage } = catalogue
+  const { id, createdMs, database, location, firstId, timeline, flushed, lineage } = catalogue
   const tables = catalogue.tables.map((one) => {
     const { id, fileBytes } = lineOfTable({ level: 0, table: storedOf(one) })
     return { id, fileBytes, checksum: one.checksum }
   })
-  const outline = { id, createdMs, database, location, timeline, flushed, lineage, tables }
+  const outline = { id, createdMs, database, location, firstId, timeline, flushed, lineage, tables }
   const sealed = native.seal(dataKey.secret, associatedOf(outline), plain).toString('base64url')
   return checkedLine(Buffer.from(JSON.stringify({ ...keyFieldsOf(dataKey.wrapped), outline, sealed })))
 }

@@ -13,7 +13,7 @@ import {
   pruneBackups
 } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
-import { checkedBackup } from '../../../lib/internal/store.ts'
+import { backupsOfDatabase, checkedBackup } from '../../../lib/internal/store.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { BaseRequests } from './base-requests.ts'
@@ -39,9 +39,7 @@ export interface BackupsOptions {
   readonly placeIn?: ((dir: string) => Promise<string>) | undefined
   /** Rejects if no backup may be written to that place. */
   readonly checkPlace?: PlaceCheck | undefined
-  /** Other groups may write into `dir` itself, so only the backups of this database are removed there. */
-  readonly isShared?: boolean
-  /** The number of backups that stay after each new one. */
+  /** The number of this database's backups that stay after each new one. */
   readonly keep: number
   /** Undefined: backups are only made on request. */
   readonly everyMs?: number | undefined
@@ -67,7 +65,7 @@ export interface BackupStatus {
   /** The newest backup contains the writes up to this sequence; undefined if there is none. */
   readonly newestSequence?: number | undefined
   readonly last: BackupOutcome | undefined
-  /** When the newest backup in `dir` was completed; undefined if there is none. */
+  /** When the newest backup of this database in `dir` was completed; undefined if there is none. */
   readonly newestMs: number | undefined
   /** The same by `performance.now`, so that its age does not depend on the date. */
   readonly newestAtMs?: number | undefined
@@ -100,6 +98,10 @@ const otherWriter = (place: string, others: readonly BackupInfo[]): string =>
   `The backups ${others.map(({ id }) => id).join(', ')} in ${place} come from a copy of this database on another host or ` +
   'path, and are kept. Unless this server has moved, give the copy its own backup.dir: a restore takes the newest backup of either.'
 
+const otherDatabase = (place: string, numbers: string): string =>
+  `The backups ${numbers} in ${place} are of another database, and are kept. If this server has lost its data, stop it and ` +
+  `restore one with --backup. If they are not needed, run: varve backups ${place} --remove ${numbers}`
+
 export const changedShardText =
   'The server has become a shard, or has ceased to be one, so its data belongs in another folder. Make the copy again.'
 
@@ -124,12 +126,14 @@ export class Backups {
     this.#status = { dir, everyMs, newestMs, running: undefined, last: undefined, successes: 0, failures: 0 }
   }
 
-  /** The schedule continues from the newest backup in the directory, so frequent restarts do not delay it. */
+  /** The schedule continues from the newest backup of this database, so frequent restarts do not delay it. */
   static async open(options: BackupsOptions): Promise<Backups> {
     // If the directory cannot be read, the first run reports the reason.
     const dir = (await options.placeIn?.(options.dir).catch(() => undefined)) ?? options.dir
-    const listed = await backups(dir, { ...options.bucket, signal: AbortSignal.timeout(listingMs) }).catch(() => [])
-    const newest = listed.findLast(({ error }) => error === undefined)
+    const access = { ...options.bucket, signal: AbortSignal.timeout(listingMs) }
+    const { newest, rivals } =
+      (await backupsOfDatabase(options.source.database, dir, access).catch(() => undefined)) ?? {}
+    if (rivals) options.onWarning?.(otherDatabase(dir, rivals))
     const newestMs = newest?.createdMs
     const opened = new Backups(options, newestMs)
     const passedMs = Date.now() - (newestMs ?? 0)
@@ -222,10 +226,10 @@ export class Backups {
   }
 
   async #prune(place: string, newest: Backup): Promise<unknown> {
-    const { dir, bucket, keep, isShared, source, everyMs = 0, onWarning } = this.#options
+    const { bucket, keep, source, everyMs = 0, onWarning } = this.#options
+    const pruneOwn = () => pruneBackups(place, { ...bucket, keep, databaseOf: newest.id })
     // A clone has its own copy of a folder in the data directory.
-    if (isShared !== true && place.startsWith(source.database.path + sep))
-      return pruneBackups(place, { ...bucket, keep })
+    if (place.startsWith(source.database.path + sep)) return pruneOwn()
     const listed = (await backups(place, bucket)).filter(({ error }) => error === undefined)
     const own = listed.find(({ id }) => id === newest.id)
     const made = await noteOwnBackups(source.database.path, listed, own?.location)
@@ -233,14 +237,13 @@ export class Backups {
       ({ database, location }) => database === own?.database && (location ?? own.location) !== own.location
     )
     const others = elsewhere.filter((one) => !made.has(one))
-    const isWhole = place !== dir || isShared !== true
-    const candidates = listed.filter(({ database }) => isWhole || database === own?.database)
+    const candidates = listed.filter(({ database }) => database === own?.database)
     if (others.some((one) => one === candidates.at(-2))) onWarning?.(otherWriter(place, others))
     const sinceMs = Date.now() - Math.max(otherWriterMs, 2 * everyMs)
     const active = new Set(others.flatMap(({ location, createdMs }) => (createdMs > sinceMs ? [location] : [])))
-    if (isWhole && active.size === 0) return pruneBackups(place, { ...bucket, keep })
+    if (active.size === 0) return pruneOwn()
     // The backups from before a disk snapshot belong to both sides.
-    if (active.size > 0) for (const one of elsewhere) if (made.has(one)) active.add(one.location)
+    for (const one of elsewhere) if (made.has(one)) active.add(one.location)
     const remove = candidates.flatMap(({ id, location }) => (active.has(location) ? [] : id)).slice(0, -keep)
     return pruneBackups(place, { ...bucket, remove })
   }

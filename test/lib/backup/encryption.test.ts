@@ -124,7 +124,7 @@ describe('backups', () => {
     await backUp(scratch(), keyA, dest, 'b')
     expect((await backups(dest)).map(({ isEncrypted }) => isEncrypted)).toEqual([undefined, true])
     forge(join(dest, 'backups', '000002.catalogue'), /"createdMs":\d+/, '"createdMs":1')
-    await expect(restored(dest, { storageKey: keyA })).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
+    await expect(restored(dest, { storageKey: keyA, backup: 2 })).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
   })
 
   test('in an encrypted bucket need both keys, and an error tells which is wrong', async () => {

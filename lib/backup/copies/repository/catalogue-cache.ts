@@ -10,9 +10,10 @@ import { noop } from '../../../base/empty.ts'
 import { bytesOf } from '../../../engine/tree/version.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import { type Catalogue, idText } from '../catalogue.ts'
+import { type Described, descentOf } from '../databases.ts'
 import type { StoredFile } from './files.ts'
 
-export interface Summary extends Pick<Catalogue, 'createdMs' | 'database' | 'location'> {
+export interface Summary extends Omit<Described, 'id'> {
   readonly sequence: number
   readonly tables: number
   readonly bytes: number
@@ -66,7 +67,8 @@ export class CatalogueCache {
     return reading
   }
 
-  #add(stamp: string, { createdMs, database, location, flushed, tables, sealed }: Catalogue): Summary {
+  #add(stamp: string, catalogue: Catalogue): Summary {
+    const { createdMs, location, firstId, flushed, tables, sealed } = catalogue
     const number = ++this.#lastNumber
     for (const { table, checksum } of tables) {
       const id = idText(table.id)
@@ -77,7 +79,8 @@ export class CatalogueCache {
       else this.#ranges.set(id, ranges.concat({ first: number, last: number, bytes, checksum }))
     }
     const sizes = { tables: tables.length, bytes: bytesOf(tables.map(({ table }) => table)) }
-    const summary = { createdMs, database, location, sequence: flushed.sequence, ...sizes, wrapped: sealed?.wrapped }
+    const origin = { ...descentOf(catalogue), location, firstId }
+    const summary = { createdMs, ...origin, sequence: flushed.sequence, ...sizes, wrapped: sealed?.wrapped }
     this.#entries.set(stamp, { number, summary })
     return summary
   }

@@ -67,13 +67,14 @@ test('a restore finds the base that has replaced all listed ones', async () => {
   expect(await world.keysAt()).toEqual([...'abc'])
 })
 
-test('a plain backup and a pruning read each catalogue once, and a restore only its own', async () => {
+test('a plain backup and a pruning read each catalogue once, and a restore by number only its own', async () => {
   const world = await archiveWorld()
   const { url, bucket } = world
   await using db = await open(scratch())
   for (const key of 'abc') await db.put(key, key).then(() => db.backup(url, bucket))
   expect(await readsOf(world, () => db.backup(url, bucket))).toHaveLength(3)
-  for (const moment of [{}, { backup: 2 }]) expect(await readsOf(world, () => world.restored(moment))).toHaveLength(1)
+  expect(await readsOf(world, () => world.restored({ backup: 2 }))).toHaveLength(1)
+  expect(await readsOf(world, () => world.restored({}))).toHaveLength(5)
   expect(await readsOf(world, () => pruneBackups(url, { ...bucket, keep: 2 }))).toHaveLength(4)
 })
 

@@ -174,7 +174,15 @@ test('a running backup keeps its tables while others are added and pruned', asyn
     await pruneBackups(url, { ...s3.options, keep: 1 })
   })
   expect(await db.backup(url, s3.options)).toMatchObject({ id: 3, tablesCopied: 1 })
+  await pruneBackups(url, { ...s3.options, remove: [2] })
   expect(await restoredValue(url, s3.options)).toBe('second')
+})
+
+test('cold backups from before the first one of a database stay', async () => {
+  await using lost = await open(scratch())
+  for (const one of [lost, db, db]) await one.backup(url, s3.options)
+  for (const key of keysIn('backups').slice(0, 2)) Object.assign(s3.objects.get(key) ?? {}, { storageClass: 'GLACIER' })
+  expect((await pruneBackups(url, { ...s3.options, keep: 1 })).removed).toEqual([2])
 })
 
 test('no backup begins while tables are being removed', async () => {

@@ -90,7 +90,7 @@ test('pruning frees the tables of a removed backup although they were copied aft
   await (await databaseWith([3])).backup(url, s3.options)
   time.advance(2000)
   for (const object of storedTables()) object.modifiedMs = Date.now()
-  expect(await pruneBackups(url, { ...s3.options, keep: 1 })).toMatchObject({ removed: [1], tables: 2 })
+  expect(await pruneBackups(url, { ...s3.options, remove: [1] })).toMatchObject({ removed: [1], tables: 2 })
 })
 
 /** The first three uploads time out together. Returns the number of uploads so far. */

@@ -230,12 +230,12 @@ describe('a restore', () => {
   })
 
   test('uses neither the tables of another database, nor a directory without its mark', async () => {
-    for (let round = 0; round < 2; round++) {
+    for (const backup of [1, 2]) {
       await (await withThreeTables()).backup(world.url, world.bucket)
-      await interrupt(restoreIt)
+      await interrupt(() => restoreIt({ backup }))
     }
     rmSync(join(path, 'RESTORE.tmp'))
-    await expect(restoreIt()).rejects.toThrow('empty or missing')
+    await expect(restoreIt({ backup: 2 })).rejects.toThrow('empty or missing')
   })
 
   test('downloads tables side by side', async () => {

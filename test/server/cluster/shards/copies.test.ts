@@ -265,7 +265,7 @@ test('the copy of one shard can be checked and exported, and is served only once
   const [place, dir, file] = [scratch(), scratch(), join(scratch(), 'all.jsonl')]
   await backUp(place, source.cleaning, Date.now())
   expect((await run(['restore', join(place, folderOfShard(source.cleaning)), dir])).stderr).toContain('shards rejoin')
-  for (const words of [['verify'], ['inspect', 'levels'], ['export', file, '--limit', '1', '--dir']])
+  for (const words of [['verify'], ['inspect', 'levels'], ['export', file, '--db', '0', '--limit', '1', '--dir']])
     expect(await run([...words, dir])).toMatchObject({ code: 0 })
   expect(readFileSync(file, 'utf8')).toBe('{"key":"{b}","value":"stays"}\n')
   expect(await run(['import', file, '--dir', dir])).toMatchObject(failure('shards detach'))
@@ -290,8 +290,7 @@ test('groups that share backup.dir remove only their own backups, before and aft
       source: { database, catchUp: async () => {} },
       dir,
       keep: 1,
-      placeIn,
-      isShared: true
+      placeIn
     })
     const next = async () => (await made.start().ended).error ?? made.status.dir
     expect(await next()).toContain('empty-')

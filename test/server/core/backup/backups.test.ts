@@ -79,6 +79,45 @@ test('a clone and its original keep the backups of each other and warn, until on
   expect(await ids()).toEqual([5, 6])
 })
 
+test('a server on an empty volume keeps the backups of the lost data, reports them, and has none of its own', async () => {
+  await (await openBackups()).start().ended
+  await using database = await open(at('empty'))
+  const onWarning = vi.fn()
+  const empty = await openBackups({ source: { ...source, database }, keep: 1, onWarning })
+  expect([empty.status.newestMs, onWarning.mock.calls]).toEqual([undefined, [[expect.stringContaining('--remove 1')]]])
+  for (let i = 0; i < 3; i++) await empty.start().ended
+  expect((await backups(at('own'))).map(({ id }) => id)).toEqual([1, 4])
+  for (const words of [
+    ['restore', at('own'), at('restored')],
+    ['verify', at('own'), '--restore']
+  ])
+    expect(await varve(...words)).toMatchObject({ code: 2, stderr: expect.stringContaining('several databases') })
+  expect((await varve('backups', at('own'))).stdout).toMatch(/^1 .* database \S+\n4 .* database \S+\n$/)
+  expect((await varve('backups', at('own'), '--remove', '4-3')).code).toBe(2)
+  expect((await varve('backups', at('own'), '--remove', '4')).stdout).toContain('removed 1 backup,')
+  expect(await restoredValues(at('own'))).toEqual([0, 0])
+})
+
+test('--keep of one database leaves all backups of another', async () => {
+  const own = await openBackups()
+  for (let i = 0; i < 2; i++) await own.start().ended
+  await (await open(at('other'))).close()
+  for (let i = 0; i < 2; i++) await varve('backup', at('other'), at('own'), '--keep', '1')
+  expect((await backups(at('own'))).map(({ id }) => id)).toEqual([1, 2, 4])
+})
+
+test('the members of a cluster are one database, and another cluster is not', async () => {
+  for (const [memberId, clusterId] of ['lost', 'lakes', 'lakes', 'lakes'].entries()) {
+    await becomeMember(at(`member-${memberId}`), { ...newMember, clusterId, memberId: memberId + 1 })
+    const member = await openMember(at(`member-${memberId}`))
+    closers.push(() => member.close())
+    const own = await openBackups({ source: { ...source, database: member.database }, keep: 2 })
+    expect(own.status.newestMs !== undefined).toBe(memberId > 1)
+    await own.start().ended
+  }
+  expect((await backups(at('own'))).map(({ id }) => id)).toEqual([1, 3, 4])
+})
+
 // A new path changes the location of a database as a new host name does.
 describe('at a new location', () => {
   async function backUpAt(name: string, keep = 2): Promise<{ ids: number[]; warnings: number }> {

@@ -178,7 +178,7 @@ test.each(['fails', 'is stopped'])(
     const s3 = await startMockS3()
     atEnd(s3.close)
     const placeIn = async (dir: string) => `${dir}/shard`
-    const options = { dir: 's3://bucket/app', bucket: s3.options, keep: 1, placeIn, isShared: true }
+    const options = { dir: 's3://bucket/app', bucket: s3.options, keep: 1, placeIn }
     const first = await Backups.open({ ...options, source })
     s3.fault = ({ key }) => {
       if (!key.endsWith('.catalogue')) return undefined

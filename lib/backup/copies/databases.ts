@@ -1,0 +1,135 @@
+// Tells apart the databases whose backups are in one place, so that none prunes the backups of another, and a restore
+// never guesses between them.
+//
+// 1. Backups are of one *database* if they share the IDENTITY or the lineage. So a repair changes nothing, and the members
+//    of a cluster are one database. Copies of one lineage that nobody has written to, such as nightly checkpoints, are one
+//    too.
+// 2. A restored database is a new one. It *follows* its original if that has made no backup since the first of the copy.
+// 3. A copy for tests also follows its original until that makes its next backup. So a database *replaces* the one that it
+//    follows, and prunes its backups, only if it runs at the same location.
+// 4. A program may restore its database at each start on a new host. To bound its backups, a database also replaces the
+//    earlier generations that have made no backup for a week, but never the last generation before itself.
+
+import { invalid, type VarveError } from '../../base/errors.ts'
+import { unnamed } from '../../base/resume-token.ts'
+import { ancestryOf } from '../../engine/tree/lineage.ts'
+import type { Catalogue } from './catalogue.ts'
+
+/** Where the data of a backup has come from. */
+export interface Descent {
+  readonly database: string
+  /** Its lineage or that of its cluster, and then the earlier ones. It is empty for a backup of version 0.2.0. */
+  readonly lines: readonly string[]
+  /** Whether it is a copy without writes of its own. */
+  readonly isUnwritten: boolean
+}
+
+export function descentOf({
+  database,
+  lineage,
+  flushed
+}: Pick<Catalogue, 'database' | 'lineage' | 'flushed'>): Descent {
+  const isUnwritten = lineage?.line !== unnamed && lineage?.fork?.sequence === flushed.sequence
+  return { database, lines: ancestryOf(lineage), isUnwritten }
+}
+
+export interface Described extends Descent, Pick<Catalogue, 'id' | 'createdMs' | 'location' | 'firstId'> {}
+
+export interface BackedUp {
+  /** The oldest comes first. */
+  readonly backups: readonly Described[]
+  readonly newest: Described
+  /** The number of its first backup, which may be pruned. */
+  readonly firstId: number
+  readonly lines: ReadonlySet<string>
+  /** The lineages that it has come from. */
+  readonly origins: ReadonlySet<string>
+}
+
+const silenceMs = 7 * 86_400_000
+
+/** REQUIRES: the oldest backup comes first. In the result, the database with the newest backup comes first. */
+export function databasesOf(backups: readonly Described[]): BackedUp[] {
+  const written = new Set(backups.flatMap(({ database, isUnwritten }) => (isUnwritten ? [] : database)))
+  const parents = new Map<string, string>()
+  const rootOf = (name: string): string => {
+    const parent = parents.get(name)
+    return parent === undefined ? name : rootOf(parent)
+  }
+  for (const { database, lines, isUnwritten } of backups) {
+    const line = isUnwritten && !written.has(database) ? lines[1] && `copy of ${lines[1]}` : lines[0]
+    const own = rootOf(database)
+    const shared = rootOf(line ?? database)
+    if (own !== shared) parents.set(own, shared)
+  }
+  const byRoot = new Map<string, Described[]>()
+  for (const one of backups) {
+    const root = rootOf(one.database)
+    if (byRoot.get(root)?.push(one) === undefined) byRoot.set(root, [one])
+  }
+  return [...byRoot.values()].map(backedUp).sort((a, b) => b.newest.id - a.newest.id)
+}
+
+const backedUp = (backups: readonly Described[]): BackedUp => ({
+  backups,
+  newest: backups.at(-1) as Described,
+  firstId: backups.reduce((first, { id, firstId = id }) => Math.min(first, firstId), Number.POSITIVE_INFINITY),
+  lines: new Set(backups.flatMap(({ lines }) => lines.slice(0, 1))),
+  origins: new Set(backups.flatMap(({ lines }) => lines.slice(1)))
+})
+
+const overlap = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean => [...a].some((line) => b.has(line))
+
+const descendsFrom = (copy: BackedUp, original: BackedUp): boolean => overlap(original.lines, copy.origins)
+
+const hasLocationOf = ({ backups }: BackedUp, { newest }: BackedUp): boolean =>
+  newest.location !== undefined && backups.some(({ location }) => location === newest.location)
+
+/** A second restore of the same original at the same location also follows the first. */
+const follows = (later: BackedUp, earlier: BackedUp): boolean =>
+  earlier.newest.id < later.firstId &&
+  (descendsFrom(later, earlier) || (hasLocationOf(later, earlier) && overlap(later.origins, earlier.origins)))
+
+/** The backups of each database together with those of the databases that it replaces, in the order of `databasesOf`. */
+export function retainedTogether(backups: readonly Described[], nowMs: number): Described[][] {
+  const left = new Set(databasesOf(backups))
+  const groups: Described[][] = []
+  for (const database of left) {
+    const followed = [...left].filter((other) => follows(database, other))
+    const last = followed.find((other) => !hasLocationOf(database, other))
+    const replaced = followed.filter(
+      (other) => hasLocationOf(database, other) || (other !== last && nowMs - other.newest.createdMs > silenceMs)
+    )
+    for (const one of [database, ...replaced]) left.delete(one)
+    groups.push([database, ...replaced].flatMap((one) => one.backups).sort((a, b) => a.id - b.id))
+  }
+  return groups
+}
+
+/** The databases that have no relation to the one with the newest backup, or that make backups beside their original. */
+export function rivalsOfNewest(databases: readonly BackedUp[]): BackedUp[] {
+  const [newest, ...others] = databases
+  return newest === undefined ? [] : others.filter((one) => !follows(newest, one) && !descendsFrom(one, newest))
+}
+
+/** As in "1-3,7". REQUIRES: the oldest backup comes first. */
+export function numbersText(backups: readonly { readonly id: number }[]): string {
+  const runs: [first: number, last: number][] = []
+  for (const { id } of backups) {
+    const run = runs.at(-1)
+    if (run?.[1] === id - 1) run[1] = id
+    else runs.push([id, id])
+  }
+  return runs.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(',')
+}
+
+export function severalDatabases(place: string, databases: readonly BackedUp[]): VarveError {
+  const lines = databases.map(({ backups, newest: { id, database, createdMs } }) => {
+    const made = new Date(createdMs).toISOString()
+    return `\n  database ${database}: backups ${numbersText(backups)}; the newest is ${id}, made ${made}`
+  })
+  return invalid(
+    `${place} has backups of several databases. Choose one by its number, with --backup or the option backup:${lines.join('')}\n` +
+      'Remove those of a database that is gone with "npx --no-install varve backups <dest> --remove <numbers>" or pruneBackups.'
+  )
+}

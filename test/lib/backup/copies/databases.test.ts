@@ -1,0 +1,121 @@
+// The backups of several databases in one place: which ones are pruned together, and when a restore asks.
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { backups, open, pruneBackups, repair, restore } from '../../../../lib/index.ts'
+import { scratch } from '../../../support/directory.ts'
+
+let root: string
+const at = (name: string): string => join(root, name)
+
+beforeEach(() => {
+  root = scratch()
+})
+
+afterEach(() => {
+  vi.useRealTimers()
+})
+
+const key = 'ab'.repeat(32)
+
+describe.each([
+  ['a directory', {}, {}],
+  ['a bucket', { encryptionKey: key }, {}],
+  ['a directory of encrypted databases', {}, { encryptionKey: key }]
+])('in %s', (_, bucket: { encryptionKey?: string }, storage: { encryptionKey?: string }) => {
+  const dest = () => (bucket.encryptionKey === undefined ? at('backups') : pathToFileURL(at('backups')).href)
+  const keys = storage.encryptionKey === undefined ? {} : { storageKey: key }
+  const ids = async () => (await backups(dest(), bucket)).map(({ id }) => id)
+  const restoreTo = (name: string, backup?: number) =>
+    restore(dest(), at(name), { ...bucket, ...keys, ...(backup !== undefined && { backup }) })
+
+  async function backUp(name: string, times = 1, writes = true): Promise<void> {
+    await using db = await open(at(name), storage)
+    for (let i = 0; i < times; i++) {
+      if (writes) await db.put('by', name)
+      await db.backup(dest(), bucket)
+      await pruneBackups(dest(), { ...bucket, keep: 2 })
+    }
+  }
+
+  test('a new database at the same path keeps the backups of the lost one, and a restore asks', async () => {
+    await backUp('data', 2)
+    rmSync(at('data'), { recursive: true })
+    await backUp('data', 4)
+    expect(await ids()).toEqual([1, 2, 5, 6])
+    await expect(restoreTo('restored')).rejects.toMatchObject({
+      code: 'VARVE_INVALID_ARGUMENT',
+      message: expect.stringMatching(/several databases.*backups 5-6; the newest is 6.*backups 1-2; .*--remove/s)
+    })
+    expect(await restoreTo('restored', 2)).toMatchObject({ id: 2 })
+    await pruneBackups(dest(), { ...bucket, remove: [5, 6] })
+    expect(await restoreTo('again')).toMatchObject({ id: 2 })
+  })
+
+  test('a database that is restored in place continues the backups, also after a second attempt', async () => {
+    await backUp('data', 2)
+    for (const backup of [2, 2]) {
+      rmSync(at('data'), { recursive: true })
+      await restoreTo('data', backup)
+      await using db = await open(at('data'), storage)
+      await db.put('restored', 'yes')
+      await db.backup(dest(), bucket)
+    }
+    expect(await restoreTo('other')).toMatchObject({ id: 4 })
+    await backUp('data')
+    expect(await ids()).toEqual([4, 5])
+  })
+
+  test('a copy for tests keeps the backups of its original, and a restore does not take it for that', async () => {
+    await backUp('data', 2)
+    await restoreTo('copy')
+    await backUp('copy', 1, false)
+    await backUp('copy', 2)
+    expect([await ids(), (await restoreTo('moved')).id]).toEqual([[1, 2, 4, 5], 5])
+    await backUp('data')
+    expect((await restoreTo('original')).id).toBe(6)
+    await backUp('copy', 3)
+    expect(await ids()).toEqual([2, 6, 8, 9])
+    await expect(restoreTo('unknown')).rejects.toThrow('several databases')
+  })
+
+  test('a restore at each start on a new host keeps the generations of a week, and the last one', async () => {
+    await backUp('0')
+    for (const name of ['1', '2', '3', '4']) {
+      await restoreTo(name)
+      await backUp(name)
+    }
+    expect(await ids()).toEqual([1, 2, 3, 4, 5])
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 8 * 86_400_000 })
+    await backUp('4', 2)
+    expect([await ids(), (await restoreTo('5')).id]).toEqual([[4, 6, 7], 7])
+  })
+
+  test('a generation that has made no backup does not break the descent', async () => {
+    await backUp('data')
+    await restoreTo('between')
+    await using between = await open(at('between'), storage)
+    await between.checkpoint(at('last'))
+    await backUp('last')
+    expect((await restoreTo('restored')).id).toBe(2)
+  })
+
+  test('the checkpoints of one database are pruned together', async () => {
+    await using db = await open(at('data'), storage)
+    for (const name of ['monday', 'tuesday', 'wednesday']) {
+      await db.put('day', name)
+      await db.checkpoint(at(name))
+      await backUp(name, 1, false)
+    }
+    expect([await ids(), (await restoreTo('restored')).id]).toEqual([[2, 3], 3])
+  })
+
+  test('a repaired database stays the same', async () => {
+    await backUp('data', 2)
+    rmSync(at('data/CURRENT'))
+    await repair(at('data'), storage)
+    await backUp('data')
+    expect([await ids(), (await restoreTo('restored')).id]).toEqual([[2, 3], 3])
+  })
+})
