@@ -41,14 +41,14 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     return stdout
   }
   const on = ({ port }: Node = shards.node()): string[] => ['--host', '127.0.0.1', '--port', String(port)]
-  async function exported(node?: Node, ...flags: string[]): Promise<string> {
-    await ok('export', at('out.jsonl'), ...on(node), ...flags)
+  async function exported(node?: Node, database = '0'): Promise<string> {
+    await ok('export', at('out.jsonl'), ...on(node), '--db', database)
     return readFileSync(at('out.jsonl'), 'utf8')
   }
   async function linesIn(restored: string): Promise<string[]> {
     let text = ''
     for (const name of readdirSync(restored)) {
-      await ok('export', at('out.jsonl'), '--dir', join(restored, name))
+      await ok('export', at('out.jsonl'), '--dir', join(restored, name), '--db', '0')
       text += readFileSync(at('out.jsonl'), 'utf8')
     }
     return text.split('\n').sort()
@@ -110,7 +110,8 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
       expect(await exported()).toBe(expected)
     }
     expect(await moved).toMatchObject({ code: 0 })
-    const parts = (await exported(undefined, '--db', '2'))
+    expect((await run(['export', at('out.jsonl'), ...on()])).stderr).toContain('have entries: 0, 2. ')
+    const parts = (await exported(undefined, '2'))
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line))
@@ -125,11 +126,11 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     expect((await run(['export', at('all.rdb'), ...on()])).stderr).toContain('different libraries')
     await askOnce(shards.node('b'), 'FUNCTION', 'LOAD', library)
     await ok('export', at('all.rdb'), ...on())
-    const lists = await exported(undefined, '--db', '2')
+    const lists = await exported(undefined, '2')
     for (const node of shards.nodes) await askOnce(node, 'FLUSHALL').then(() => askOnce(node, 'FUNCTION', 'FLUSH'))
     expect(await exported()).toBe('')
     await ok('import', at('all.rdb'), ...on(shards.node('b')))
-    expect([await exported(), await exported(undefined, '--db', '2')]).toEqual([expected, lists])
+    expect([await exported(), await exported(undefined, '2')]).toEqual([expected, lists])
     for (const node of shards.nodes) expect(await askOnce(node, 'FCALL', 'one', '0')).toContain(':1')
 
     writeFileSync(at('in.redis'), 'SELECT 3\nMSET a 1 b 2 c 3 d 4 e 5\nDEL c d\nRENAME a b')
@@ -211,7 +212,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     for (const name of 'ba') await ok('shards', 'remove', name, ...on())
     await uploaded(shards.group('a'), /orders$/)
     await ok('restore', `${s3.url}/orders`, at('whole'), '--unsharded', ...access)
-    await ok('export', at('whole.jsonl'), '--dir', at('whole'))
+    await ok('export', at('whole.jsonl'), '--dir', at('whole'), '--db', '0')
     expect([await exported(), readFileSync(at('whole.jsonl'), 'utf8')]).toEqual([expected, expected])
   })
 })
