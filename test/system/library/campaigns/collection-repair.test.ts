@@ -159,7 +159,7 @@ describe('repair', () => {
       /removed {2}stream "short".*\nrebuilt {2}stream "stream": it has 0 entries, and its head counted 100; entries, groups/
     )
     expect(await verify(path)).toMatchObject({ ok: true, collections: { count: 6, orphans: 0 } })
-    expect((await varve(['export', '-', '--dir', path, '--prefix', 'stream'])).stdout).toContain(
+    expect((await varve(['export', '-', '--dir', path, '--db', '0', '--prefix', 'stream'])).stdout).toContain(
       '"lastId":"100-0","maxDeletedId":"0-0","entriesAdded":100},{"kind":"group","group":"g","lastId":"7-0"'
     )
   })
