@@ -1,11 +1,12 @@
 // The server's log on stderr: JSON lines, or readable text on a terminal. It contains events of the server, never keys,
-// values or passwords.
+// values or passwords. So the text of an error goes into a field, from which redaction.ts removes them, not into the message.
 import { write, writeSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 import serializers from 'pino-std-serializers'
 import { configure } from 'safe-stable-stringify'
 import type { LogLevel } from '../../base/config/config.ts'
 import { withControlsEscaped } from '../../base/protocol/printable.ts'
+import { errorWithoutData, fieldsWithoutData } from './redaction.ts'
 
 type Write = (message: string) => void
 type WriteFields = (fields: object, message: string) => void
@@ -105,8 +106,8 @@ export function logTo(levelMin: LogLevel, stream: LineStream): Log {
     if (levels.indexOf(level) < levels.indexOf(levelMin)) return () => {}
     return (first: { readonly err?: unknown } | string, message?: string) => {
       const { err, ...fields } = typeof first === 'string' ? { err: undefined, msg: first } : { ...first, msg: message }
-      const error = err instanceof Error ? serializers.err(err) : err
-      stream.write(`${toJson({ level, time: new Date().toISOString(), err: error, ...fields })}\n`)
+      const error = errorWithoutData(err instanceof Error ? serializers.err(err) : err)
+      stream.write(`${toJson({ level, time: new Date().toISOString(), err: error, ...fieldsWithoutData(fields) })}\n`)
     }
   }
   return { debug: writerOf('debug'), info: writerOf('info'), warn: writerOf('warn'), error: writerOf('error') }
