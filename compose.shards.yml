@@ -30,7 +30,8 @@ x-environment: &environment
   VARVE_CLUSTER_WRITES: forward
   VARVE_SERVER_INSECURE: "true"
   VARVE_HTTP_HOST: 0.0.0.0
-  # Without a value here, Compose passes a key on only if the shell or the file .env sets it. A node warns of an empty one.
+  # Without a value here, Compose passes a secret on only if the shell or the file .env sets it. A node refuses an empty one.
+  VARVE_AUTH_PASSWORD:
   VARVE_STORAGE_ENCRYPTION_KEY:
   VARVE_ARCHIVE_ENCRYPTION_KEY:
   VARVE_ARCHIVE_URL: ${VARVE_ARCHIVE_URL:-}
@@ -137,10 +138,13 @@ services:
       varve1: { condition: service_healthy }
       varve4: { condition: service_healthy }
       varve7: { condition: service_healthy }
+    environment:
+      VARVE_PASSWORD: ${VARVE_AUTH_PASSWORD:-}
     entrypoint:
       - sh
       - -ec
       - |
+        if [ -z "$$LOGIN" ] && [ -n "$$VARVE_PASSWORD" ]; then LOGIN="--user default"; fi
         varve shards init --name shard1 $$LOGIN
         varve shards add 127.0.0.1:9003 --name shard2 $$LOGIN
         varve shards add 127.0.0.1:9006 --name shard3 $$LOGIN

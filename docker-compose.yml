@@ -2,8 +2,8 @@
 #
 # Clients on this machine connect to 127.0.0.1:9000, 9001 and 9002, containers of this network to varve:9000, which is any node.
 # Clients of Redis Cluster are sent on to the ports 19000 to 19002. The consoles are on the ports 9080 to 9082.
-# No password is required, as only this machine reaches the ports; compose.secure.yml adds TLS and users. The profile
-# "monitoring" adds Prometheus and Grafana.
+# No password is required unless VARVE_AUTH_PASSWORD is set, as only this machine reaches the ports; compose.secure.yml adds TLS
+# and users. The profile "monitoring" adds Prometheus and Grafana.
 
 x-hardened: &hardened
   restart: unless-stopped
@@ -32,7 +32,8 @@ x-environment: &environment
   VARVE_CLUSTER_WRITES: forward
   VARVE_SERVER_INSECURE: "true"
   VARVE_HTTP_HOST: 0.0.0.0
-  # Without a value here, Compose passes a key on only if the shell or the file .env sets it. A node warns of an empty one.
+  # Without a value here, Compose passes a secret on only if the shell or the file .env sets it. A node refuses an empty one.
+  VARVE_AUTH_PASSWORD:
   VARVE_STORAGE_ENCRYPTION_KEY:
   VARVE_ARCHIVE_ENCRYPTION_KEY:
   # The continuous backup is off unless the shell or the file .env sets these.

@@ -1,5 +1,4 @@
-// Warnings about a key that does not do what its program expects. Programs may pass these options on purpose, so no call
-// is refused.
+// Warnings about encryption that leave no data open: a key that is unchanged, and a processor without AES instructions.
 
 import native from '#native'
 import { threadState } from '../base/thread-state.ts'
@@ -19,19 +18,6 @@ export function warnOfKey(text: string, logger?: Pick<Logger, 'warn'>): void {
   }
 }
 
-/** Whether the option is named, but has no value, as `{ encryptionKey: process.env.KEY }` without that variable. @internal */
-export const isUnset = (options: unknown, name: string): boolean =>
-  typeof options === 'object' && options !== null && name in options && options[name as keyof object] === undefined
-
-/** `effect` continues the sentence. @internal */
-export const unsetText = (name: string, effect: string): string =>
-  `${name} is undefined, so ${effect}. Check where the key comes from, or leave the option out if you want none.`
-
-/** @internal */
-export function warnOfUnsetKey(options: unknown, name: string, effect: string, logger?: Logger): void {
-  if (isUnset(options, name)) warnOfKey(unsetText(name, effect), logger)
-}
-
 /** Only the first call in a thread returns the warning, so a server can take it for its log. @internal */
 export function takeCipherWarning(): string | undefined {
   const state = threadState('cipher-warning', () => ({ isTaken: false }))
@@ -44,11 +30,7 @@ export function takeCipherWarning(): string | undefined {
 }
 
 /** @internal */
-export function warnOfKeysAtOpen(path: string, options: OpenOptions | undefined): void {
-  const { encryptionKey, archive, logger } = options ?? {}
-  warnOfUnsetKey(options, 'encryptionKey', `open does not encrypt ${path}`, logger)
-  if (isUnset(archive, 'encryptionKey'))
-    warnOfKey(unsetText('archive.encryptionKey', `the archive of ${path} has no key of its own`), logger)
-  const slow = encryptionKey === undefined ? undefined : takeCipherWarning()
-  if (slow !== undefined) warnOfKey(slow, logger)
+export function warnOfSlowCipher(options: OpenOptions | undefined): void {
+  const slow = options?.encryptionKey === undefined ? undefined : takeCipherWarning()
+  if (slow !== undefined) warnOfKey(slow, options?.logger)
 }

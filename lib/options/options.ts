@@ -14,6 +14,7 @@ import {
 } from '../bytes/encodings.ts'
 import { type ArchiveOptions, type ArchiveSettings, archiveSettingsOf } from './archive.ts'
 import { type MemorySizes, memorySizesOf } from './memory-sizes.ts'
+import { isUnset, unsetKey } from './unset-keys.ts'
 import { bytesOption, type EncryptionKey, flag, keyOf } from './values.ts'
 
 /** When a write resolves. The option `durability` of `open` explains the values. */
@@ -186,7 +187,8 @@ export interface OpenOptions<
   readonly errorIfExists?: boolean
   /**
    * Encrypts all files of a new database, and is needed to open it: 32 random bytes, also as hex or base64. Nothing can be
-   * read without this key. `rewrite` encrypts an existing database. Default: none.
+   * read without this key. `rewrite` encrypts an existing database. A new database refuses `undefined`, so leave the
+   * option out for a plain one.
    */
   readonly encryptionKey?: EncryptionKey | undefined
   /**
@@ -358,6 +360,8 @@ export function settingsOf(options: OpenOptions = {}): Settings {
   }
   const memoryBudget = checkedBudget(options)
   const encryptionKey = keyOf(options)
+  if (encryptionKey === undefined && isUnset(options.archive, 'encryptionKey'))
+    throw unsetKey('archive.encryptionKey', 'the archive would not be encrypted')
   return Object.freeze({
     durability: choice('durability', options.durability, ['interval', 'sync', 'os'] as const, 'interval'),
     syncIntervalMs: bytesOption('syncIntervalMs', options.syncIntervalMs, 10, 1, 60_000),

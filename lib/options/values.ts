@@ -54,7 +54,7 @@ export function parseKey(given: unknown, name = 'encryptionKey'): Buffer {
   return key
 }
 
-/** Has no property without a key, because the public calls warn of an undefined one. @internal */
+/** Has no property without a key, because the public calls may refuse an undefined one. @internal */
 export const keyOption = (encryptionKey: EncryptionKey | undefined): KeyOption =>
   encryptionKey === undefined ? {} : { encryptionKey }
 

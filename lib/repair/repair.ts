@@ -6,7 +6,6 @@ import { Cancellation, type CopyOptions, checkOptions } from '../backup/copies/c
 import { invalid } from '../base/errors.ts'
 import { features } from '../base/features.ts'
 import { checkPath } from '../disk/directory.ts'
-import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { type RepairedCollection, repairCollections } from './collections/repair.ts'
@@ -56,7 +55,6 @@ export interface Repair {
  * for (const { name, error, lost } of files) console.log(name, error, lost)
  */
 export async function repair(directory: string, options: RepairOptions = {}): Promise<Repair> {
-  warnOfUnsetKey(options, 'encryptionKey', `repair treats ${directory} as a plain database`)
   return repairIn(directory, options, realEnvironment)
 }
 

@@ -23,7 +23,6 @@ import { aheadMsMax, Time } from '../engine/log/time.ts'
 import { lineageOf, withNewLineage } from '../engine/tree/lineage.ts'
 import { Manifest } from '../engine/tree/manifest.ts'
 import { type FlushedState, keyLevelsOf, type Version, withoutMembership } from '../engine/tree/version.ts'
-import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { type Environment, settingsOf, systemClock } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 
@@ -53,7 +52,6 @@ export async function resetTimeIn(
   checkPath('resetTime', directory)
   checkOptions('resetTime', options, ['encryptionKey', 'clock', 'signal'])
   const { encryptionKey, clock = systemClock, signal } = options
-  warnOfUnsetKey(options, 'encryptionKey', `resetTime treats ${directory} as a plain database`)
   if (typeof clock !== 'function') throw invalid('clock must be a function.')
   const cancellation = new Cancellation('The reset of the time', signal)
   let path: string = directory

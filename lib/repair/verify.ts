@@ -16,7 +16,6 @@ import { outcome } from '../disk/jobs.ts'
 import { checkKeyCopy } from '../disk/key-files.ts'
 import { replay } from '../engine/log/replay.ts'
 import { bytesOf, type Version } from '../engine/tree/version.ts'
-import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
@@ -68,7 +67,6 @@ export async function verify(directory: string, options: VerifyOptions = {}): Pr
     { call: 'verify', names: ['encryptionKey', 'onProgress', 'onCollectionProgress'], takesIndex: true },
     options
   )
-  warnOfUnsetKey(options, 'encryptionKey', `verify checks ${directory} as a plain database`)
   return verifyIn(directory, options, realEnvironment)
 }
 

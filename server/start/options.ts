@@ -4,7 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Database } from '../../lib/index.ts'
 import { checkOptions, invalid } from '../../lib/internal/base.ts'
-import { isUnset, unsetText } from '../../lib/internal/tools.ts'
+import { isUnset } from '../../lib/internal/tools.ts'
+import { type EmptySecret, emptySecrets } from '../base/config/empty-secrets.ts'
 import { readObjectLayer } from '../base/config/file.ts'
 import { type KeyName, type Setting, table, type Values } from '../base/config/keys.ts'
 import { type Effective, loadConfig } from '../base/config/load.ts'
@@ -96,25 +97,21 @@ export function effectiveOf(options: ServeOptions): Effective {
   if (!layer.has('limits.connections'))
     layer.set('limits.connections', { value: connectionsDefault.least, origin: 'default' })
   if (layer.get('http.rest')?.value === true) addRestDefaults(layer)
-  const program = { layer, faults, notes: read?.notes ?? [] }
+  const program = { layer, faults, notes: read?.notes ?? [], emptySecrets: unsetSecretsIn(options.config ?? {}) }
   const result = loadConfig({
     program,
     readSecret: (path, name) => (isEncryptionKey(name) ? readKeyFile(path) : readFileSync(path, 'utf8'))
   })
   if (!result.ok) throw invalid(result.faults.join('\n'))
-  return { ...result, keyWarnings: unsetKeyWarnings(options.config ?? {}, result) }
+  return result
 }
 
-function unsetKeyWarnings(config: Config, { settings }: Effective): string[] {
-  const effects = { storage: 'there is no key to encrypt the data', archive: 'there is no key for the bucket' }
-  return (['storage', 'archive'] as const)
-    .filter((section) => settings.get(`${section}.encryption_key`)?.value === undefined)
-    .flatMap((section) =>
-      ['encryption_key', 'encryption_key_file']
-        .filter((name) => isUnset(config[section], name))
-        .map((name) => unsetText(`config.${section}.${name}`, effects[section]))
-    )
-}
+const unsetSecretsIn = (config: Config): EmptySecret[] =>
+  emptySecrets((name) => {
+    const [section, key] = name.split('.') as [keyof Config, string]
+    if (!isUnset(config[section], key)) return undefined
+    return { clause: `config.${name} is undefined`, removal: `leave it out, as in { ...(value && { ${key}: value }) }` }
+  })
 
 /** A port that is opened only for the REST API has no console. */
 function addRestDefaults(layer: Map<KeyName, Setting>): void {

@@ -6,8 +6,8 @@ import { invalid } from '../../base/errors.ts'
 import { toWellFormed } from '../../bytes/codec.ts'
 import { lenientUtf8 } from '../../bytes/encodings.ts'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
-import { isUnset } from '../../options/key-warnings.ts'
 import { optionNames } from '../../options/options.ts'
+import { isUnset } from '../../options/unset-keys.ts'
 import { expiryAfter } from '../expiry.ts'
 
 /** The formats in which abstract-level passes encoded keys and values. varve has encodings with the same names. */
@@ -54,7 +54,7 @@ export function openOptionsOf(options: VarveLevelOptions<unknown, unknown>): Ope
     ['errorIfExists', options.errorIfExists],
     ...passedOn.map((name) => [name, options[name]])
   ]
-  // `open` warns of a key that is undefined.
+  // `open` refuses a key that is undefined for a new database.
   const unset = isUnset(options, 'encryptionKey') && { encryptionKey: undefined }
   return { ...Object.fromEntries(named.filter(([, value]) => value !== undefined)), ...unset }
 }

@@ -1,5 +1,6 @@
 // KeyCheck: finds out during a verification whether the user's keys open each catalogue and log object.
 
+import { isUnset, unsetKey } from '../../options/unset-keys.ts'
 import { Keyring, type StorageKeyOptions } from './keyring.ts'
 
 /** How many of the verified catalogues and log objects are encrypted, and how many are plain. */
@@ -14,12 +15,14 @@ export interface VerifiedEncryption {
 export class KeyCheck {
   /** undefined if no key was given. */
   readonly keyring: Keyring | undefined
+  readonly #isKeyUnset: boolean
   readonly #counts = { encrypted: 0, plain: 0 }
   #refused: readonly [wrapped: string | undefined, place: string] | undefined
 
   constructor(options: StorageKeyOptions) {
     const keyring = new Keyring(options)
     this.keyring = options.storageKey === undefined ? undefined : keyring
+    this.#isKeyUnset = isUnset(options, 'storageKey')
   }
 
   /** Counts an object by its wrapped key. Returns the keyring if it accepts the object. */
@@ -34,6 +37,8 @@ export class KeyCheck {
   conclude<Result extends { readonly ok: boolean }>(result: Result): Result & { encryption?: VerifiedEncryption } {
     if (!result.ok) return result
     if (this.#refused !== undefined) this.keyring?.check(...this.#refused)
+    if (this.#isKeyUnset && this.#counts.encrypted > 0)
+      throw unsetKey('storageKey', 'nothing has checked that a key opens this encrypted backup')
     const isKeyChecked = this.keyring !== undefined
     return isKeyChecked || this.#counts.encrypted > 0
       ? { ...result, encryption: { ...this.#counts, isKeyChecked } }

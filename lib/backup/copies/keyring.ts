@@ -2,6 +2,7 @@
 
 import { invalid, keyError } from '../../base/errors.ts'
 import { type DataKey, type Random, unwrap, wrap } from '../../disk/data-key.ts'
+import { isUnset, unsetKey } from '../../options/unset-keys.ts'
 import { type EncryptionKey, flag, parseKey } from '../../options/values.ts'
 
 /** The options of `restore` and `verifyBackup` for the backups of an encrypted database. */
@@ -25,7 +26,11 @@ export class Keyring {
   readonly #advice: string | undefined
 
   /** `advice` ends the errors, in place of the advice about the options of `restore`. */
-  constructor({ storageKey, allowPlain }: StorageKeyOptions, advice?: string) {
+  constructor(options: StorageKeyOptions, advice?: string) {
+    const { storageKey, allowPlain } = options
+    // Only with allowPlain would the key have encrypted a plain backup.
+    if (allowPlain === true && isUnset(options, 'storageKey'))
+      throw unsetKey('storageKey', 'a restored database would not be encrypted')
     const given: readonly unknown[] = storageKey === undefined ? [] : [storageKey].flat()
     if (given.length === 0 && storageKey !== undefined) throw invalid('storageKey must have at least one key.')
     this.#keys = given.map((key) => parseKey(key, 'storageKey'))

@@ -2,6 +2,7 @@
 // with host:port pairs separated by commas. The same readers as for files check the values. A variable that begins like
 // a section but names no key is an error, because it was probably misspelt.
 import { nearest } from '../../../lib/internal/base.ts'
+import { type EmptySecret, emptySecrets } from './empty-secrets.ts'
 import { childrenOf, isKey, type KeyName, keyNames, type LayerResult, type Setting, table } from './keys.ts'
 import { isList, shown, speltValue } from './readers.ts'
 
@@ -22,7 +23,7 @@ export function readEnvironmentLayer(variables: Environment): LayerResult {
     const variable = variableOf(name)
     const { reader, isSecret } = table[name]
     const given = isSecret ? env[variable] : env[variable]?.trim()
-    // Compose files pass unset variables on as empty strings.
+    // Compose files pass unset variables on as empty strings. `emptyVariables` finds those that must not be.
     if (given === undefined || given === '') continue
     const [value, as] = isList(reader) ? [reader.read(given), given] : readText(given, reader.read)
     const what = isList(reader) ? 'host:port, separated by commas' : reader.what
@@ -33,6 +34,11 @@ export function readEnvironmentLayer(variables: Environment): LayerResult {
   }
   return { layer, faults: [...faults, ...unknownVariables(env)], notes }
 }
+
+export const emptyVariables = (env: Environment): EmptySecret[] =>
+  emptySecrets((name) =>
+    env[variableOf(name)]?.trim() === '' ? { clause: `${variableOf(name)} is empty`, removal: 'unset it' } : undefined
+  )
 
 const linkSuffix = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?|ENV_\w+)$/
 
@@ -66,17 +72,12 @@ export function missingKeyWarnings(env: Environment, name: `${'storage' | 'archi
     !/access|tls|etcd|^VARVE_NEW_/i.test(other) &&
     /archive|bucket|s3/i.test(other) === isOfBucket &&
     !keyNames.map(variableOf).includes(other)
-  return [
-    ...[variable, `${variable}_FILE`]
-      .filter((own) => env[own]?.trim() === '')
-      .map((own) => `${own} is empty, so ${effect}. Give it a value, or unset it if you want none.`),
-    ...Object.keys(withoutServiceLinks(env))
-      .filter(isMisnamed)
-      .map(
-        (other) =>
-          `${other} is no variable of varve, so ${effect}. Name it ${variable}${/file$/i.test(other) ? '_FILE' : ''}.`
-      )
-  ]
+  return Object.keys(withoutServiceLinks(env))
+    .filter(isMisnamed)
+    .map(
+      (other) =>
+        `${other} is no variable of varve, so ${effect}. Name it ${variable}${/file$/i.test(other) ? '_FILE' : ''}.`
+    )
 }
 
 function unknownVariables(env: Environment): string[] {

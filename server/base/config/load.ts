@@ -4,7 +4,8 @@
 import { isUrl } from '../../../lib/internal/base.ts'
 import { socketPathFault } from '../net/addresses.ts'
 import { configOf, type ServerConfig } from './config.ts'
-import { type Environment, missingKeyWarnings, readEnvironmentLayer } from './environment.ts'
+import type { EmptySecret, Protection } from './empty-secrets.ts'
+import { type Environment, emptyVariables, missingKeyWarnings, readEnvironmentLayer } from './environment.ts'
 import { readFileLayer } from './file.ts'
 import { type KeyName, keyNames, type Layer, type LayerResult, type Setting, table, type Values } from './keys.ts'
 import { bareSecret } from './readers.ts'
@@ -22,7 +23,7 @@ export type OpensSecrets = (settings: Effective['settings']) => boolean
 export interface ConfigSources {
   readonly file?: { readonly name: string; readonly text: string } | undefined
   /** The settings of a program, in place of a file. Its server needs neither a port nor a socket. */
-  readonly program?: LayerResult
+  readonly program?: LayerResult & { readonly emptySecrets: readonly EmptySecret[] }
   readonly env?: Environment
   readonly flags?: FlagValues
   /** Left out: secrets are not read from files. */
@@ -36,7 +37,7 @@ export interface Effective {
   readonly config: ServerConfig
   readonly settings: ReadonlyMap<KeyName, Setting>
   readonly notes: readonly string[]
-  /** About encryption keys that were probably meant, but have not arrived. */
+  /** About variables with another name that were probably meant to give an encryption key. */
   readonly keyWarnings: readonly string[]
 }
 
@@ -65,6 +66,8 @@ export function loadConfig({
     for (const [secret, file] of secrets)
       if (secret.startsWith(secretsOf)) openSecret(secret, file, settings, readSecret, faults)
     if (faults.length === 0) faults.push(...secretFaults(settings, secretsOf))
+    for (const { secret, fault } of program?.emptySecrets ?? emptyVariables(env))
+      if (isLacking(secret, settings, secretsOf)) faults.push(fault)
   }
   const expiries = settings.get('storage.log_expiries')
   if (expiries?.value === true && !settings.get('storage.history')?.value) {
@@ -78,13 +81,18 @@ export function loadConfig({
   return { ok: true, config: configOf(values as unknown as Values), settings, notes, keyWarnings }
 }
 
-function keyWarningsOf(settings: ReadonlyMap<KeyName, Setting>, env: Environment, section: string): string[] {
+/** Whether the secret would protect something in this section, and no source gives it. */
+function isLacking(name: Protection, settings: ReadonlyMap<KeyName, Setting>, section: string): boolean {
   const of = (name: string): unknown => settings.get(name as KeyName)?.value
   const hasBucket = section === 'archive' || [of('archive.url'), of('backup.dir')].some((place) => isUrl(String(place)))
-  return (['storage.encryption_key', ...(hasBucket ? (['archive.encryption_key'] as const) : [])] as const)
-    .filter((name) => name.startsWith(section) && (of(name) ?? of(`${name}_file`)) === undefined)
-    .flatMap((name) => missingKeyWarnings(env, name))
+  if (name === 'archive.encryption_key' && !hasBucket) return false
+  return name.startsWith(section) && (of(name) ?? of(`${name}_file`)) === undefined
 }
+
+const keyWarningsOf = (settings: ReadonlyMap<KeyName, Setting>, env: Environment, section: string): string[] =>
+  (['storage.encryption_key', 'archive.encryption_key'] as const)
+    .filter((name) => isLacking(name, settings, section))
+    .flatMap((name) => missingKeyWarnings(env, name))
 
 function listeningFaults(settings: ReadonlyMap<KeyName, Setting>, mustListen: boolean): string[] {
   const of = (name: KeyName): Setting => settings.get(name) ?? byDefault(name)

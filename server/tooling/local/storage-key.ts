@@ -60,7 +60,7 @@ async function readKeys({ storageKeyFile, file }: KeyFlags): Promise<Buffer[]> {
   if (storageKeyFile !== undefined) return storageKeyFile.map((path) => keyInFile('--storage-key-file', path))
   // Without their file, the other variables of a server may be no valid configuration.
   const { VARVE_STORAGE_ENCRYPTION_KEY, VARVE_STORAGE_ENCRYPTION_KEY_FILE } = process.env
-  if (!file && !VARVE_STORAGE_ENCRYPTION_KEY && !VARVE_STORAGE_ENCRYPTION_KEY_FILE) return []
+  if (!file && (VARVE_STORAGE_ENCRYPTION_KEY ?? VARVE_STORAGE_ENCRYPTION_KEY_FILE) === undefined) return []
   const env = file === undefined ? { VARVE_STORAGE_ENCRYPTION_KEY, VARVE_STORAGE_ENCRYPTION_KEY_FILE } : process.env
   const { storage } = (await effectiveConfig(file, { env, opensSecrets: true, secretsOf: 'storage' })).config
   return storage.encryptionKey === undefined ? [] : [parseKey(storage.encryptionKey)]

@@ -38,7 +38,11 @@ const damage = { code: 'VARVE_CORRUPTION' }
 
 /** Two tables and a log. */
 async function filled(encryptionKey: Key): Promise<string> {
-  const db = await open(scratch(), { encryptionKey, compression: 'none', historyBytes: 1 << 20 })
+  const db = await open(scratch(), {
+    ...(encryptionKey && { encryptionKey }),
+    compression: 'none',
+    historyBytes: 1 << 20
+  })
   for (const [key, value] of entries) {
     await db.put(key, value)
     if (key !== 'c') await db.flush()
@@ -348,7 +352,7 @@ describe('rewrite', () => {
 
 test('the name of stopped work depends on the data key, so it confirms no guess of an index', async () => {
   const nameIn = async (encryptionKey: Key): Promise<string | undefined> => {
-    await using db = await open(scratch(), { encryptionKey })
+    await using db = await open(scratch(), { ...(encryptionKey && { encryptionKey }) })
     const [{ disk }, directory] = [Database.componentsOf(db).recovered, db.path]
     // A power cut has left zeros. Each round stands for a process that ends at the same place.
     writeFileSync(join(directory, '.attempt'), Buffer.alloc(disk.storedBytes(28)))

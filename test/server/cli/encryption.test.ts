@@ -39,7 +39,7 @@ async function succeeds(args: readonly string[], env: Record<string, string> = {
 }
 
 async function directoryWith(encryptionKey: string | undefined): Promise<string> {
-  await using db = await open(scratch(), { encryptionKey, compression: 'none' })
+  await using db = await open(scratch(), { ...(encryptionKey && { encryptionKey }), compression: 'none' })
   await db.put('lake', mark)
   await db.flush()
   await db.put('later', mark)
@@ -256,7 +256,8 @@ test('a member replaces its damaged tables with those of a leader with another k
 
 test('members change their keys one at a time, and are recovered with them', { tags: 'long' }, async () => {
   const site = await Site.empty()
-  const start = (n: number, encryptionKey?: string) => site.start(n, { engine: { encryptionKey, compression: 'none' } })
+  const start = (n: number, encryptionKey?: string) =>
+    site.start(n, { engine: { ...(encryptionKey && { encryptionKey }), compression: 'none' } })
   await Promise.all([start(1, first), start(2, second), start(3)])
   await site.put('lake', mark)
   for (const n of [1, 2, 3]) expect(await site.get(n, 'lake')).toBe(mark)

@@ -201,7 +201,13 @@ describe('commands', () => {
     expect.soft(contentsOf(place)).toEqual(before)
 
     expect.soft((await outcome(line(plain()), { [misnamed]: right })).said).toContain(`Name it ${variable}.`)
-    expect.soft((await outcome(line(plain()), { [variable]: '' })).said).toContain(`${variable} is empty`)
+    // The verification of a copy does not use the key of the server.
+    if (name !== 'verify' || row.withoutKey === undefined)
+      for (const empty of [variable, `${variable}_FILE`])
+        expect
+          .soft(await outcome(line(plain()), { [empty]: '' }), empty)
+          .toEqual(saying(false, /_KEY(_FILE)? is empty/))
+    expect.soft(await outcome(line(plain(), flag, '')), 'empty flag').toMatchObject({ ok: false })
     expect.soft((await outcome(line(plain()))).said, 'none').not.toMatch(/no key to|no key for|is undefined/)
     expect
       .soft(await outcome(line(plain(), flag, fileOf(right))), 'needless')
@@ -275,17 +281,14 @@ describe('calls', () => {
     readonly call: (place: string, options: Options) => Promise<unknown>
     /** It works on encrypted data without a key. */
     readonly needsNoKey?: boolean
-    /** An undefined key cannot leave data plain, or make it pass for encrypted. */
-    readonly isQuiet?: boolean
   }
 
   const opening = (more: Options): Row => ({
     call: async (dir, options) => (await open(dir, { ...more, ...options })).close()
   })
-  const ofBucket = (call: Row['call'], isQuiet = true): Row => ({
+  const ofBucket = (call: Row['call']): Row => ({
     subject: 'bucket',
-    call: (place, options) => call(urlOf(place), options),
-    isQuiet
+    call: (place, options) => call(urlOf(place), options)
   })
   const ofCopies = (row: Row): Row[] =>
     (['backups', 'archive'] as const).map((subject) => ({ ...row, subject, option: 'storageKey' }))
@@ -302,7 +305,7 @@ describe('calls', () => {
     repair: [{ call: lib.repair }],
     resetTime: [{ call: lib.resetTime }],
     changeKey: [{ call: (dir, options) => lib.changeKey(dir, { ...options, newEncryptionKey: next } as never) }],
-    rewrite: [{ call: (dir, options) => lib.rewrite(dir, { ...options, newEncryptionKey: next }), isQuiet: true }],
+    rewrite: [{ call: (dir, options) => lib.rewrite(dir, { ...options, newEncryptionKey: next }) }],
     restore: [
       ...ofCopies({ call: (place, options) => lib.restore(place, fresh(), options) }),
       ofBucket((url, options) => lib.restore(url, fresh(), options))
@@ -315,7 +318,7 @@ describe('calls', () => {
       ofBucket(async (url, options) => {
         await using db = await open(scratch())
         await db.backup(url, options)
-      }, false)
+      })
     ],
     VarveLevel: [level({}), level({ multithreading: true }), { call: (dir, given) => VarveLevel.repair(dir, given) }],
     KeyvVarve: [
@@ -383,7 +386,8 @@ describe('calls', () => {
 
     expect.soft(await given(plain(), { [option]: right }), 'needless').toEqual(refused)
     const unset = await given(plain(), { [option]: undefined })
-    expect.soft(unset.said, 'undefined').toMatch(row.isQuiet ? /^$/ : /is undefined|is not set/)
+    expect.soft(unset, 'undefined').toEqual(['changeKey', 'db.backup', 'serve'].includes(name) ? refused : silent)
+    expect.soft(await given(encrypted(), { [option]: undefined }), 'undefined, but needed').toEqual(refused)
     for (const misnamed of ['encryptionkey', 'encryption-key', 'key', 'password'])
       expect.soft((await given(plain(), { [misnamed]: right })).said, misnamed).toContain(misnamed)
   })
@@ -407,12 +411,29 @@ describe('calls', () => {
     expect(await lib.verifyBackup(backups, { storageKey: right })).toMatchObject({ ok: false })
   })
 
-  test('the logger gets the warnings of undefined keys, at each open', async () => {
-    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-    const [path, archive] = [fresh(), { url: urlOf(scratch()), encryptionKey: undefined }]
-    for (const _ of [1, 2]) await (await open(path, { encryptionKey: undefined, archive, logger })).close()
-    const warnings = [/^varve: encryptionKey is undefined/, /^varve: archive.encryptionKey is undefined/]
-    expect(logger.warn.mock.calls.flat()).toEqual([...warnings, ...warnings].map((one) => expect.stringMatching(one)))
-    expect(existsSync(join(path, 'KEY'))).toBe(false)
+  const undefinedKey = { encryptionKey: undefined }
+  const unset = { ok: false, said: expect.stringMatching(/^VARVE_INVALID_ARGUMENT .* is undefined.*\.\.\.\(key && /m) }
+
+  test.each([
+    ...['open', 'VarveLevel', 'KeyvVarve', 'varveDriver'].map((name) => [name, rows[name]?.[0]] as const),
+    ['shared', opening({ shared: true })],
+    ['restoreIfMissing', opening({ archive: { url: urlOf(scratch()), restoreIfMissing: true } })]
+  ])('%s creates no database with an undefined key', async (_, row) => {
+    const path = fresh()
+    expect(await outcome(async () => row?.call(path, undefinedKey))).toEqual(unset)
+    expect(existsSync(path)).toBe(false)
+  })
+
+  test('an undefined key is refused for a copy that would be plain', async () => {
+    const [plain, encrypted] = [await make('database'), await make('database', right)]
+    const archive = { url: urlOf(fresh()), ...undefinedKey }
+    expect(await outcome(() => open(plain, { archive }))).toEqual(unset)
+    expect(await outcome(() => open({ temporary: true, ...undefinedKey }))).toEqual(unset)
+    const backups = await make('backups')
+    expect(await outcome(() => lib.restore(backups, fresh(), { storageKey: undefined, allowPlain: true }))).toEqual(
+      unset
+    )
+    await using db = await open(encrypted, { encryptionKey: right, archive })
+    expect(await outcome(() => db.backup(fresh(), undefinedKey))).toEqual(silent)
   })
 })

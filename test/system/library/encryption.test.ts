@@ -142,7 +142,7 @@ test.for([
   ['loses no write with the right key, but has to open it again to read', keyA, 'was rewritten', ['a', 'b']]
 ] as const)('a shared process that outlasts a rewrite %s', { tags: 'long' }, async ([, encryptionKey, words, keys]) => {
   const path = scratchInMemory()
-  const owner = await open(path, { encryptionKey, shared: true })
+  const owner = await open(path, { ...(encryptionKey && { encryptionKey }), shared: true })
   await owner.put('a', 'marked-value')
   const args = [join(root, 'dist/lib/index.cjs'), path, encryptionKey?.toString('hex') ?? []].flat()
   const child = tracked(spawn(process.execPath, ['-e', pausedProgram, ...args]))

@@ -27,9 +27,6 @@ const withFewDescriptors = process.platform === 'linux' ? ['sh', '-c', 'ulimit -
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
 const programMs = 600_000
-/** format-5.mjs restores its plain stage with `storageKey: undefined`. */
-const ofUndefinedKey =
-  /^(.*EncryptionWarning: varve: storageKey is undefined, so restore |\(Use `node --trace-warnings).*\n/gm
 
 describe.runIf(skipUnless('released API', hasReleased, absent))('programs of earlier releases', () => {
   const timeout = programMs + 10_000
@@ -46,7 +43,7 @@ describe.runIf(skipUnless('released API', hasReleased, absent))('programs of ear
     const prefix = command === 'api/server.mjs' ? withFewDescriptors : []
     const { code, stdout, stderr } = await runNode(command.split(' '), { env, cwd: released, prefix })
     expect(stdout.split('\n').filter((line) => line.startsWith('BROKEN'))).toEqual([])
-    expect([code, stderr.replace(ofUndefinedKey, '')]).toEqual([0, ''])
+    expect([code, stderr]).toEqual([0, ''])
     expect(stdout).toMatch(/^[1-9]\d* ok, 0 broken$/m)
   }
 

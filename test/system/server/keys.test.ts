@@ -12,12 +12,11 @@ const key = '3f'.repeat(32)
 const start = (env: Record<string, string>) => startServerProcess(['--port', '0', '--data-dir', scratch()], env)
 const patiently = { timeout: 60_000 }
 
-test('a server says whether it encrypts, and warns of keys that do not arrive', async () => {
-  await using plain = await start({ VARVE_STORAGE_ENCRYPTION_KEY: '', VARVE_ENCRYPTION_KEY: key })
+test('a server says whether it encrypts, and warns of a misnamed key', async () => {
+  await using plain = await start({ VARVE_ENCRYPTION_KEY: key })
   for (const words of [
     /^ {2}disk {3}not encrypted/m,
     /"isEncrypted":false.*"listening"/,
-    /"warn".*VARVE_STORAGE_ENCRYPTION_KEY is empty/,
     /"warn".*VARVE_ENCRYPTION_KEY is no variable/
   ])
     await expect.poll(() => plain.output, patiently).toMatch(words)

@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../../../support/directory.ts'
 import { findMarks } from '../../../support/marks.ts'
 
 async function memberIn(directory: string, encryptionKey?: string): Promise<Member> {
-  const options = { encryptionKey, compression: 'none' } as const
+  const options = { ...(encryptionKey && { encryptionKey }), compression: 'none' } as const
   await becomeMember(directory, newMember, options)
   return openMember(directory, options)
 }

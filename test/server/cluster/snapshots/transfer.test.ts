@@ -461,7 +461,7 @@ test.each([
     rmSync(directory, { recursive: true })
     world.receiverKey = key
     const identity = { clusterId: 'lakes', memberId: receiver, membership: { membership: emptyMembership } }
-    await becomeMember(directory, identity, { ...engine, encryptionKey: key })
+    await becomeMember(directory, identity, { ...engine, ...(key && { encryptionKey: key }) })
     await start(receiver)
     await fetchEntries()
     expect(readFileSync(join(incoming(), 'log', '3-3')).includes('key 3')).toBe(key === undefined)

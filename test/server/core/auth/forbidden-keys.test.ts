@@ -192,7 +192,7 @@ test('every command gives the same replies', async () => {
 test('a user who may write all keys, and read only some, gets the same replies to reads', {
   tags: 'long'
 }, async () => {
-  const { differences, compare } = await startBoth('+@write %W~* %R~ann:*')
+  const { differences, compare } = await startBoth('+@read +@write %W~* %R~ann:*')
   for (const line of reads.filter((one) => !one.startsWith('TYPE'))) await compare(wordsOf(line))
   expect(await compare(wordsOf('FT.SEARCH notes own LIMIT 0 0'))).toContainEqual(['total_results', 12])
   expect(differences).toEqual([])

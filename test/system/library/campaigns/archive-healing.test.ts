@@ -62,7 +62,7 @@ const key = 'ab'.repeat(32)
 
 describe.each(campaign('healed archives', { short: [key], long: [key, undefined] }))('key %s', (encryptionKey) => {
   test.each(cases)('%s %s: a %s writer reports it once, and heals it', async (part, fault, writer) => {
-    const world = await archiveWorld({ encryptionKey })
+    const world = await archiveWorld({ ...(encryptionKey && { encryptionKey }) })
     let db = await filled(world)
     if (writer === 'restarted') await db.close()
     for (const name of parts[part](world)) faults[fault](world, name)
