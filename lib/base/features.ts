@@ -46,7 +46,9 @@ export const features = {
   progressReports: { format: 1, clusterVersion: 7 },
 
   /** Index entries for null and absent fields. */
-  storedNulls: { format: 6, clusterVersion: 8 }
+  storedNulls: { format: 6, clusterVersion: 8 },
+  /** Users that may write or administer without the roles before that. */
+  partialRoles: { format: 1, clusterVersion: 8 }
 } as const
 
 /** The format version of a manifest or catalogue. */

@@ -3,7 +3,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
 import { newPassword } from '../tooling/connection/password.ts'
-import { itemsIn } from '../tooling/connection/replies.ts'
+import { itemsIn, mapIn, textIn } from '../tooling/connection/replies.ts'
 import { changeEverywhere, listEverywhere } from '../tooling/connection/shard-settings.ts'
 import type { Wire } from '../tooling/connection/wire.ts'
 import { exit, exitCodes } from '../tooling/terminal/exit.ts'
@@ -27,7 +27,7 @@ export const userCommand = (): Command =>
 const roles = ['none', 'read', 'write', 'admin'] as const
 
 interface AddFlags extends ClientFlags {
-  readonly role: (typeof roles)[number]
+  readonly role?: (typeof roles)[number]
   readonly prefix?: readonly string[]
   readonly readPrefix?: readonly string[]
   readonly writePrefix?: readonly string[]
@@ -44,42 +44,83 @@ const collectPrefix = (value: string, before: readonly string[] = []): string[] 
 
 const collect = (value: string, before: readonly string[] = []): string[] => [...before, value]
 
-function rulesOf({
-  role,
-  prefix,
-  readPrefix = [],
-  writePrefix = [],
-  channel = [''],
-  allow = [],
-  deny = []
-}: AddFlags): string[] {
-  const whole = prefix ?? (readPrefix.length + writePrefix.length === 0 ? [''] : [])
+/** Releases up to 0.8.0 take these in the same sense. */
+const roleRules = { none: ['-@all'], read: ['+@read'], write: ['+@read', '+@write'], admin: ['+@all'] } as const
+
+const namesKeys = ({ prefix, readPrefix, writePrefix }: AddFlags): boolean =>
+  (prefix ?? readPrefix ?? writePrefix) !== undefined
+
+function withDefaults(flags: AddFlags): AddFlags {
+  const prefix = flags.prefix ?? (namesKeys(flags) ? [] : [''])
+  return { role: 'read', channel: prefix, ...flags, prefix }
+}
+
+/** The rules that replace what the flags name. `before` are the user's rules for commands. */
+function rulesOf(flags: AddFlags, before: readonly string[]): string[] {
+  const { role, prefix = [], readPrefix = [], writePrefix = [], channel, allow = [], deny } = flags
+  const denied = deny === undefined ? before.filter((rule) => /^-(?!@(all|read|write|admin)$)/.test(rule)) : []
   return [
-    ...whole.map((text) => `~${text}*`),
+    ...(namesKeys(flags) ? ['resetkeys'] : []),
+    ...prefix.map((text) => `~${text}*`),
     ...readPrefix.map((text) => `%R~${text}*`),
     ...writePrefix.map((text) => `%W~${text}*`),
-    ...channel.map((text) => `&${text}*`),
-    role === 'none' ? '-@all' : `+@${role}`,
+    ...(channel === undefined ? [] : ['resetchannels', ...channel.map((text) => `&${text}*`)]),
+    // `-@all` alone would leave the rules that forbid commands without a role.
+    ...(role === undefined ? [] : ['+@all', '-@all', ...roleRules[role], ...denied]),
     ...allow.map((name) => `+${name}`),
-    ...deny.map((name) => `-${name}`)
+    ...(deny ?? []).map((name) => `-${name}`)
   ]
+}
+
+/** Resolves with the state of the user before the change; undefined if it is new. */
+async function store(wire: Wire, name: string, password: string, flags: AddFlags): Promise<'on' | 'off' | undefined> {
+  const reply = await wire.call('ACL', 'GETUSER', name)
+  const user = reply === null ? undefined : mapIn(reply)
+  const states = itemsIn(user?.get('flags') ?? []).map(textIn)
+  // A server without users describes its guests as a user without a password.
+  const isNew = user === undefined || states.includes('nopass')
+  const rules = isNew
+    ? ['reset', 'on', ...rulesOf(withDefaults(flags), [])]
+    : ['resetpass', ...rulesOf(flags, textIn(user.get('commands'))?.split(' ') ?? [])]
+  await wire.call('ACL', 'SETUSER', name, ...rules, `>${password}`)
+  return isNew ? undefined : states.includes('on') ? 'on' : 'off'
+}
+
+async function add(name: string, flags: AddFlags): Promise<void> {
+  if (/\s/.test(name)) throw exit(exitCodes.usage, 'The name of a user must not contain spaces.')
+  const password = await newPassword(name)
+  let before: 'on' | 'off' | undefined
+  const { fields } = await changeEverywhere(flags, async (wire) => {
+    const state = await store(wire, name, password, flags)
+    before ??= state
+  })
+  const { role } = before === undefined ? withDefaults(flags) : flags
+  if (flags.json) return printJson({ ok: true, user: name, role, ...fields })
+  if (role !== undefined)
+    print(role === 'none' ? `${name} is stored without a role` : `${name} may ${role} from now on`)
+  if (before !== undefined) print(`${name} has a new password, and keeps the permissions that no flag has named`)
+  if (before === 'off') print(`${name} is turned off. To let it log in, send: ACL SETUSER ${name} on`)
 }
 
 const addSubcommand = (): Command =>
   addClientFlags(new Command('add'))
     .description(
-      'add a user, or replace the password, role and permissions of one; the password comes from a prompt or stdin'
+      'add a user, or give one a new password, which changes only the permissions that flags name; the password comes from a prompt or stdin'
     )
     .argument('<name>')
-    .addOption(new Option('--role <role>', 'what the user may do').choices([...roles]).default('read'))
-    .option('--prefix <text>', 'allow only keys with this prefix; may be repeated (default: all keys)', collectPrefix)
+    .addOption(new Option('--role <role>', 'what the user may do (default for a new user: read)').choices([...roles]))
+    .option(
+      '--prefix <text>',
+      'allow only keys with this prefix; may be repeated (default for a new user: all keys)',
+      collectPrefix
+    )
     .option('--read-prefix <text>', 'like --prefix, but the keys may only be read', collectPrefix)
     .option('--write-prefix <text>', 'like --prefix, but the keys may only be written', collectPrefix)
     .option('--allow <name>', 'add a command or an @category to the role; may be repeated', collect)
     .option('--deny <name>', 'forbid a command or an @category; may be repeated', collect)
     .option(
       '--channel <text>',
-      'allow only channels with this prefix; may be repeated (default: all channels)',
+      'allow only channels with this prefix; may be repeated (default for a new user: those of --prefix, or all if it has all keys)',
       collectPrefix
     )
     .addHelpText(
@@ -90,14 +131,7 @@ const addSubcommand = (): Command =>
         'varve user add web --role write --deny @dangerous --prefix web: --read-prefix shared: --user root < password.txt'
       )
     )
-    .action(async (name: string, flags: AddFlags) => {
-      if (/\s/.test(name)) throw exit(exitCodes.usage, 'The name of a user must not contain spaces.')
-      const password = await newPassword(name)
-      const rules = ['reset', 'on', `>${password}`, ...rulesOf(flags)]
-      const { fields } = await changeEverywhere(flags, (wire) => wire.call('ACL', 'SETUSER', name, ...rules))
-      if (flags.json) printJson({ ok: true, user: name, role: flags.role, ...fields })
-      else print(flags.role === 'none' ? `${name} is stored without a role` : `${name} may ${flags.role} from now on`)
-    })
+    .action(add)
 
 const listSubcommand = (): Command =>
   addClientFlags(new Command('list'))

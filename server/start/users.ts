@@ -2,26 +2,48 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { invalid, messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
+import { type ClusterView, leads } from '../base/topology/view.ts'
 import { Users } from '../core/auth/users.ts'
-import type { SystemRecords } from '../core/store/store.ts'
+import type { Log } from '../core/logging/log.ts'
+import type { Store } from '../core/store/store.ts'
 import { codeOf, failure } from './errors.ts'
 
 const pollMs = 100
 
 export async function openUsers(
-  records: SystemRecords,
+  { records, cluster }: Pick<Store, 'records' | 'cluster'>,
   auth: ServerConfig['auth'],
+  log: Log,
   signal?: AbortSignal
 ): Promise<Users> {
   const users = await retryUntilLeader(() => Users.open({ records }), signal)
-  if (await seedAdmin(users, auth, signal)) return users
+  const isSeeded = await seedAdmin(users, auth, signal)
   // On a follower the leader writes the admin user. Until that write is applied here, this member would accept clients
   // without a password, so it waits. It tries again in case it has become the leader.
-  for (let polls = 1; users.isOpen; polls++) {
+  for (let polls = 1; !isSeeded && users.isOpen; polls++) {
     await sleep(pollMs, undefined, { signal })
     if (polls % 20 === 0) await seedAdmin(users, auth, signal)
   }
+  if (cluster !== undefined) seedWhenLeading(users, cluster, log)
   return users
+}
+
+/**
+ * In a rolling restart, each member starts as a follower, which cannot store the administrator of its configuration. So it
+ * does that when it becomes the leader.
+ */
+function seedWhenLeading(users: Users, view: ClusterView, log: Log): void {
+  let seededTerm: number | undefined
+  const seed = (): void => {
+    if (!leads(view) || seededTerm === view.term) return
+    seededTerm = view.term
+    users.seedAsLeader().catch((err: unknown) => {
+      if (leads(view))
+        log.warn({ err }, 'the administrator of the configuration was not stored: send SIGHUP to the leader')
+    })
+  }
+  view.onChange(seed)
+  seed()
 }
 
 /** Resolves with false if the stored administrator differs and only the leader can change it. */

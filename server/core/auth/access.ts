@@ -1,6 +1,6 @@
 // What a user may do: its commands (command-rules.ts), and grants of keys and channels. These are pure values and functions.
 //
-//   none < read < write < admin        each role includes those before it, because many writes return stored values
+//   none < read < write < admin        each role includes those before it
 //   app:*                              grants every key (or channel) that begins with "app:"
 //   app:counter                        grants this key alone
 //   *                                  grants all keys
@@ -8,7 +8,7 @@
 import { isEmpty, keyAfter, type PageRange, prefixEnd } from '../../../lib/internal/base.ts'
 import type { Key, Range } from '../store/store.ts'
 import type { Role } from './categories.ts'
-import { type Commands, canRun, hasRole, isAllowing, standIn } from './command-rules.ts'
+import { type Commands, canRun, hasRole, isAllowing, isPartialRole, standIn } from './command-rules.ts'
 
 /** What a command does with a key, as bits. With `any` it neither returns the value nor changes it, as EXISTS. */
 export const needs = { any: 0, read: 1, write: 2 } as const
@@ -74,9 +74,16 @@ export const readsAllKeys = ({ isEveryKey, keys }: Access): boolean =>
 
 const fastRead = standIn('', 'read', 'fast')
 
+const withoutReads = /^\+@(only-|transaction$|scripting$)/
+
+const hasSingleReads = ({ rules }: Access): boolean =>
+  rules.some(isPartialRole)
+    ? rules.some((rule) => isAllowing(rule) && !withoutReads.test(rule))
+    : rules.some(isAllowing)
+
 /** Whether tracking and notifications may name the key. A user with single commands may have cached it. */
 export const canObserveKey = (access: Access, key: Key): boolean =>
-  (hasRole(access, 'read') || canRun(access, fastRead) || access.rules.some(isAllowing)) && canAccessKey(access, key)
+  (hasRole(access, 'read') || canRun(access, fastRead) || hasSingleReads(access)) && canAccessKey(access, key)
 
 const monitor = standIn('MONITOR', 'admin')
 

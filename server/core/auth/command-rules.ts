@@ -1,7 +1,9 @@
 // Which commands a user may run: those of its role, changed by its rules in order, such as `-@dangerous` or `+client|id`.
 //
-// `@read`, `@write` and `@admin` name roles also among the rules. With a plus they add the commands of the role and of the
-// roles before it, and with a minus they remove those of the role and of the roles after it.
+// These are the stored rules, to which command-changes.ts translates those of ACL SETUSER. `@read`, `@write` and `@admin`
+// name roles also among them. With a plus they add the commands of the role and of the roles before it, and with a minus
+// they remove those of the role and of the roles after it. The *partial roles* `+@only-write` and `+@only-admin` add only
+// the commands of that role itself.
 import { type CommandDescription, categories, displayNameOf, type Flag } from '../../base/protocol/description.ts'
 import { categoriesOf, includesRole, type Role, roleFor, roles } from './categories.ts'
 
@@ -16,6 +18,13 @@ export const isAllowing = (rule: string): boolean => rule.startsWith('+')
 export const roleIn = (rule: string): Role | undefined =>
   roles.find((role) => role !== 'none' && rule.slice(1) === `@${role}`)
 
+export const partialRule = (role: 'write' | 'admin'): string => `+@only-${role}`
+
+export const partialRoleIn = (rule: string): Role | undefined =>
+  rule === '+@only-write' ? 'write' : rule === '+@only-admin' ? 'admin' : undefined
+
+export const isPartialRole = (rule: string): boolean => partialRoleIn(rule) !== undefined
+
 /** Whether the text has the form of a rule. The command that it names need not exist. */
 export const isRule = (rule: string): boolean =>
   /^[+-][\w.-]+(\|[\w.-]+)?$/.test(rule) || categories.some((each) => rule === `+@${each}` || rule === `-@${each}`)
@@ -25,6 +34,8 @@ export function concerns(rule: string, command: CommandDescription): boolean {
   const needed = roleFor(command)
   if (role !== undefined)
     return isAllowing(rule) ? needed !== 'none' && includesRole(role, needed) : includesRole(needed, role)
+  const partial = partialRoleIn(rule)
+  if (partial !== undefined) return needed === partial
   const { sameAs = command } = command
   const name = rule.slice(1)
   if (name.startsWith('@')) return categoriesOf(sameAs).some((category) => name === `@${category}`)
@@ -43,7 +54,9 @@ export function canRun(commands: Commands, command: CommandDescription): boolean
   }
   let verdict = known.get(command)
   if (verdict === undefined) {
-    const last = rules.findLast((rule) => concerns(rule, command))
+    // Commands of administrators that write, such as MIGRATE, also need the other roles.
+    const isPartialEnough = !command.flags.includes('write') || roleFor(command) !== 'admin' || readsAndWrites(commands)
+    const last = rules.findLast((rule) => concerns(rule, command) && (isPartialEnough || !isPartialRole(rule)))
     verdict = last === undefined ? includesRole(role, roleFor(command)) : isAllowing(last)
     known.set(command, verdict)
   }
@@ -68,3 +81,5 @@ const actions = {
 
 /** Whether the user may do what needs a role and has no command of its own. After `-@dangerous` it is no admin. */
 export const hasRole = (commands: Commands, role: Role): boolean => canRun(commands, actions[role])
+
+const readsAndWrites = (commands: Commands): boolean => hasRole(commands, 'read') && hasRole(commands, 'write')

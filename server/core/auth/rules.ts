@@ -7,20 +7,20 @@
 //   ~app:* allkeys resetkeys                 grant keys by prefix (without the star: one key), grant all, revoke all
 //   %R~app:* %W~app:* %RW~app:*              grant keys only for reading, only for writing, or for both
 //   &news:* allchannels resetchannels        the same for channels
-//   +@read +@write +@admin +@all -@all       set the role; each role includes the ones before it
+//   +@read +@write +@admin +@all -@all       allow the commands that read, write or administer, all, or none of them
 //   -@admin -@write -@read                   lower the role to the one before it
-//   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-rules.ts)
+//   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-changes.ts)
 //   sanitize-payload skip-sanitize-payload   nothing, because RESTORE checks every payload
 //   clearselectors alldbs                    nothing, because a user has no selectors, and has all databases
 //
 // Rules with a hash or a flag about payloads were written by Redis, so those for commands then mean what they mean there
 // (redis-rules.ts).
 import { setImmediate } from 'node:timers/promises'
-import { type CommandTable, commandNamed, withSubcommands } from '../../base/protocol/description.ts'
+import { type CommandTable, commandNamed } from '../../base/protocol/description.ts'
 import { refusalNamed } from '../../base/protocol/refusals.ts'
 import { type Grant, grantText, keyRuleOf, parseGrant, parseKeyRule } from './access.ts'
-import { type Role, roleFor } from './categories.ts'
-import { concerns, isAllowing, isRule, roleIn } from './command-rules.ts'
+import { afterRule, commandRulesOf } from './command-changes.ts'
+import { isRule } from './command-rules.ts'
 import { hashOf, importedHashOf, isAmong, isImported, newHashing, passwordBytesMax, sha256Of } from './password.ts'
 import { afterRedisRules } from './redis-rules.ts'
 import type { User } from './user.ts'
@@ -159,31 +159,11 @@ function grantChannels(user: User, text: Buffer): User | string {
   return typeof channels === 'string' ? channels : { ...user, channels }
 }
 
-const roleRules: Readonly<Record<string, (role: Role) => Role>> = {
-  '+@read': (role) => (role === 'none' ? 'read' : role),
-  '+@write': (role) => (role === 'admin' ? role : 'write'),
-  '+@admin': () => 'admin',
-  '-@read': () => 'none',
-  '-@write': (role) => (role === 'none' ? role : 'read'),
-  '-@admin': (role) => (role === 'admin' ? 'write' : role)
-}
-
 function changeCommands(user: User, rule: string, table: CommandTable): User | string {
-  if (rule === '+@all') return { ...user, role: 'admin', rules: [] }
-  if (rule === '-@all') {
-    // The role none has the commands that need no role. Those that a rule has forbidden stay forbidden.
-    const free = withSubcommands(table).filter((command) => roleFor(command) === 'none')
-    const rules = user.rules.filter((each) => !isAllowing(each) && free.some((command) => concerns(each, command)))
-    return { ...user, role: 'none', rules }
-  }
-  const name = rule.slice(1)
-  const fault = commandFault(rule, table)
+  const fault = rule.slice(1) === '@all' ? undefined : commandFault(rule, table)
   if (fault !== undefined) return fault
-  const changeRole = roleRules[rule]
-  if (changeRole !== undefined && user.rules.length === 0) return { ...user, role: changeRole(user.role) }
-  // A rule replaces the earlier one for the same commands, which bounds their number.
-  const isReplaced = (each: string): boolean => (roleIn(rule) === undefined ? each.slice(1) === name : each === rule)
-  return { ...user, rules: [...user.rules.filter((each) => !isReplaced(each)), rule] }
+  const { role, rules } = afterRule(user, rule, table)
+  return { ...user, role, rules }
 }
 
 function commandFault(rule: string, table: CommandTable): string | undefined {
@@ -233,18 +213,16 @@ function changeState(user: User, rule: string, table: CommandTable): User | stri
 }
 
 /** The rules that recreate a user, without its passwords. */
-export function rulesOf(user: User): string[] {
-  const { keys, channels, commands } = rulesByKind(user)
+export function rulesOf(user: User, table: CommandTable): string[] {
+  const { keys, channels, commands } = rulesByKind(user, table)
   return [user.isOn ? 'on' : 'off', ...keys, ...channels, ...commands]
 }
 
-export const rulesByKind = ({
-  role,
-  rules,
-  keys,
-  channels
-}: Pick<User, 'role' | 'rules' | 'keys' | 'channels'>): Record<'commands' | 'keys' | 'channels', string[]> => ({
-  commands: [role === 'none' ? '-@all' : role === 'admin' ? '+@all' : `+@${role}`, ...rules],
-  keys: keys.map(keyRuleOf),
-  channels: channels.map((grant) => `&${grantText(grant)}`)
+export const rulesByKind = (
+  user: Pick<User, 'role' | 'rules' | 'keys' | 'channels'>,
+  table: CommandTable
+): Record<'commands' | 'keys' | 'channels', string[]> => ({
+  commands: commandRulesOf(user, table),
+  keys: user.keys.map(keyRuleOf),
+  channels: user.channels.map((grant) => `&${grantText(grant)}`)
 })

@@ -3,6 +3,9 @@
 //
 // Version 1 has a role and grants. Version 2 adds `rules`, and its `keys` are whole rules such as `%R~app:*`. A user is stored
 // in version 1 whenever that can express it. varve 0.2.0 refuses to start with a record of version 2, and so grants nothing.
+//
+// Releases up to 0.8.0 ignore the optional fields `isConfigured` and `allRules`. If a user has a partial role, `allRules` has
+// its rules, and `rules` lacks the partial roles. So these releases give it fewer commands, and never more.
 import {
   type Access,
   accessOf,
@@ -14,7 +17,7 @@ import {
   parseKeyRule
 } from './access.ts'
 import { roles } from './categories.ts'
-import { type Commands, isRule } from './command-rules.ts'
+import { type Commands, isPartialRole, isRule } from './command-rules.ts'
 import type { Hashing } from './password.ts'
 
 export interface User extends Commands {
@@ -25,6 +28,8 @@ export interface User extends Commands {
   readonly hashing: Hashing
   /** Each of these passwords is valid, so a new one can be distributed before the old one is removed. */
   readonly hashes: readonly string[]
+  /** Set for the administrator that `auth.user` has made. */
+  readonly isConfigured?: true
 }
 
 export const keyOfUser = (name: string): string => `user:${name}`
@@ -40,18 +45,20 @@ export const needsVersion2 = ({ rules, keys }: User): boolean =>
   rules.length > 0 || keys.some(({ only }) => only !== undefined)
 
 export function encodeUser(user: User): object {
-  const { name, isOn, role, rules, keys, channels, hashing, hashes } = user
+  const { name, isOn, role, rules, keys, channels, hashing, hashes, isConfigured } = user
   const isVersion2 = needsVersion2(user)
   return {
     formatVersion: isVersion2 ? 2 : 1,
     name,
     isOn,
     role,
-    ...(isVersion2 && { rules }),
+    ...(isVersion2 && { rules: rules.filter((rule) => !isPartialRole(rule)) }),
+    ...(rules.some(isPartialRole) && { allRules: rules }),
     keys: keys.map(isVersion2 ? keyRuleOf : grantText),
     channels: channels.map(grantText),
     hashing,
-    hashes
+    hashes,
+    ...(isConfigured && { isConfigured })
   }
 }
 
@@ -63,9 +70,8 @@ export function decodeUser(key: string, value: unknown): User {
   const broken = () =>
     new Error(`The record ${key} of the system space is no user that this version knows: upgrade varve.`)
   if (typeof value !== 'object' || value === null) throw broken()
-  const { formatVersion, name, isOn, role, rules, keys, channels, hashing, hashes } = value as Readonly<
-    Record<string, unknown>
-  >
+  const { formatVersion, name, isOn, role, rules, allRules, keys, channels, hashing, hashes, isConfigured } =
+    value as Readonly<Record<string, unknown>>
   if ((formatVersion !== 1 && formatVersion !== 2) || typeof name !== 'string' || keyOfUser(name) !== key)
     throw broken()
   const knownRole = roles.find((each) => each === role)
@@ -79,11 +85,22 @@ export function decodeUser(key: string, value: unknown): User {
     })
   }
   if (!isHashing(hashing) || !Array.isArray(hashes) || !hashes.every((hash) => typeof hash === 'string')) throw broken()
-  const ruled: unknown = formatVersion === 1 ? [] : rules
-  if (!Array.isArray(ruled) || !ruled.every((rule) => typeof rule === 'string' && isRule(rule))) throw broken()
+  const ruled: unknown = formatVersion === 1 ? [] : (allRules ?? rules)
+  if (!Array.isArray(ruled) || !ruled.every(isStoredRule)) throw broken()
   const granted = { keys: grants(keys, formatVersion === 1 ? parseGrant : parseKeyRule), channels: grants(channels) }
-  return { name, isOn, role: knownRole, rules: ruled, ...granted, hashing, hashes }
+  return {
+    name,
+    isOn,
+    role: knownRole,
+    rules: ruled,
+    ...granted,
+    hashing,
+    hashes,
+    ...(isConfigured === true && { isConfigured })
+  }
 }
+
+const isStoredRule = (rule: unknown): boolean => typeof rule === 'string' && (isRule(rule) || isPartialRole(rule))
 
 function isHashing(value: unknown): value is Hashing {
   if (typeof value !== 'object' || value === null) return false

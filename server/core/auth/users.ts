@@ -17,7 +17,7 @@ import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { needsClusterVersion } from '../store/cluster-version.ts'
 import type { SystemRecords } from '../store/store.ts'
 import { type Access, fullAccess, noAccess } from './access.ts'
-import { canRun, standIn } from './command-rules.ts'
+import { canRun, isPartialRole, standIn } from './command-rules.ts'
 import { Denials } from './denials.ts'
 import { Logins } from './logins.ts'
 import {
@@ -67,6 +67,14 @@ interface KnownUser {
   readonly predecessors: Map<string, string>
 }
 
+/** A login of the configuration that this member could not store as a follower. */
+interface DeferredSeed {
+  readonly name: string
+  readonly password: Buffer
+  /** The passwords of each user at that time. */
+  readonly passwords: ReadonlyMap<string, string>
+}
+
 /** The hashes of a right password. */
 interface Match {
   readonly hash: string
@@ -83,6 +91,11 @@ const reloadMs = 500
 
 /** The reason why a member of an earlier release could not read one of the users, if so. */
 function versionFault(users: readonly User[], clusterVersion: number | undefined): string | undefined {
+  if (!supports(clusterVersion, features.partialRoles) && users.some(({ rules }) => rules.some(isPartialRole)))
+    return needsClusterVersion(
+      'for a role, write +@read +@write, or +@all. Without the roles before them, +@write and +@admin need',
+      features.partialRoles
+    )
   if (!supports(clusterVersion, features.detailedAclRules) && users.some(needsVersion2))
     return needsClusterVersion(
       'single commands, categories other than roles, %R~ and %W~ need',
@@ -120,6 +133,7 @@ export class Users {
   readonly #attempts = new Map<string, Promise<Login>>()
   #hashing = 0
   #isSeeded = false
+  #deferredSeed: DeferredSeed | undefined
   /** The end of the queue of changes, which run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve()
   #reloadTimer: NodeJS.Timeout | undefined
@@ -360,22 +374,54 @@ export class Users {
 
   /**
    * Creates the admin of the configuration, or resets it if its access or password differs: the operator who can edit
-   * the configuration owns the data, so the configured password takes precedence over the stored user.
+   * the configuration owns the data, so the configured password takes precedence over the stored user. The admin that
+   * an earlier configuration has made under another name is turned off. On a follower it rejects, unless nothing has to
+   * change, and leaves the change to `seedAsLeader`.
    */
   seed(name: string, password: Buffer): Promise<string | undefined> {
     this.#isSeeded = true
     return this.#serialize(async () => {
-      const fault = seedFault(name, password)
-      if (fault !== undefined) return fault
-      const user = this.get(name)
-      if (user !== undefined && accessOfUser(user).isUnrestricted && (await this.#match(user, password)) !== undefined)
-        return undefined
+      const passwords = new Map(this.list().map((user) => [user.name, user.hashes.join()]))
+      this.#deferredSeed = { name, password, passwords }
+      const fault = seedFault(name, password) ?? (await this.#seed(name, password))
+      this.#deferredSeed = undefined
+      return fault
+    })
+  }
+
+  /**
+   * Repeats a `seed` that has rejected, unless its configuration may be outdated: the password of the admin has changed
+   * since then, or its user was turned off, as happens when another takes its place.
+   */
+  seedAsLeader(): Promise<void> {
+    return this.#serialize(async () => {
+      if (this.#deferredSeed === undefined) return
+      const { name, password, passwords } = this.#deferredSeed
+      // A new leader may not have applied the last change of the users yet.
+      await this.#records?.list(userKeys)
+      const admins = this.list().filter((user) => user.isConfigured || user.name === name)
+      const isOutdated = admins.some((user) => passwords.get(user.name) !== user.hashes.join())
+      if (!isOutdated && this.get(name)?.isOn !== false) await this.#seed(name, password)
+      this.#deferredSeed = undefined
+    })
+  }
+
+  async #seed(name: string, password: Buffer): Promise<string | undefined> {
+    const user = this.get(name)
+    if (user === undefined || !accessOfUser(user).isUnrestricted || (await this.#match(user, password)) === undefined) {
       const rules = ['reset', 'on', 'allkeys', 'allchannels', '+@all'].map((rule) => Buffer.from(rule))
       const ruled = await applyRules(user ?? newUser(name), [...rules, Buffer.concat([Buffer.from('>'), password])])
       if ('fault' in ruled) return ruled.fault
-      await this.#store(ruled.user)
-      return undefined
-    })
+      await this.#store({ ...ruled.user, isConfigured: true })
+    } else if (!user.isConfigured) {
+      // A server has to start also if it cannot write, as on a full disk. Its next start then adds the mark.
+      await this.#store({ ...user, isConfigured: true }).catch((error: { readonly code?: string }) => {
+        if (/^(NOT_LEADER|NO_LEADER|OUTCOME_UNKNOWN)$/.test(error.code ?? '')) throw error
+      })
+    }
+    for (const { isConfigured, ...former } of this.list())
+      if (isConfigured && former.name !== name) await this.#store({ ...former, isOn: false })
+    return undefined
   }
 
   /**
@@ -385,7 +431,7 @@ export class Users {
     const others = [...this.#known.values()].map(({ user }) => user).filter((user) => user.name !== name)
     if ([...others, ...(changed === undefined ? [] : [changed])].some(isAdmin)) return undefined
     return this.isOpen
-      ? 'the first user must be an admin: on >password allkeys allchannels +@admin'
+      ? 'the first user must be an admin: on >password allkeys allchannels +@all'
       : `${name} is the last admin: make another one first`
   }
 

@@ -79,7 +79,8 @@ describe('the manual', () => {
     encryptedMembers: ['encrypted members'],
     importSourceFacts: ['the source of an open import'],
     progressReports: ['reports of slow disks'],
-    storedNulls: ['stored nulls', 'indexes that store nulls']
+    storedNulls: ['stored nulls', 'indexes that store nulls'],
+    partialRoles: ['`+@write` without `+@read`']
   }
 
   test('versions.md lists each feature with the cluster version that turns it on', () => {

@@ -83,6 +83,29 @@ describe('users', () => {
     expect((await as('ada', password, ['ping'])).code).toBe(3)
   })
 
+  test('keep the permissions that no flag names, and get only the channels of their prefix', async () => {
+    const rulesAfter = async (flags: string, password = 'pw'): Promise<string | undefined> => {
+      expect(await root(['user', 'add', 'eve', ...flags.split(' ').filter(Boolean)], password)).toMatchObject({
+        code: 0
+      })
+      return /^eve on (.*)$/m.exec((await root(['user', 'list'])).stdout)?.[1]
+    }
+    const first = '~e:* %R~r:* &e:* +@read +@write -@dangerous -info'
+    expect(await rulesAfter('--role write --prefix e: --read-prefix r: --deny @dangerous --deny info', 'old')).toBe(
+      first
+    )
+    expect([await rulesAfter(''), await rulesAfter('--role write')]).toEqual([first, first])
+    expect([(await as('eve', 'old', ['ping'])).code, (await as('eve', 'pw', ['get', 'x'])).code]).toEqual([3, 1])
+    expect(await rulesAfter('--allow info --prefix f:')).toBe('~f:* &e:* +@read +@write -@dangerous +info')
+    expect(await rulesAfter('--role read --channel n:')).toBe('~f:* &n:* +@read -@dangerous')
+    expect(await rulesAfter('--role admin --deny del')).toBe('~f:* &n:* +@all -del')
+    await root(['user', 'del', 'eve'])
+    expect(await rulesAfter('--read-prefix r:')).toBe('%R~r:* +@read')
+    await root(['user', 'del', 'eve'])
+    expect(await rulesAfter('')).toBe('~* &* +@read')
+    await root(['user', 'del', 'eve'])
+  })
+
   test('need a password and a plain prefix', async () => {
     expect((await root(['user', 'add', 'bob'], '\n')).stderr).toBe('A password is not empty.\n')
     expect((await root(['user', 'add', 'bob', '--prefix', 'a*'], 'pw\n')).code).toBe(2)

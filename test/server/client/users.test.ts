@@ -27,7 +27,7 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
 
 describe('a user', () => {
   test('is logged in on every connection and has the granted permissions', async () => {
-    const users = await usersWith('ann', '+@write ~ann:*')
+    const users = await usersWith('ann', '+@read +@write ~ann:*')
     const { port } = (await served({ store: await databaseStore(), users })).address
     const admin = await connected({ port, password: 'secret', poolSize: 3, name: 'app' })
     await admin.batch(['ann:1', 'ann:2', 'bob:1'].map((key) => ({ type: 'put', key, value: key }) as const))
@@ -60,7 +60,7 @@ describe('a user', () => {
   })
 
   test('in a ClientStore, a write without permission rejects alone', async () => {
-    const users = await usersWith('ann', '+@write ~ann:*')
+    const users = await usersWith('ann', '+@read +@write ~ann:*')
     const { port } = (await served({ store: await databaseStore(), users })).address
     const client = await Client.connect({
       port,

@@ -67,7 +67,7 @@ describe('programs see no error', () => {
   test('plain', () => runFailovers('plain', seed, () => ({}), { login: {}, tls: undefined }))
 
   const login = { username: 'ada', password: 'ada' }
-  const users = () => usersWith('ada', '+@admin ~* &*')
+  const users = () => usersWith('ada', '+@all ~* &*')
 
   test('AUTH', () => runFailovers('AUTH', seed + 1, async () => ({ users: await users() }), { login, tls: undefined }))
 

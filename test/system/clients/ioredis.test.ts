@@ -136,7 +136,7 @@ describe.each(versions)('%s', (_, Redis) => {
 
   test('logs in', async () => {
     const { client } = await connect(
-      { users: await usersWith('ada', '+@write ~a*') },
+      { users: await usersWith('ada', '+@read +@write ~a*') },
       { username: 'ada', password: 'ada' }
     )
     expect(await client.set('a', '1')).toBe('OK')

@@ -103,7 +103,7 @@ test('another shard applies its own users, and a follower that rejects writes us
   await site.move('a', 'b', [[0, 8191]])
   const admin = restOf(site.member('a', 2))
   const ann = { ...admin, token: 'ann:x' }
-  await call(restOf(site.leader('a')), '/acl/setuser/ann/on/>x/~*/+@write')
+  await call(restOf(site.leader('a')), '/acl/setuser/ann/on/>x/~*/+@read/+@write')
   await until(() => site.member('a', 2).serving.server.view.users.get('ann'))
   expect(await call(ann, '/incr/a')).toBe('200 {"result":1}')
   expect(await call(admin, '/incr/b')).toBe('200 {"result":1}')

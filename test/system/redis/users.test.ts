@@ -87,6 +87,25 @@ for (const product of products) {
     expect(await varve('AUTH u0 pw')).toBe('+OK')
   })
 
+  test.runIf(product.isThere())(`no category allows more on data than in ${product.name}`, options, async () => {
+    await using source = await product.start()
+    await using target = await startServer({ password: 'secret' })
+    const [redis, varve] = [await connectTo({ path: source.path }), await connectTo({ port: target.port })]
+    await varve('AUTH root secret')
+    const known = new Set(wordsIn(await redis('COMMAND LIST')))
+    // The commands of a script are checked like all others.
+    const onData = runnable.filter(({ flags }) => flags.includes('read') || flags.includes('write'))
+    const compared = onData.filter((each) => known.has(displayNameOf(each)) && !each.flags.includes('script'))
+    for (const category of wordsIn(await varve('ACL CAT')).filter((name) => !/json|search|varve/.test(name))) {
+      expect(await varve(`ACL SETUSER ann reset on +@${category}`)).toBe('+OK')
+      const { access } = target.server.view.users.identityOf('ann')
+      const members = new Set(wordsIn(await redis(`ACL CAT ${category}`)))
+      const further = compared.filter((each) => canRun(access, each) && !members.has(displayNameOf(each)))
+      // Redis has SCAN among the slow commands, which tells more.
+      expect(further.map(displayNameOf), category).toEqual(category === 'slow' ? ['dbsize'] : [])
+    }
+  })
+
   test.runIf(product.isThere())(`the users of ${product.name} get no further key or channel`, options, async () => {
     await using source = await product.start()
     await using target = await startServer({ password: 'secret' })

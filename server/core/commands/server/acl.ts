@@ -7,6 +7,7 @@ import {
   type Arguments,
   acceptsCount,
   argument,
+  type CommandTable,
   categories,
   displayNameOf,
   shownText,
@@ -81,9 +82,9 @@ const getuser: Command = {
   arity: 3,
   summary: 'Tells what a user may. Passwords are not shown, only how many there are.',
   usage: '<user>',
-  serve: ({ server: { users } }, args) => {
+  serve: ({ server: { users, commands } }, args) => {
     const user = userNamed(users, nameIn(args))
-    return user === undefined ? missing : describe(user, users.isOpen)
+    return user === undefined ? missing : describe(user, users.isOpen, commands)
   }
 }
 
@@ -93,8 +94,8 @@ type Described = Omit<User, 'name' | 'hashing'>
 const userNamed = (users: Users, name: string): Described | undefined =>
   users.isOpen && name === users.guest.name ? { ...fullAccess, isOn: true, hashes: [] } : users.get(name)
 
-function describe(user: Described, needsNoPassword: boolean): Reply {
-  const { commands, keys, channels } = rulesByKind(user)
+function describe(user: Described, needsNoPassword: boolean, table: CommandTable): Reply {
+  const { commands, keys, channels } = rulesByKind(user, table)
   return mapReply({
     flags: arrayReply(
       [user.isOn ? 'on' : 'off', ...(needsNoPassword ? ['nopass'] : [])].map((flag) => textValue(flag))
@@ -178,9 +179,9 @@ const list: Command = {
   name: 'ACL LIST',
   arity: 2,
   summary: 'Lists the users with their rules, passwords left out.',
-  serve: ({ server: { users } }) => {
+  serve: ({ server: { users, commands } }) => {
     if (users.isOpen) return arrayReply([textValue('user default on nopass ~* &* +@all')])
-    return arrayReply(users.list().map((user) => latin1Value(`user ${user.name} ${rulesOf(user).join(' ')}`)))
+    return arrayReply(users.list().map((user) => latin1Value(`user ${user.name} ${rulesOf(user, commands).join(' ')}`)))
   }
 }
 

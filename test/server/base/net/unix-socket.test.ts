@@ -64,7 +64,7 @@ describe.runIf(skipUnless(...needsUnixSockets))('a Unix socket', () => {
   test('requires the login of the port', async () => {
     const path = newPath()
     await onSocket(path)
-    expect(await (await connectTo({ path }))('ACL SETUSER default on >a-long-secret allkeys allchannels +@admin')).toBe(
+    expect(await (await connectTo({ path }))('ACL SETUSER default on >a-long-secret allkeys allchannels +@all')).toBe(
       '+OK'
     )
     const client = await connectTo({ path })

@@ -36,7 +36,7 @@ describe('commands', () => {
       ['+@all -client +client|id', 'CLIENT ID', 'CLIENT GETNAME'],
       ['+@all -get', 'GETRANGE a 0 1;SET a 1', 'GET a'],
       ['+@all -set', 'SETNX a 1;GET a', 'SET a 1'],
-      ['-@all -@pubsub +@write', 'GET a;SET a 1', 'PUBLISH a b;CLIENT LIST'],
+      ['-@all -@pubsub +@read +@write', 'GET a;SET a 1', 'PUBLISH a b;CLIENT LIST'],
       ['-@all +@string -@write', 'GET a', 'SET a 1;EXISTS a'],
       ['+@all -@connection -@all', 'AUTH ada ada', 'PING;GET a']
     ] as const) {
@@ -54,7 +54,7 @@ describe('commands', () => {
   })
 
   test('they hold in transactions, scripts and client sessions', async () => {
-    const { admin, ada } = await start('~* +@write')
+    const { admin, ada } = await start('~* +@read +@write')
     const session = (await ada('VARVE.SESSION OPEN')).split(' ')[1]
     await admin('ACL SETUSER ada -@all +set +eval')
     expect([await ada('MULTI'), await ada('DEL a'), await ada('EXEC')].join()).toMatch(/^\+OK,-NOPERM .*,-EXECABORT/)
@@ -67,7 +67,7 @@ describe('commands', () => {
   })
 
   test('the line protocol follows the rules for SET, GET, DEL and RANGE', async () => {
-    const { server, admin } = await start('%W~* +@write -del')
+    const { server, admin } = await start('%W~* +@read +@write -del')
     const line = await clientOf(server)
     const expectReply = async (request: string, reply: string) =>
       expect(await line.exchange(`${request}\n`, reply)).toBe(reply)
@@ -84,7 +84,7 @@ describe('commands', () => {
   })
 
   test('a forwarded EVALSHA needs the right to EVALSHA, although the leader receives EVAL', async () => {
-    const users = await usersWith('ada', '~* +@write -eval')
+    const users = await usersWith('ada', '~* +@read +@write -eval')
     const { group } = await startCluster(() => ({ users, forwardsWrites: true }))
     for (const id of ids) {
       const ada = await group.connect(id)
@@ -146,7 +146,7 @@ APPLY IFVALUE r 1 PUT r 2;FLUSHDB`
   })
 
   test('plain GET and SET keep to grants for all keys', async () => {
-    const { admin, ada } = await start('%W~* +@write')
+    const { admin, ada } = await start('%W~* +@read +@write')
     expect([await ada('SET a 1'), await ada('GET a')].join()).toMatch(/^\+OK,-NOPERM /)
     await admin('ACL SETUSER ada resetkeys %R~*')
     expect([await ada('GET a'), await ada('SET a 2')].join()).toMatch(/^\$1 1,-NOPERM /)
@@ -173,7 +173,7 @@ describe('ACL', () => {
   })
 
   test('LOG has each refusal once, with its reason and context, and at most 128', async () => {
-    const { admin, ada } = await start('~a* +@write -get')
+    const { admin, ada } = await start('~a* +@read +@write -get')
     const entries = async (words = '') =>
       [...(await admin(`ACL LOG${words}`)).matchAll(/count :(\d+)((?: \S+){16})/g)].map(([, count, rest = '']) =>
         [count, ...rest.split(' ').filter((_, i) => i > 0 && i % 4 === 0)].join(' ')

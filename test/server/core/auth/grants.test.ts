@@ -177,7 +177,7 @@ describe('grants', () => {
   })
 
   test('the write role writes granted keys only, with every kind of command', async () => {
-    const { server } = await start({ bob: '~b:* +@write' })
+    const { server } = await start({ bob: '~b:* +@read +@write' })
     await expectReplies(await as(server, 'bob'), [
       ['SET b:1 x', '+OK\r\n'],
       ['GET b:1', '$1\r\nx\r\n'],
@@ -205,7 +205,7 @@ describe('grants', () => {
   })
 
   test('changed grants apply to a queued transaction', async () => {
-    const { server, users, store } = await start({ bob: '~b:* +@write' })
+    const { server, users, store } = await start({ bob: '~b:* +@read +@write' })
     const client = await as(server, 'bob')
     await expectReplies(client, [
       ['MULTI', '+OK\r\n'],
@@ -234,7 +234,7 @@ describe('grants', () => {
   })
 
   test('grants apply to the line protocol too', async () => {
-    const { server } = await start({ ada: '~app:* +@write' })
+    const { server } = await start({ ada: '~app:* +@read +@write' })
     const client = await clientOf(server)
     client.send('AUTH ada ada\nPUT app:1 x\nPUT b x\nGET b\nSCAN app: app;\nSCAN a b\nSTATUS\nQUIT\n')
     const noKeyLine = '-NOPERM this user has no permissions to access one of the keys used as arguments\n'
@@ -246,13 +246,13 @@ describe('grants', () => {
 test('an admin manages users with ACL, and they survive a restart', async () => {
   const { server, store } = await start()
   await expectReplies(await as(server, 'default', 'secret'), [
-    ['ACL SETUSER ada on >pass ~app:* &news:* +@write', '+OK\r\n'],
+    ['ACL SETUSER ada on >pass ~app:* &news:* +@read +@write', '+OK\r\n'],
     [
       'ACL SETUSER ada ~a*b',
       '-ERR Error in ACL SETUSER: a grant is a prefix with a star at its end, or one whole name: app:* or app:counter\r\n'
     ],
     ['ACL USERS', '*2\r\n$3\r\nada\r\n$7\r\ndefault\r\n'],
-    ['ACL LIST', `*2\r\n${bulk('user ada on ~app:* &news:* +@write')}${bulk('user default on ~* &* +@all')}`],
+    ['ACL LIST', `*2\r\n${bulk('user ada on ~app:* &news:* +@read +@write')}${bulk('user default on ~* &* +@all')}`],
     ['ACL GETUSER nobody', '$-1\r\n'],
     ['ACL DELUSER default', '-ERR default is the last admin: make another one first\r\n'],
     ['ACL NOPE', "-ERR unknown subcommand 'NOPE'. Try ACL HELP.\r\n"]
@@ -277,9 +277,9 @@ test('a server without users is open until the first user is created', async () 
     ['ACL LIST', `*1\r\n${bulk('user default on nopass ~* &* +@all')}`],
     [
       'ACL SETUSER bob on >x +@read',
-      '-ERR Error in ACL SETUSER: the first user must be an admin: on >password allkeys allchannels +@admin\r\n'
+      '-ERR Error in ACL SETUSER: the first user must be an admin: on >password allkeys allchannels +@all\r\n'
     ],
-    ['ACL SETUSER ada on >x ~* &* +@admin', '+OK\r\n'],
+    ['ACL SETUSER ada on >x ~* &* +@all', '+OK\r\n'],
     ['ACL LIST', noAuth],
     ['AUTH ada x', '+OK\r\n'],
     ['ACL WHOAMI', '$3\r\nada\r\n']
@@ -296,7 +296,7 @@ test('a server without users refuses the login of an unknown user as Redis does,
 })
 
 test('no reply contains a password', async () => {
-  const { server } = await start({ ada: '~* &* +@admin' })
+  const { server } = await start({ ada: '~* &* +@all' })
   const client = await as(server, 'default', 'secret')
   client.send(respOf('ACL', 'SETUSER', 'bob', 'on', '>hunter2', '~*'))
   client.send(respOf('AUTH', 'bob', 'hunter3'))

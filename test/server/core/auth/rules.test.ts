@@ -10,9 +10,16 @@ describe('rules', () => {
   test.each([
     ['on ~app:* &news +@read', 'on ~app:* &news +@read'],
     ['allkeys allchannels +@all', 'off ~* &* +@all'],
-    ['+@admin -@admin', 'off +@write'],
+    ['+@all -@admin', 'off +@read +@write'],
+    ['+@admin -@admin', 'off -@all'],
+    ['+@write', 'off -@all +@write'],
+    ['+@read +@admin', 'off +@read +@admin'],
+    ['+@admin +@write +@read', 'off +@all'],
+    ['+@connection +@read +@write', 'off -@all +@connection +@read +@write'],
+    ['+@blocking', 'off -@all +@blocking -changes'],
+    ['+@read +@blocking', 'off +@read +@blocking'],
     ['+@all -@write', 'off +@read'],
-    ['+@write +@read', 'off +@write'],
+    ['+@write +@read', 'off +@read +@write'],
     ['+@write -@read', 'off -@all'],
     ['~a ~b* ~a resetkeys ~c', 'off ~c -@all'],
     ['on +@all ~* reset', 'off -@all'],
@@ -25,7 +32,7 @@ describe('rules', () => {
     ['%R~a* %w~b %RW~c* %R~d %W~d ~e %R~e', 'off %R~a* %W~b ~c* ~d ~e -@all']
   ])('%s gives %s', async (text, after) => {
     const ruled = await applyRules(newUser('ada'), rules(text), commands)
-    expect('user' in ruled ? rulesOf(ruled.user).join(' ') : ruled).toBe(after)
+    expect('user' in ruled ? rulesOf(ruled.user, commands).join(' ') : ruled).toBe(after)
   })
 
   test.each([
@@ -33,7 +40,7 @@ describe('rules', () => {
     ['~', 'a grant is a prefix with a star at its end, or one whole name: app:* or app:counter'],
     ['&n?ws', 'a grant is a prefix with a star at its end, or one whole name: app:* or app:counter'],
     ['%X~a', 'a grant of keys begins with ~, %R~, %W~ or %RW~'],
-    ...['nothing', '@nothing', '__proto__', 'client|nothing', 'select|0'].map((name) => [
+    ...['nothing', '@nothing', '@only-write', '__proto__', 'client|nothing', 'select|0'].map((name) => [
       `+${name}`,
       `'${name}' is no command or category; ACL CAT lists the categories, and COMMAND LIST the commands`
     ]),

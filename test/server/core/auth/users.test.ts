@@ -107,7 +107,7 @@ describe('users', () => {
     await users.change('bob', rules('on >x ~b:* +@read'))
     const login = await users.login('bob', bytes('x'), '')
     if (!('identity' in login)) throw new Error('bob cannot log in')
-    await users.change('bob', rules('~c +@write'))
+    await users.change('bob', rules('~c +@read +@write'))
     expect(login.identity.access.role).toBe('write')
     expect(canAccessKey(login.identity.access, bytes('c'))).toBe(true)
     await users.change('bob', rules('off'))

@@ -148,16 +148,16 @@ test('the roles of users that varve 0.2.0 has stored, and the categories, cover 
   const changing =
     /SET|DEL|INCR|PUSH|POP|MOVE|INSERT|TRIM|ADD|STORE|^[LSZ]REM|^X(READ)?GROUP|XACK|CLAIM|EXPIRE(AT)?$|PERSIST|GETEX/
   expect(await allowedBy('+@read')).toEqual(namesOf(requests).filter((name) => !changing.test(name)))
-  expect([await allowedBy('+@write'), await allowedBy('+@string')]).toEqual([namesOf(requests), []])
+  expect([await allowedBy('+@read', '+@write'), await allowedBy('+@string')]).toEqual([namesOf(requests), []])
   // A role without rules is all that a record of version 1 has.
-  await allowedBy('+@write')
+  await allowedBy('+@read', '+@write')
   expect(users.get('ada')).toMatchObject({ role: 'write', rules: [] })
   for (const { group } of Object.values(verbs))
     expect(await allowedBy(`+@${group.replace('-', '')}`)).toEqual(namesOf(examplesOf(group, 'key')))
 })
 
 test('grants', async () => {
-  const users = await usersWith('ada', '+@write')
+  const users = await usersWith('ada', '+@read +@write')
   const { call, connect } = await filledWorld({ users })
   const ada = await connect()
   await ada('AUTH', 'ada', 'ada')
@@ -196,7 +196,7 @@ test('grants', async () => {
 })
 
 test('grants cover each key after numkeys, and each side of STORE and MOVE commands', async () => {
-  const users = await usersWith('ada', '+@write ~own:* %R~r:* %W~w:*')
+  const users = await usersWith('ada', '+@read +@write ~own:* %R~r:* %W~w:*')
   const { connect } = await filledWorld({ users })
   const ada = await connect()
   await ada('AUTH', 'ada', 'ada')

@@ -55,7 +55,7 @@ test('a repeated DBSIZE does not read all keys, and a user counts only those tha
   expect(store.engineStats().reads.entriesScanned - before).toBeLessThan(1_500)
   await admin('ACL SETUSER default on >secret ~* +@all')
   await admin('AUTH secret')
-  await admin('ACL SETUSER user on >secret ~k:1* ~xk:7 %W~k:2* +@write')
+  await admin('ACL SETUSER user on >secret ~k:1* ~xk:7 %W~k:2* +@read +@write')
   await user('AUTH user secret')
   expect(await transaction(user, 'DBSIZE; SET k:1x 1; SET k:2x 1; DBSIZE')).toBe('*4 :1112 +OK +OK :1113')
 })

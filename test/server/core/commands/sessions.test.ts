@@ -42,7 +42,7 @@ test('invalid requests are refused and write nothing', async () => {
 })
 
 test('a session has the grants of its user, and no other user can use it', async () => {
-  const { ask, once } = await start({ users: await usersWith('ann', '+@write ~ann:*') })
+  const { ask, once } = await start({ users: await usersWith('ann', '+@read +@write ~ann:*') })
   expect(await once('1 1 INCR ann:n')).toBe('*1 :1')
   expect(await once('2 1 INCR bob:n')).toMatch(/^\*1 -NOPERM/)
   await ask('AUTH default secret')

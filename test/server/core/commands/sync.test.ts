@@ -96,7 +96,7 @@ test('replicas, transactions and other users are refused', async () => {
   await ask('MULTI')
   expect(await ask('SYNC')).toMatch(/^-ERR .*transaction/)
   await ask('DISCARD')
-  for (const rules of ['~* +@write', '~app:* +@all']) {
+  for (const rules of ['~* +@read +@write', '~app:* +@all']) {
     await ask('AUTH secret')
     await ask(`ACL SETUSER ada reset on >pw ${rules}`)
     await ask('AUTH ada pw')

@@ -99,7 +99,7 @@ test('expired entries are not returned', async () => {
 
 test('requests of a user with grants are not answered as bursts', async () => {
   const { store, calls } = await countedStore()
-  const peer = await peerOf(store, { users: await usersWith('ann', '+@write ~a*') })
+  const peer = await peerOf(store, { users: await usersWith('ann', '+@read +@write ~a*') })
   const refused = /^-NOPERM .*\r\n$/
   const replies = await peer.ask([requestOf('AUTH', 'ann', 'ann'), set('a', '1'), get('a'), get('b'), set('b', '1')])
   expect(replies.slice(0, 3)).toEqual(['+OK\r\n', '+OK\r\n', '$1\r\n1\r\n'])

@@ -39,7 +39,7 @@ test.each([
 
 test('a user neither changes libraries nor gains rights by a function', async () => {
   const { ask, other } = await start({ users: await usersWith('root', 'on >pw +@all ~* &*') })
-  for (const line of ['AUTH root pw', 'ACL SETUSER app on >pw +@write ~app:*']) await ask(line)
+  for (const line of ['AUTH root pw', 'ACL SETUSER app on >pw +@read +@write ~app:*']) await ask(line)
   await ask('FUNCTION LOAD', library("return redis.call('get', 'secret')"))
   expect(await other('AUTH app pw')).toBe('+OK')
   for (const line of ['FCALL f 0', 'FUNCTION FLUSH', 'FUNCTION DELETE of_f', 'FUNCTION LOAD x', 'SHUTDOWN'])

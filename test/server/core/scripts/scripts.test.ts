@@ -71,7 +71,7 @@ describe.each(threads)('on the %s thread', (_, prefix) => {
   })
 
   test('role and grants hold inside a script', async () => {
-    const { ask, other: admin } = await start({ users: await usersWith('ada', '~app:* &news +@write') })
+    const { ask, other: admin } = await start({ users: await usersWith('ada', '~app:* &news +@read +@write') })
     await Promise.all([ask('AUTH ada ada'), admin('AUTH secret')])
     await admin('MSET app:1 1 secret 2')
     const call = (line: string) => ask('EVAL', `${prefix} return redis.call(unpack(ARGV))`, 0, ...line.split(' '))
@@ -189,7 +189,7 @@ describe('a script without an end', () => {
   })
 
   test('lets other clients work, and can be killed by an admin but not by another user', async () => {
-    const { server, ask, other } = await start({ users: await usersWith('ada', 'allkeys +@write') })
+    const { server, ask, other } = await start({ users: await usersWith('ada', 'allkeys +@read +@write') })
     const admin = await connectTo(server.address)
     await Promise.all([ask('AUTH secret'), admin('AUTH secret'), other('AUTH ada ada')])
     const running = ask('EVAL', 'while true do end', 0)
