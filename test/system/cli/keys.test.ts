@@ -414,7 +414,7 @@ describe('calls', () => {
   const undefinedKey = { encryptionKey: undefined }
   const unset = { ok: false, said: expect.stringMatching(/^VARVE_INVALID_ARGUMENT .* is undefined.*\.\.\.\(key && /m) }
 
-  test.each([
+  test.each<readonly [string, Row | undefined]>([
     ...['open', 'VarveLevel', 'KeyvVarve', 'varveDriver'].map((name) => [name, rows[name]?.[0]] as const),
     ['shared', opening({ shared: true })],
     ['restoreIfMissing', opening({ archive: { url: urlOf(scratch()), restoreIfMissing: true } })]
