@@ -4,7 +4,7 @@ import { endpointOf } from '../../base/topology/view.ts'
 import { type Access, readsAllKeys } from '../../core/auth/access.ts'
 import { canRun, hasRole, standIn } from '../../core/auth/command-rules.ts'
 import type { ServedCluster, ServerView } from '../../core/commands/base/caller.ts'
-import { isOnline, lagOfMember } from '../../core/commands/cluster/replicas.ts'
+import { isConnected, lagOfMember } from '../../core/commands/cluster/replicas.ts'
 import { openImportNote } from '../../core/store/open-import.ts'
 import { excerpt } from './keys.ts'
 
@@ -34,6 +34,8 @@ export function overviewOf(server: ServerView, access: Access): object {
     cluster: cluster && { term: cluster.view.term, members: membersOf(cluster, access), health: cluster.assess() },
     backups: canRun(access, backupStatus) ? backups?.status : { newestMs: backups?.status.newestMs },
     archive: archiveOf(server, access),
+    // The server stays ready, because its clients have to delete keys.
+    isOverQuota: server.activity.quota.isExceeded,
     openImport: phase && openImportNote(phase),
     // Requests contain the keys and values of all users.
     slow: canRun(access, slowLogGet) && readsAllKeys(access) ? slowRequestsOf(server) : undefined
@@ -52,7 +54,7 @@ const membersOf = (cluster: ServedCluster, access: Access): object[] =>
     name: member.name,
     role: member.role,
     isOwn: member.id === cluster.view.ownId,
-    isOnline: isOnline(cluster, member),
+    isOnline: isConnected(cluster, member),
     isDrained: member.id === cluster.view.drains?.member?.id,
     lag: lagOfMember(cluster, member),
     snapshot: cluster.view.catchUpOf?.(member.id)?.snapshot,

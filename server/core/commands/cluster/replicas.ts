@@ -12,14 +12,16 @@ export function replicasOf({ view }: ServedCluster): readonly ClusterMember[] {
 const peerOf = ({ view }: ServedCluster, id: string): PeerProgress | undefined =>
   view.peers.find((peer) => peer.id === id)
 
+/** Whether this member reaches the other one. A member whose connection is not known counts as connected. */
+export const isConnected = (cluster: ServedCluster, { id }: ClusterMember): boolean =>
+  id === cluster.view.ownId || peerOf(cluster, id)?.isConnected !== false
+
 /**
- * The last known leader counts as online until there has been no leader for longer than an election takes. Other
- * members are online while they are connected; a member whose connection is not known counts as online.
+ * What clients of Redis are told. To them the last known leader is the master, which is online until there has been no
+ * leader for longer than an election takes, whether its process runs or not.
  */
-export function isOnline(cluster: ServedCluster, { id }: ClusterMember): boolean {
-  if (id === lastLeaderOf(cluster.view)?.id) return !cluster.watch.isDown
-  return id === cluster.view.ownId || peerOf(cluster, id)?.isConnected !== false
-}
+export const isOnline = (cluster: ServedCluster, member: ClusterMember): boolean =>
+  member.id === lastLeaderOf(cluster.view)?.id ? !cluster.watch.isDown : isConnected(cluster, member)
 
 /** The last log index of the member, as far as this member knows. */
 export function offsetOf(cluster: ServedCluster, { id }: ClusterMember): number {

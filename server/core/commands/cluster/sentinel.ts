@@ -19,7 +19,7 @@ import type { Broker, Subscriber } from '../../services/pubsub/broker.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { isOnline, offsetOf, replicasOf } from './replicas.ts'
+import { isConnected, isOnline, offsetOf, replicasOf } from './replicas.ts'
 
 const notClustered = errorReply('This instance has sentinel support disabled: it is no member of a cluster')
 /** Tools such as RedisInsight take every server that answers SENTINEL for a Sentinel. */
@@ -213,10 +213,6 @@ const ckquorum = subcommand('CKQUORUM', {
       : errorReply(`${usable} usable Sentinels. Not enough to elect a leader`, 'NOQUORUM')
   })
 })
-
-/** The actual connection state, while `isOnline` assumes for some time that the last leader is online. */
-const isConnected = ({ view }: ServedCluster, { id }: ClusterMember): boolean =>
-  view.peers.find((peer) => peer.id === id)?.isConnected !== false
 
 const myid = subcommand('MYID', {
   arity: 2,

@@ -38,7 +38,7 @@ import { syntaxError } from '../base/arguments.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { isOnline, lagOfMember } from './replicas.ts'
+import { isConnected, lagOfMember } from './replicas.ts'
 
 const notClustered = errorReply('this server runs alone: it is no member of a cluster')
 
@@ -307,7 +307,7 @@ function memberReply(cluster: ServedCluster, member: ClusterMember): Reply {
     ['port', integerReply(member.port)],
     ['tls', integerReply(member.tls ? 1 : 0)],
     ['role', textValue(member.role)],
-    ['online', integerReply(isOnline(cluster, member) ? 1 : 0)],
+    ['online', integerReply(isConnected(cluster, member) ? 1 : 0)],
     ['lag', lag === undefined ? missing : integerReply(lag)],
     ['shortage', shortageReply(cluster.view.shortageOf?.(member.id))],
     ['lookup', lookup && textValue(lookup.state)],

@@ -29,6 +29,10 @@ const stateTexts = {
   unchecked: 'not checked'
 }
 
+const leaderText = (name) => `Member ${name} is the leader.`
+/** The member that the last transfer has made the leader. */
+let chosen
+
 /** The text, line and tone of the tile for the health; undefined if the cluster is healthy. */
 export function clusterFault({ verdict, findings }) {
   if (verdict === 'healthy') return undefined
@@ -53,6 +57,8 @@ export function showMembers({ cluster }, mayAct) {
   const leader = cluster?.members.find(({ role }) => role === 'leader')
   byId('cluster').hidden = cluster === undefined
   if (cluster === undefined) return
+  if ((leader?.name !== chosen || !leader?.isOnline) && byId('message').textContent === leaderText(chosen))
+    setText('message', '')
   const { verdict, summary, findings } = cluster.health
   setText('cluster-health', summary)
   byId('cluster-health').className = verdicts[verdict]?.tone ?? 'note'
@@ -95,7 +101,8 @@ function memberRow({ name, role, isOwn, isOnline, isDrained, lag, address }, fin
 
 async function transfer(member) {
   const { result } = await call('action', { action: 'transfer', member })
-  return `Member ${result} is the leader.`
+  chosen = result
+  return leaderText(chosen)
 }
 
 async function remove(member) {

@@ -4,8 +4,6 @@ import { clusterFault } from './members.js'
 import { shardFaults } from './shards.js'
 import { byId, count, element, percent, setChildren, size, timeOf } from './shared.js'
 
-const healthTexts = { ok: 'Healthy', slowed: 'Writes slowed', stopped: 'Disk full', poisoned: 'Log failed' }
-
 const counted = (number, one, many = `${one}s`) => `${count(number)} ${number === 1 ? one : many}`
 const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 
@@ -14,22 +12,24 @@ export const keysText = ({ keys, isExact }) => (keys === undefined ? '…' : `${
 
 const damaged = { text: 'Damaged', line: 'Some reads fail: run varve verify', tone: 'bad' }
 
-function healthOf({ tree: { health, isDamaged }, faults: [fault], archive, cluster, shard, openImport }) {
+/** The most urgent fault comes first. `faults` are those of /readyz. */
+function faultOf({ tree: { health, isDamaged }, faults: [fault], isOverQuota, archive, cluster, shard, openImport }) {
   const ofCluster = cluster && clusterFault(cluster.health)
-  if (isDamaged && fault === undefined) return { name: 'Health', ...damaged }
-  if (health === 'ok' && fault === undefined && archiveFault(archive) !== undefined)
-    return { name: 'Health', text: 'Not archived', line: archiveFault(archive), tone: 'bad' }
   const [shardFault] = shardFaults(shard)
-  if (health === 'ok' && fault === undefined && shardFault !== undefined)
-    return { name: 'Health', text: 'Check the shards', line: shardFault, tone: 'bad' }
-  if (health === 'ok' && fault === undefined && openImport !== undefined)
-    return { name: 'Health', text: 'Import open', line: 'Keys do not expire', tone: 'bad' }
-  if (fault === undefined && ofCluster !== undefined && (health === 'ok' || ofCluster.tone === 'bad'))
-    return { name: 'Health', ...ofCluster }
-  const text = health === 'ok' && fault !== undefined ? 'Not ready' : healthTexts[health]
-  const line = health === 'slowed' ? 'Compactions do not keep up' : 'All checks pass'
-  return { name: 'Health', text, line: capital(fault ?? line), tone: text === healthTexts.ok ? 'good' : 'bad' }
+  const takesWrites = health === 'ok' || health === 'slowed'
+  if (fault !== undefined) return { text: takesWrites ? 'Not ready' : 'Writes refused', line: capital(fault) }
+  if (isDamaged) return damaged
+  if (isOverQuota) return { text: 'Writes refused', line: 'The data exceeds maxmemory: delete keys, or raise it' }
+  if (health === 'slowed' && ofCluster?.tone !== 'bad')
+    return { text: 'Writes slowed', line: 'Compactions do not keep up' }
+  if (archiveFault(archive) !== undefined) return { text: 'Not archived', line: archiveFault(archive) }
+  if (shardFault !== undefined) return { text: 'Check the shards', line: shardFault }
+  if (openImport !== undefined) return { text: 'Import open', line: 'Keys do not expire' }
+  return ofCluster
 }
+
+const healthy = { text: 'Healthy', line: 'All checks pass', tone: 'good' }
+const healthOf = (state) => ({ name: 'Health', tone: 'bad', ...(faultOf(state) ?? healthy) })
 
 function leaderOf({ cluster }) {
   if (cluster === undefined) return { name: 'Mode', text: 'Stand-alone', line: 'No cluster' }
