@@ -55,6 +55,8 @@ interface Call {
   readonly signal: AbortSignal
   readonly end: () => void
   readonly hasEnded: () => boolean
+  /** That of its latest connection. */
+  caller?: Caller
 }
 
 type Commands = Exclude<RestRequest, { kind: 'events' }>
@@ -171,12 +173,15 @@ export class RestApi {
       output.stopWaiting()
     }
     let grace: NodeJS.Timeout | undefined
-    const stopWatching = tokens.onRevoked(bearer, () => (grace ??= setTimeout(end, revokedMs).unref()))
+    const hasEnded = (): boolean => signal.aborted || grace !== undefined
+    const call: Call = { request, response, bearer, input, output, signal, end, hasEnded }
+    const stopWatching = tokens.onRevoked(bearer, () => {
+      grace ??= setTimeout(end, revokedMs).unref()
+      this.#unblock(call)
+    })
     response.once('close', end)
     this.#callCount++
     try {
-      const hasEnded = (): boolean => signal.aborted || grace !== undefined
-      const call = { request, response, bearer, input, output, signal, end, hasEnded }
       const outcome = await this.#readAndRun(call)
       input.release()
       if (outcome.kind === 'events') return await streamEvents(outcome.words, this.#connect(call), response, output)
@@ -191,6 +196,15 @@ export class RestApi {
       clearTimeout(grace)
       end()
     }
+  }
+
+  /** A blocked command takes nothing more. If it has just taken an element, its reply is still sent. */
+  #unblock({ caller, output, end }: Call): void {
+    const { view } = this.#options.server
+    const wait = caller && view.waits.of(caller)
+    if (wait !== undefined) wait.end('release')
+    // It waits at another shard, or has not begun to wait.
+    else if ([...output.awaited].some((words) => mayBlock(view, words))) end()
   }
 
   /** The result does not refer to the body, so a slow reader does not keep it in memory. */
@@ -245,7 +259,9 @@ export class RestApi {
     }
   }
 
-  #connect({ bearer: { identity }, request, response, signal, hasEnded }: Call): RespConnection {
+  #connect(call: Call): RespConnection {
+    const { request, response, signal, hasEnded } = call
+    const { identity } = call.bearer
     if (hasEnded()) throw new HttpError(401, 'The token was revoked.')
     const { server, hasStaleReads } = this.#options
     let caller: Caller | undefined
@@ -256,6 +272,7 @@ export class RestApi {
       socket.destroy()
       throw this.#turnAway(response)
     }
+    call.caller = caller
     // Clients send this header, even if it is empty, unless their option readYourWrites is off.
     caller.readsLatest = hasStaleReads && request.headers['upstash-sync-token'] !== undefined
     const connection = new RespConnection(socket)

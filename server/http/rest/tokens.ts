@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { invalid } from '../../../lib/internal/base.ts'
 import { missingTokenFault } from '../../core/auth/exposure.ts'
-import { passwordsOf } from '../../core/auth/logins.ts'
+import { isImported } from '../../core/auth/password.ts'
 import { type Identity, Users } from '../../core/auth/users.ts'
 import { HttpError } from '../answer.ts'
 import { type Credentials, logIn } from '../clients.ts'
@@ -62,16 +62,20 @@ export class RestTokens {
   /** Calls the listener when the token has become invalid, until the returned function is called. */
   onRevoked({ identity, credentials, address }: Bearer, listener: () => void): () => void {
     const users = this.#users
-    let passwords = passwordsOf(users.get(identity.name))
+    const hashesOf = (): string[] =>
+      users.get(identity.name)?.isOn === true ? (users.passwordsOf(identity.name) ?? '').split(',') : []
+    let hashes = hashesOf()
     return users.onChange(() => {
-      const before = passwords
-      passwords = passwordsOf(users.get(identity.name))
-      if (credentials === undefined) {
-        if (!users.isOpen) listener()
-      } else if (passwords !== before) {
-        const { user, password } = credentials
-        users.login(user, password, address).then((login) => 'fault' in login && listener(), listener)
-      }
+      if (credentials === undefined) return users.isOpen ? undefined : listener()
+      const before = hashes
+      hashes = hashesOf()
+      const kept = before.filter((hash) => hashes.includes(hash))
+      if (kept.length === before.length) return
+      // A login takes a while, in which a blocked command could take an element. So it decides only the unclear cases:
+      // one of several passwords has gone, or another member may have replaced an imported hash.
+      if (hashes.length === 0 || (kept.length === 0 && !before.some(isImported))) return listener()
+      const { user, password } = credentials
+      users.login(user, password, address).then((login) => 'fault' in login && listener(), listener)
     })
   }
 }

@@ -60,6 +60,17 @@ test('a token has the present rights of its user, also after a restart, and is n
   expect(`${denials} ${logged}`).not.toContain('secret')
 })
 
+test.each(['resetpass >other', 'off'])('a blocked request takes no element after "%s"', async (rules) => {
+  const server = await servedRest({ auth: { password: 'secret' } })
+  const admin = redisOf(server)
+  await admin.call('ACL', ...'SETUSER ann on >mine ~* +@all'.split(' '))
+  const waiting = call({ ...server.rest, token: 'ann:mine' }, '/blpop/jobs/0')
+  await until(async () => (await admin.info('clients')).includes('blocked_clients:1'))
+  await Promise.all([admin.call('ACL', 'SETUSER', 'ann', ...rules.split(' ')), admin.rpush('jobs', 'one')])
+  expect(await waiting).not.toMatch(/^200 /)
+  expect(await admin.llen('jobs')).toBe(1)
+})
+
 test.each([{}, { auth: { password: 'right' } }])('wrong tokens are throttled with %o', async (config) => {
   const { rest } = await servedRest(config)
   await until(async () => (await call({ ...rest, token: 'default:wrong' }, '/ping')).startsWith('429 '))
