@@ -125,7 +125,7 @@ function start(node) {
 function show(node, line) {
   // The hints that each node prints at its start do not fit a shard.
   if (!isSharded || !/^ {2}(data|http|open|try|or|stop) /.test(line)) console.log(`${node.name} | ${line}`)
-  node.url ??= /(http:\S+\/)readyz/.exec(line)?.[1]
+  node.url ??= /^ {2}open +(http\S+)/.exec(line)?.[1]
   // This is the last line of the banner.
   if (node.isReady || !line.startsWith('  stop ')) return
   node.isReady = true

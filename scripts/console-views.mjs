@@ -89,9 +89,9 @@ async function skipHalf(page) {
 }
 
 async function startServer(directory) {
-  const [httpPort] = await steadyPorts(1)
-  const server = await serving(spawnVarve(['--data-dir', directory, '--port', '0', '--http-port', String(httpPort)]))
-  return { url: `http://127.0.0.1:${httpPort}/`, pid: server.child.pid, stop: () => server.end('SIGTERM') }
+  const server = await serving(spawnVarve(['--data-dir', directory, '--port', '0', '--http-port', '0']))
+  const [, url] = /open +(\S+)/.exec(await server.printed(/ in a browser/))
+  return { url, pid: server.child.pid, stop: () => server.end('SIGTERM') }
 }
 
 async function startConsole(directory) {

@@ -22,7 +22,7 @@ interface ConsoleFlags {
 export const consoleCommand = (): Command =>
   new Command('console')
     .description('show a data directory in the browser, read-only, also while a program writes to it')
-    .argument('<dir>', 'data directory')
+    .argument('<dir>', 'data directory; for a running server, see "varve console-url"')
     .option('-h, --host <host>', 'address to listen on', parseHost, '127.0.0.1')
     .option('-p, --port <port>', 'port to listen on; 0 selects a free one', parsePort, 0)
     .option('--json', 'print the URL and the directory as one line of JSON')

@@ -26,6 +26,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     serve: async () => (await import('./serve/serve.ts')).serveCommand(),
     ping: async () => (await import('./ping.ts')).pingCommand(),
     status: async () => (await import('./status.ts')).statusCommand(),
+    'console-url': async () => (await import('./console-url.ts')).consoleUrlCommand(),
     config: async () => (await import('./config.ts')).configCommand(),
     user: async () => (await import('./user.ts')).userCommand(),
     function: async () => (await import('./function.ts')).functionCommand(),

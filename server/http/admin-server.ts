@@ -7,7 +7,7 @@
 //   /canstop   like /readyz: 200 if the cluster can do without this member
 //   /clusterz  like /readyz: 200 if each slot has one owner, which all shards reach
 //   /metrics   all metrics in the text format of Prometheus
-//   /          the console (console/routes.ts)
+//   /          the console (console/routes.ts), also at /<token>/
 //   all else   the REST API, if it is on (rest/api.ts)
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
@@ -15,6 +15,7 @@ import type { Socket } from 'node:net'
 import { keepAliveOptions } from '../base/net/keep-alive.ts'
 import { TlsAcceptor, type TlsOptions } from '../base/net/tls.ts'
 import type { Answer } from './answer.ts'
+import { tokenPathIn } from './url-token.ts'
 
 export interface AdminOptions {
   readonly host: string
@@ -64,7 +65,7 @@ const restIsOff = JSON.stringify({ error: 'ERR Redis over HTTP is off. Turn it o
 const consoleIsBusy = JSON.stringify({ error: 'The console has too many calls in progress. Try again.' })
 
 const isForRest = ({ method, url = '/' }: IncomingMessage): boolean =>
-  /^\/(\?|$)/.test(url) ? method !== 'GET' && method !== 'HEAD' : !ownPaths.test(url)
+  /^\/(\?|$)/.test(url) ? method !== 'GET' && method !== 'HEAD' : !ownPaths.test(url) && tokenPathIn(url) === ''
 
 export class AdminServer {
   readonly #http: Server

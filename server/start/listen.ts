@@ -4,6 +4,7 @@ import { messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
 import { connectionsFor, ioThreadsFor, usableCores } from '../base/config/machine.ts'
 import { version } from '../base/config/version.ts'
+import { endpointText, isWildcard } from '../base/net/addresses.ts'
 import type { Address } from '../base/net/connection.ts'
 import { isLoopback } from '../base/net/loopback.ts'
 import type { TlsOptions } from '../base/net/tls.ts'
@@ -33,7 +34,7 @@ export const keysAsNames: SettingNames = { host: 'server.host', port: 'the optio
 export async function listen(
   parts: Pick<
     ServerOptions,
-    'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls' | 'plainPaths'
+    'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls' | 'plainPaths' | 'consoleUrl'
   >,
   config: ServerConfig,
   log: Log,
@@ -182,6 +183,17 @@ export async function openConsole(
     checks,
     onAction
   })
+}
+
+/** Undefined if the server has no console. */
+export function consoleUrlOf(
+  started: { readonly http?: AdminServer | undefined; readonly console?: ConsoleApi | undefined },
+  { http, tls }: ServerConfig
+): string | undefined {
+  if (started.http === undefined || started.console === undefined) return undefined
+  const { host, port } = started.http.address
+  const own = `http${tls.clientAuth ? 's' : ''}://${endpointText({ host: isWildcard(host) ? 'localhost' : host, port })}`
+  return `${http.publicUrl?.replace(/\/$/, '') ?? own}${started.console.path}`
 }
 
 export async function openRest(

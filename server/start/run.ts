@@ -23,7 +23,7 @@ import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
 import { logWaits } from './archive.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
-import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import { consoleUrlOf, listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
 import { PlainPaths } from './plain-paths.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
@@ -114,6 +114,7 @@ export async function runServer(host: Host): Promise<void> {
       backups: components.backups,
       stalls: components.stalls,
       plainPaths: components.plainPaths.list,
+      consoleUrl: () => consoleUrlOf(components, config),
       configFile,
       ...(onShutdown && { onShutdown })
     }
@@ -124,11 +125,10 @@ export async function runServer(host: Host): Promise<void> {
     components.console = await openConsole(server, served, config, log)
     components.rest = await openRest(server, config, log)
     const address = config.server.hasTcp ? server.address : undefined
-    const socket = server.view.socket?.path
-    const http = components.http?.address
-    const { isEncrypted } = database.stats().encryption
-    log.info({ dataDir, isEncrypted, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
-    host.onServing({ server, served, dataDir, address, socket, http })
+    announce(
+      { server, served, dataDir, address, socket: server.view.socket?.path, http: components.http?.address },
+      host
+    )
     drainAtRemoval(server, log)
     await Promise.race([stopped, ...failures])
     await served.handOver()
@@ -146,6 +146,13 @@ export async function runServer(host: Host): Promise<void> {
   log.info('stopped')
 }
 
+function announce(serving: Serving, host: Host): void {
+  const { server, served, dataDir, address, socket, http } = serving
+  const { isEncrypted } = served.database.stats().encryption
+  host.log.info({ dataDir, isEncrypted, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
+  host.onServing(serving)
+}
+
 function checkedConfig({ effective, isEmbedded, log }: Host): ServerConfig {
   const { faults, warnings } = validate(effective, { isEmbedded })
   if (faults.length > 0) throw invalid(faults.join('\n'))
@@ -157,6 +164,7 @@ async function stop(components: ServerComponents): Promise<void> {
   components.stalls?.stop()
   components.plainPaths?.close()
   await Promise.all([components.server?.stop(), components.backups?.close(), components.stopRequests?.()])
+  components.console?.close()
   await components.rest?.close()
   await components.sharding?.close()
   await components.http?.stop()

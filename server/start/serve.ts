@@ -150,6 +150,17 @@ export class EmbeddedServer {
     )
   }
 
+  /**
+   * The URL of the console. On a server without users it has the token that gives access to the data, so keep it out of
+   * logs. Throws if the server has no console.
+   */
+  get consoleUrl(): string {
+    this.#checkOpen()
+    const url = this.#serving?.server.view.consoleUrl?.()
+    if (url !== undefined) return url
+    throw invalid('This server has no console. Give serve { config: { http: { port: 0 } } }.')
+  }
+
   /** The TCP port, also if the system has chosen it; undefined if there is none. */
   get port(): number | undefined {
     return this.#serving?.address?.port

@@ -88,6 +88,7 @@ export interface ServerOptions extends Listening {
   /** `reason` is set while the disk has stalled. */
   readonly stalls?: ServerView['stalls']
   readonly plainPaths?: ServerView['plainPaths']
+  readonly consoleUrl?: ServerView['consoleUrl']
   readonly limits?: Partial<Limits>
   /** The threads that send and receive for each plain listener, including the calling one. Default: 1. */
   readonly ioThreads?: number
@@ -550,6 +551,7 @@ export class Server {
       loadingMs,
       stalls,
       plainPaths: options.plainPaths,
+      consoleUrl: options.consoleUrl,
       nowMs: this.#clock.dateMs,
       monotonicMs: this.#clock.monotonicMs,
       after: this.#clock.after,

@@ -99,6 +99,7 @@ export interface ServerConfig {
     readonly port: number | undefined
     readonly rest: boolean
     readonly restToken: string | undefined
+    readonly publicUrl: string | undefined
     readonly console: boolean
     readonly consoleWrites: 'local' | 'all' | 'none'
   }
@@ -185,6 +186,7 @@ export function configOf(values: Values): ServerConfig {
       port: values['http.port'],
       rest: values['http.rest'],
       restToken: values['http.rest_token'],
+      publicUrl: values['http.public_url'],
       console: values['http.console'],
       consoleWrites: values['http.console_writes']
     },

@@ -55,6 +55,12 @@ const eventClasses: Reader<string> = {
   read: (value) => (typeof value === 'string' && /^(?=.*[KE])[Ag$lshzxeKEtmdnoc]+$/.test(value) ? value : undefined)
 }
 
+const baseUrl: Reader<string> = {
+  what: 'a URL that begins with http:// or https://, without a login or a query',
+  read: (value) =>
+    typeof value === 'string' && /^https?:\/\/[^\s?#@]+$/.test(value) && URL.canParse(value) ? value : undefined
+}
+
 const keys = {
   'node.id': key(integer(1, 2 ** 31), 1, 'number of this node'),
   'node.role': key(oneOf('leader', 'follower'), 'leader', '`leader`: campaigns first when the cluster begins'),
@@ -218,11 +224,15 @@ const keys = {
   ),
   'http.host': key(host, '127.0.0.1', 'address for health and metrics'),
   'http.port': optional(port, 'port for health and metrics; not set: off'),
+  'http.public_url': optional(
+    baseUrl,
+    'URL at which browsers reach this port through a proxy or a port mapping; the printed URL of the console begins with it'
+  ),
   'http.console': key(trueOrFalse, true, 'whether this port serves the [console](console.md)'),
   'http.console_writes': key(
     oneOf('local', 'all', 'none'),
     'local',
-    'which browsers may [edit keys and run commands](console.md#who-may-write): those on this machine, `all` or `none`'
+    'which browsers may [edit keys and run commands](console.md#who-may-write): those on this machine, `all`, or `none`, which also turns off all actions'
   ),
   'http.rest': key(trueOrFalse, false, 'whether this port serves [Redis over HTTP](server/http.md)'),
   'http.rest_token': secret('token for Redis over HTTP on a server without users'),

@@ -48,8 +48,9 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
         const isMember = serving.served.node !== undefined
         const isTls = tls.cert !== undefined
         const { isEncrypted } = serving.served.database.stats().encryption
-        const isMapped = server.advertise !== undefined && server.advertise.port !== serving.address?.port
-        const routes = { hasConsole: http.console, hasRest: http.rest }
+        const hasOtherPort = server.advertise !== undefined && server.advertise.port !== serving.address?.port
+        const isMapped = hasOtherPort && http.publicUrl === undefined
+        const routes = { hasConsole: http.console, consoleUrl: serving.server.view.consoleUrl?.(), hasRest: http.rest }
         printBanner({ ...serving, ...routes, isMapped, isTls, isMember, isEncrypted })
         // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
         // This comes last, because Node.js cannot use the cached code of its own modules once a flag has changed.
@@ -103,8 +104,9 @@ interface Banner {
   /** Undefined if the HTTP port is off. */
   readonly http: Address | undefined
   readonly hasConsole: boolean
+  readonly consoleUrl: string | undefined
   readonly hasRest?: boolean
-  /** Clients are told another port than the server listens on, as in a container whose ports are published. */
+  /** Clients are told another port than the server listens on, as in a container, and `http.public_url` is not set. */
   readonly isMapped: boolean
   readonly isTls: boolean
   readonly isMember: boolean
@@ -113,14 +115,16 @@ interface Banner {
 
 /** Prints the addresses on which the server listens, and example commands to try. */
 function printBanner(banner: Banner): void {
-  const { address, socket, dataDir, http, hasConsole, hasRest, isMapped, isTls, isMember, isEncrypted } = banner
+  const { address, socket, dataDir, http, hasConsole, consoleUrl, hasRest, isMapped, isTls, isMember, isEncrypted } =
+    banner
   const onPort = address && `${endpointText(address)}${isTls ? ' with TLS' : ''}`
   print(`varve ${version()} listening on ${onPort ?? socket}`)
   if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
   print(`  data   ${dataDir}`)
   if (http !== undefined) print(`  http   ${urlOf(http)}/readyz and ${urlOf(http)}/metrics`)
   else if (hasConsole) print('  http   off; --http-port 9080 serves the console, health checks and metrics')
-  if (http !== undefined && hasConsole) print(`  open   ${consolePlaceOf(http, isMapped)} in a browser for the console`)
+  if (http !== undefined && consoleUrl !== undefined)
+    print(`  open   ${consolePlaceOf(consoleUrl, http, isMapped)} in a browser for the console`)
   if (http !== undefined && hasRest) print(`  rest   ${urlOf(http, isTls)} for @upstash/redis and @vercel/kv`)
   print(`  disk   ${isEncrypted ? 'encrypted' : 'not encrypted, because no key was given'}`)
   const commands =
@@ -146,8 +150,10 @@ function exampleCommands(host: string, port: number, isTls: boolean, isMember: b
 }
 
 /** Where ports are mapped, the same port of the reader's machine may be the console of another server. */
-const consolePlaceOf = (http: Address, isMapped: boolean): string =>
-  isMapped && isWildcard(http.host) ? `the port at which ${http.port} is published` : `${urlOf(http)}/`
+const consolePlaceOf = (url: string, http: Address, isMapped: boolean): string =>
+  isMapped && isWildcard(http.host)
+    ? `the path ${new URL(url).pathname} of the port at which ${http.port} is published`
+    : url
 
 const reachableHost = (host: string): string => (isWildcard(host) ? 'localhost' : host)
 const urlOf = ({ host, port }: Address, isTls = false): string =>

@@ -63,6 +63,7 @@ import { ftSearch } from './search/search.ts'
 import { acl } from './server/acl.ts'
 import { backupCommands } from './server/backup.ts'
 import { config } from './server/config.ts'
+import { varveConsole } from './server/console.ts'
 import { latency, monitor, slowlog } from './server/diagnosis.ts'
 import { info } from './server/info.ts'
 import { commandCommand } from './server/introspection.ts'
@@ -132,7 +133,7 @@ const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes 
 const objects = [memory, objectCommand]
 const nodes = [role, time, wait, waitaof, moduleCommand, debug, lolwut]
 const clusters = [cluster, readonly, readwrite, asking, sentinel, failover]
-const servers = [acl, commandCommand, info, config, slowlog, latency, monitor, shutdown]
+const servers = [acl, commandCommand, info, config, slowlog, latency, monitor, shutdown, varveConsole]
 
 const all: readonly Command[] = [
   ...strings,

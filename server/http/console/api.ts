@@ -3,13 +3,15 @@
 //   state           is open to all; it has more fields for users
 //   history         is open to all, but the number of keys needs the right to count them
 //   shards          the status of all shards, for users that may read
-//   login, logout   need TLS or a browser on this machine, as does every use of a token
+//   login, logout   need TLS or a browser on this machine, as does every use of a login
 //   list, value     read data, as far as the user's commands and grants allow; so do keys and entry
 //   indexes, query  list the indexes and run a query, on an ordinary connection of the user
 //   edit, command   use an ordinary connection of the user; visitor.ts decides from which browsers
 //   usage           the syntax of the commands
 //   disconnect      closes the connection of a command line
-//   action          needs the token of an administrator
+//   action          needs the login of an administrator
+//
+// On a server without users, the token of the URL takes the place of a login.
 
 import type { IncomingMessage } from 'node:http'
 import type { CommandDescription } from '../../base/protocol/description.ts'
@@ -22,7 +24,7 @@ import { accept } from '../../core/execute/accept.ts'
 import { dispatch } from '../../core/execute/dispatch.ts'
 import type { Store } from '../../core/store/store.ts'
 import { HttpError } from '../answer.ts'
-import { type Accept, connectAs } from '../clients.ts'
+import type { Accept } from '../clients.ts'
 import type { Checks } from '../metrics/all.ts'
 import { type Connect, PageConnection } from './commands/connection.ts'
 import { converse } from './commands/conversation.ts'
@@ -71,11 +73,20 @@ export class ConsoleApi {
 
   constructor(sources: ConsoleSources) {
     this.#sources = sources
-    this.#tokens = new Tokens(sources.server.users)
+    this.#tokens = new Tokens(sources.server.users, (token) => this.#sessions.close(token))
     this.#tree = new TreeActivity(sources.database)
     this.#figures = new Figures(sources.server, sources.checks)
     this.#shards = new ConsoleShards(sources.server)
     this.#spaces = databasesOf(sources.store.reads)
+  }
+
+  /** The path of the page. It has a token while the server has no users. */
+  get path(): string {
+    return `${this.#tokens.urlToken?.path ?? ''}/`
+  }
+
+  close(): void {
+    this.#tokens.close()
   }
 
   /** Only a visitor that may write can make the server hold a long body. */
@@ -87,7 +98,7 @@ export class ConsoleApi {
   async call(name: string, fields: Fields, request: IncomingMessage): Promise<object> {
     const { server } = this.#sources
     const visitor = visitorOf(request, this.#tokens, this.#sources)
-    const { isSafe, token, user, access } = visitor
+    const { isSafe, token, access } = visitor
     switch (name) {
       case 'state':
         return {
@@ -112,7 +123,6 @@ export class ConsoleApi {
           )
         }
       case 'logout':
-        if (user !== undefined) this.#sessions.close(token)
         this.#tokens.logOut(token)
         return {}
       case 'list':
@@ -135,21 +145,19 @@ export class ConsoleApi {
       case 'command':
         return this.#sessions.run(fields, token, this.#connector(visitor, request))
       case 'usage':
-        if (visitor.identity === undefined) throw new HttpError(403, 'Log in first.')
+        if (visitor.identity === undefined) throw new HttpError(403, visitor.writeObstacle ?? '')
         return { commands: usageOf(server.commands) }
       case 'disconnect':
         if (visitor.identity !== undefined) this.#sessions.close(token, fields['session'] ?? '')
         return {}
       case 'action':
-        if (user === undefined || !hasRole(access, 'admin'))
-          throw new HttpError(403, 'Log in as an administrator first.')
-        return { result: await this.#act(fields, user) }
+        return { result: await this.#act(fields, visitor) }
       default:
         throw new HttpError(404, 'The console has no such call.')
     }
   }
 
-  #describe({ user, access, isSafe, mayRun, writeObstacle }: Visitor): object {
+  #describe({ user, access, isSafe, mayRun, writeObstacle, actionObstacle, ended }: Visitor): object {
     const mayAddKeys = writeObstacle === undefined && access.keys.some(({ only }) => only !== 'read')
     return {
       user: user?.name,
@@ -159,7 +167,9 @@ export class ConsoleApi {
       hasQueries: true,
       hasUsers: !this.#sources.server.users.isOpen,
       obstacle: isSafe ? undefined : needsTls,
-      writeObstacle
+      writeObstacle,
+      mayAct: actionObstacle === undefined,
+      ended
     }
   }
 
@@ -185,10 +195,11 @@ export class ConsoleApi {
   /** Only for commands that the console chooses, and that do not write. */
   #readingConnector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {
     if (identity === undefined) throw new HttpError(403, writeObstacle ?? '')
-    return (events) => new PageConnection(connectAs(identity, request, this.#sources.accept), events)
+    return (events) => new PageConnection(identity, request, this.#sources.accept, events)
   }
 
-  async #act({ action = '', member = '' }: Fields, user: Identity): Promise<string> {
+  async #act({ action = '', member = '' }: Fields, { user, actionObstacle }: Visitor): Promise<string> {
+    if (user === undefined || actionObstacle !== undefined) throw new HttpError(403, actionObstacle ?? '')
     if (!['compact', 'backup', 'transfer', 'add', 'remove'].includes(action))
       throw new HttpError(400, 'The console has no such action.')
     this.#sources.onAction({ user: user.name, action, member })

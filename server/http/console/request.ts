@@ -27,12 +27,12 @@ const proxyHeaders = /^(x-)?forwarded(-|$)|^(via|x-real-ip|(x|true)-client-ip|cf
 export const isEncrypted = ({ socket }: IncomingMessage): boolean => socket instanceof TLSSocket
 
 /**
- * Whether a browser on this machine has sent the request. The name of the host counts, too, because any web site can
- * let its own name resolve to 127.0.0.1 (DNS rebinding).
+ * Whether the request seems to come from a browser on this machine. A proxy that adds no header passes too, so this must
+ * never replace a secret. The name of the host counts, because any web site can let its own name resolve to 127.0.0.1.
  */
 export function isLocal({ socket, headers, httpVersion }: IncomingMessage): boolean {
   const name = urlOf(`http://${headers.host}`)?.hostname.replace(/^\[|\]$/g, '') ?? ''
-  // No browser uses HTTP/1.0, but a bare `proxy_pass` of nginx does, and adds no header.
+  // No browser uses HTTP/1.0, but a bare `proxy_pass` of an older nginx does.
   const isProxied = httpVersion === '1.0' || Object.keys(headers).some((header) => proxyHeaders.test(header))
   return isLoopback(socket.remoteAddress ?? '') && isLoopback(name) && !isProxied
 }

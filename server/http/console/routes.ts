@@ -1,4 +1,5 @@
-// The routes of the console: its page at /, and the page's files and calls under /console/.
+// The routes of the console: its page at /, and the page's files and calls under /console/. Both may follow a token
+// (../url-token.ts).
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createRequire } from 'node:module'
@@ -6,6 +7,7 @@ import { extname } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { type Answer, HttpError } from '../answer.ts'
+import { tokenPathIn } from '../url-token.ts'
 import type { ConsoleApi } from './api.ts'
 import { fieldsOf } from './request.ts'
 
@@ -22,7 +24,8 @@ const types: Readonly<Record<string, string>> = {
 const headers = {
   'content-security-policy':
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
-  'referrer-policy': 'same-origin',
+  // The path may have a token.
+  'referrer-policy': 'strict-origin',
   'cross-origin-resource-policy': 'same-origin',
   'x-content-type-options': 'nosniff'
 }
@@ -47,12 +50,13 @@ export const refusalOf = ({ method }: IncomingMessage, status: number, error: st
     : { status, type: 'text/plain; charset=utf-8', body: `${error}\n`, headers }
 
 /** Undefined if the request is not for the console. While the server is starting, `api` is what it waits for. */
-export async function answerConsole(
-  request: IncomingMessage,
-  api: Api | string,
-  url = request.url ?? ''
-): Promise<Answer | undefined> {
-  const [path = ''] = url.split('?', 1)
+export async function answerConsole(request: IncomingMessage, api: Api | string): Promise<Answer | undefined> {
+  const { url = '' } = request
+  const tokenPath = tokenPathIn(url)
+  const [path = ''] = url.slice(tokenPath.length).split('?', 1)
+  // The links of the page are relative, so its URL has to end with a slash. A proxy may have put a path before it.
+  if (path === '' && tokenPath !== '')
+    return { status: 307, type: 'text/plain', body: '', headers: { location: `.${tokenPath}/` } }
   const name = path.startsWith(prefix) ? path.slice(prefix.length) : undefined
   if (request.method === 'POST' && name !== undefined) return answerCall(name, request, api)
   const file = path === '/' ? 'index.html' : fileName.exec(name ?? '')?.[0]

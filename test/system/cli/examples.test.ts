@@ -236,6 +236,7 @@ async function examplesOf(): Promise<string[]> {
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 const isConsole = (line: string): boolean => line.startsWith('varve console ')
+const needsConsole = (line: string): boolean => line.startsWith('varve console-url')
 const needsRealRedis = (line: string): boolean => /^varve import .* --(follow|users)/.test(line)
 /** These need real members. Tests in test/system/cluster/ run those of `varve cluster`. */
 const changesMembers = (line: string): boolean =>
@@ -250,7 +251,7 @@ describe('the examples of --help', () => {
 
   test('succeed', async () => {
     const failed: string[] = []
-    const testedApart = [isServe, isConsole, needsRealRedis, changesMembers]
+    const testedApart = [isServe, isConsole, needsConsole, needsRealRedis, changesMembers]
     for (const example of ofHelp.filter((line) => !testedApart.some((matches) => matches(line)))) {
       const { code, stderr } = await runExample(example)
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
@@ -301,6 +302,14 @@ describe('the examples of --help', () => {
     port = copy.port
     await run('fork')
     expect([...left]).toEqual([])
+  })
+
+  test('of console-url print the URL', async () => {
+    await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', join(work, 'url')])
+    for (const line of ofHelp.filter(needsConsole)) {
+      const { stdout } = await varve([...line.split(' ').slice(1), '--port', String(server.port)])
+      expect(server.output).toContain(`open   ${line.includes('--json') ? JSON.parse(stdout).url : stdout.trim()} `)
+    }
   })
 
   test('of console serve the page until they are stopped', async () => {

@@ -51,7 +51,9 @@ test('the banner names no URL of the console if the ports are mapped', async () 
   const env = { VARVE_SERVER_ADVERTISE: '127.0.0.1:1', VARVE_HTTP_HOST: '0.0.0.0' }
   const args = ['--port', '0', '--data-dir', dataDir('mapped'), '--http-port', '0']
   await using server = await startServerProcess(args, env)
-  expect(server.output).toMatch(/^ {2}open {3}the port at which \d+ is published in a browser/m)
+  expect(server.output).toMatch(
+    /^ {2}open {3}the path \/[0-9a-f]{32}\/ of the port at which \d+ is published in a browser/m
+  )
 })
 
 test('the banner shows the addresses, the data directory and example commands', async () => {
@@ -63,7 +65,7 @@ test('the banner shows the addresses, the data directory and example commands', 
   expect(others).toEqual([
     `  data   ${dataDir('banner')}`,
     `  http   ${http}/readyz and ${http}/metrics`,
-    `  open   ${http}/ in a browser for the console`,
+    expect.stringMatching(`^  open   ${http}/[0-9a-f]{32}/ in a browser for the console$`),
     '  disk   not encrypted, because no key was given',
     `  try    printf 'PUT hello world\\nGET hello\\nQUIT\\n' | nc 127.0.0.1 ${port}`,
     `  or     redis-cli -p ${port} set hello world`,

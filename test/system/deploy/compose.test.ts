@@ -31,11 +31,15 @@ test('each node gets the keys only if they are set, so that it warns only of an 
     expect(environment).toMatchObject({ VARVE_STORAGE_ENCRYPTION_KEY: null, VARVE_ARCHIVE_ENCRYPTION_KEY: null })
 })
 
-test('each node publishes its console to this machine, the first one at the address of the banner', () => {
+test('each node publishes its console to this machine, at the address of its banner', () => {
   const read = (file: string) => parse(readFileSync(join(root, file), 'utf8'), { merge: true })
   const { port } = read('deploy/docker/config.yaml').http
   const published = ['docker-compose.yml', 'compose.shards.yml']
     .flatMap((file) => Object.values<Service>(read(file).services))
     .flatMap(({ ports = [] }) => ports.filter((entry) => entry.endsWith(`:${port}`)))
   expect(published).toEqual(Array.from({ length: 9 }, (_, i) => `127.0.0.1:${port + i}:${port}`))
+  const urls = ['docker-compose.yml', 'compose.shards.yml']
+    .flatMap((file) => Object.values<{ environment?: Record<string, string> }>(read(file).services))
+    .flatMap(({ environment }) => environment?.['VARVE_HTTP_PUBLIC_URL'] ?? [])
+  expect(urls).toEqual(published.map((_, i) => `http://127.0.0.1:${port + i}`))
 })

@@ -281,6 +281,8 @@ export interface ServerView {
   readonly loadingMs?: number | undefined
   readonly stalls?: { readonly reason: string | undefined } | undefined
   readonly plainPaths?: (() => PlainPlaces) | undefined
+  /** Returns undefined if the server has no console. The URL may have a secret, so it must not be logged. */
+  readonly consoleUrl?: (() => string | undefined) | undefined
   readonly clients: ReadonlyMap<number, Caller>
   readonly commands: ReadonlyMap<string, CommandDescription>
   readonly broker: Broker

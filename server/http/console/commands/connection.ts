@@ -1,7 +1,11 @@
 // PageConnection: a connection of the console to its own server (http/clients.ts). It cuts long replies.
+import type { IncomingMessage } from 'node:http'
+import type { Connection } from '../../../base/net/connection.ts'
 import type { MemorySocket } from '../../../base/net/memory-socket.ts'
 import { ReplyParser, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../../base/protocol/resp-requests.ts'
+import type { Identity } from '../../../core/auth/users.ts'
+import { type Accept, connectAs } from '../../clients.ts'
 
 export interface ConnectionEvents {
   /** `isCut`: this is only the beginning of a long reply. The connection closes instead of reading the rest. */
@@ -18,9 +22,14 @@ export class PageConnection {
   readonly #socket: MemorySocket
   readonly #events: ConnectionEvents
   readonly #parser = new ReplyParser({ itemsMax: 2 ** 33 }, true)
+  #serverEnd: Connection | undefined
   #unfinishedBytes = 0
 
-  constructor(socket: MemorySocket, events: ConnectionEvents) {
+  constructor(identity: Identity, request: IncomingMessage, accept: Accept, events: ConnectionEvents) {
+    const socket = connectAs(identity, request, (serverEnd) => {
+      this.#serverEnd = serverEnd
+      accept(serverEnd, identity)
+    })
     this.#socket = socket
     this.#events = events
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
@@ -33,6 +42,8 @@ export class PageConnection {
   }
 
   close(): void {
+    // The server would see the end of the client only in the next tick, and a blocked command could take an element.
+    this.#serverEnd?.destroy()
     this.#socket.destroy()
   }
 

@@ -11,7 +11,7 @@ import { Session } from './session.ts'
 
 interface Owned {
   readonly session: Session
-  /** The token of the login; empty without one. */
+  /** The token of the login or of the URL. */
   readonly owner: string
 }
 

@@ -50,6 +50,7 @@ function update(next) {
   const node = state.shard === undefined ? nodeId : `${nodeId} of ${state.shard.name}`
   document.title = `varve · ${title ?? `node ${node}`}`
   setText('node', title ?? `Node ${node} · version ${version} · up ${period(nowMs - startedMs)}`)
+  setText('ended', visitor.ended ?? '')
   setText('logout', `Log out ${user ?? ''}`)
   byId('login').hidden = !hasUsers || user !== undefined || obstacle !== undefined
   byId('logout').hidden = user === undefined
@@ -59,6 +60,9 @@ function update(next) {
 }
 
 function showProblem(error) {
+  // The result of an earlier action would pass for the present state.
+  if (error !== undefined && byId('problem').textContent === '' && !byId('message').classList.contains('bad'))
+    setText('message', '')
   setText('problem', error?.message ?? '')
   byId('main').classList.toggle('stale', error !== undefined)
 }

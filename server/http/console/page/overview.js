@@ -10,17 +10,18 @@ import { showSilence, showTiles } from './tiles.js'
 
 let answeredMs
 
-function hintOf({ directory, visitor: { hasUsers, obstacle } }) {
-  if (directory === undefined)
-    return hasUsers ? (obstacle ?? '') : 'This server has no users. Actions need an administrator: set auth.password.'
-  if (directory.isMember)
+function hintOf({ directory, visitor: { hasUsers, obstacle, role, writeObstacle, ended, user, mayAct } }) {
+  if (directory?.isMember)
     return 'This is the directory of a cluster member. Its latest writes may be ones that the cluster has not committed.'
-  return ''
+  if (directory !== undefined) return ''
+  if (hasUsers) return obstacle ?? (user !== undefined && role === 'admin' && !mayAct ? writeObstacle : '')
+  if (role === 'none') return ended === undefined ? writeObstacle : ''
+  return 'This server has no users. Actions need an administrator: set auth.password.'
 }
 
 export function update(state) {
   const { directory, visitor } = state
-  const mayAct = visitor.user !== undefined && visitor.role === 'admin'
+  const { mayAct = false } = visitor
   answeredMs = Date.now()
   byId('view-overview').className = directory === undefined ? 'server' : 'directory'
   byId('view-overview').classList.toggle('old', directory?.fault !== undefined)

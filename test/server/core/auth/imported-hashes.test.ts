@@ -124,7 +124,7 @@ test('the replacement does not undo a change that the member learns late', async
 
 test('a login of the console outlasts the replacement, but not a new password', async () => {
   const { users, change, kinds } = await start(`on #${sha256('a')}`)
-  const tokens = new Tokens(users)
+  const tokens = new Tokens(users, () => {})
   const token = await tokens.logIn('ann', 'a', '')
   expect([await kinds(), tokens.identityOf(token)?.name]).toEqual([[false], 'ann'])
   await change('resetpass >b')

@@ -126,14 +126,6 @@ test.each([[null], [{ prefix: 1 }], [{ database: '16' }]])('the body %j is refus
   expect((await call('keys', fields, await logIn(root))).status).toBe(400)
 })
 
-test('a server without users shows keys only on its machine, and allows no action', async () => {
-  await using open = await startServer()
-  await using own = await serveConsole(open)
-  expect((await call('keys', {}, {}, own.address)).status).toBe(200)
-  expect((await call('keys', {}, { host: 'varve.example' }, own.address)).status).toBe(403)
-  expect((await call('action', { action: 'compact' }, {}, own.address)).status).toBe(403)
-})
-
 test('http.console turns the console off', async () => {
   await using own = await serveConsole(local, { http: { ...defaultConfig.http, port: 0, console: false } })
   expect((await fetch(`http://127.0.0.1:${own.address.port}/`)).status).toBe(404)

@@ -14,13 +14,13 @@ async function started(options: Parameters<typeof startServer>[0] = {}) {
   onTestFinished(async () => {
     for (const part of [wire, http, local]) await part[Symbol.asyncDispose]()
   })
-  const call = async (name: string, fields: object = {}, more: Record<string, string> = {}) => {
+  const call = async (name: string, fields: object = {}, path = http.path) => {
     const init = {
       method: 'POST',
-      headers: { 'content-type': 'application/json', ...more },
+      headers: { 'content-type': 'application/json' },
       body: JSON.stringify(fields)
     }
-    return JSON.parse(await (await fetch(`http://127.0.0.1:${http.address.port}/console/${name}`, init)).text())
+    return JSON.parse(await (await fetch(`http://127.0.0.1:${http.address.port}${path}console/${name}`, init)).text())
   }
   return { ticks, wire, call, local }
 }
@@ -69,9 +69,8 @@ test('the number of keys follows the writes, and needs the right to count them',
   await expect.poll(keyCount, { interval: 1, timeout: 60_000 }).toEqual({ keys: 1_501, isExact: true, spaces: 2 })
   ticks.pass(5)
   expect((await call('history')).series.keys.at(-1)).toBe(1_501)
-  const remote = { 'x-forwarded-for': '192.0.2.1' }
-  expect(await call('state', {}, remote)).not.toHaveProperty('keyCount')
-  expect((await call('history', {}, remote)).series).not.toHaveProperty('keys')
+  expect(await call('state', {}, '/')).not.toHaveProperty('keyCount')
+  expect((await call('history', {}, '/')).series).not.toHaveProperty('keys')
 })
 
 test('the state has the reasons for which the server is not ready', async () => {

@@ -277,31 +277,27 @@ describe('who may write', () => {
     (await as('command', { line: 'PING' })).status
   ]
 
-  test.each([
-    { origin: 'http://other.example' },
-    { origin: 'null' },
-    { 'sec-fetch-site': 'same-site' },
-    { host: 'rebound.example', origin: 'http://rebound.example' },
-    { 'x-forwarded-for': '192.0.2.1' }
-  ])('without users, a request with %j neither writes nor reads', async (headers) => {
-    const as = callerOf(http, headers)
-    const reads = [(await as('list')).status, (await as('value', { key })).status]
-    expect([...(await attempts(as)), ...reads, await ask('EXISTS')]).toEqual([403, 403, 403, 403, '0'])
-  })
+  test.each([{ origin: 'http://other.example' }, { origin: 'null' }, { 'sec-fetch-site': 'same-site' }])(
+    'without users, a request with %j neither writes nor reads',
+    async (headers) => {
+      const as = callerOf(http, headers)
+      const reads = [(await as('list')).status, (await as('value', { key })).status]
+      expect([...(await attempts(as)), ...reads, await ask('EXISTS')]).toEqual([403, 403, 403, 403, '0'])
+    }
+  )
 
   test('a body has a limit, which is higher only for the edits of those who may write', async () => {
     const value = Buffer.alloc(300_000)
     expect((await call('command', { line: `ECHO ${'x'.repeat(20_000)}` })).status).toBe(413)
-    expect((await edit('string', 'create', { value }, callerOf(http, { via: 'proxy' }))).status).toBe(413)
+    expect((await edit('string', 'create', { value }, callerOf({ address: http.address }))).status).toBe(413)
     expect((await edit('string', 'create', { value: Buffer.alloc(2 ** 21) })).status).toBe(413)
     expect((await edit('string', 'create', { value })).status).toBe(200)
   })
 
-  test('without a TCP port, a browser on the machine is no client', async () => {
+  test('without a TCP port, a login on the machine allows only reads', async () => {
     await using own = await startServer()
     await using port = await serveConsole(own)
     vi.spyOn(own.server.view, 'port', 'get').mockReturnValue(0)
-    expect([...(await attempts(callerOf(port))), (await callerOf(port)('list')).status]).toEqual([403, 403, 403])
     await own.server.view.users.seed('root', bytes('pw'))
     const { token } = await callerOf(port)('login', { user: 'root', password: 'pw' })
     const root = callerOf(port, { 'x-varve-token': token })

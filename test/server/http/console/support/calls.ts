@@ -7,7 +7,10 @@ export type Sent = Readonly<Record<string, string | Buffer | undefined>>
 
 export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 
-export function callerOf({ address }: AdminServer, headers: Readonly<Record<string, string>> = {}) {
+export function callerOf(
+  { address, path = '/' }: Pick<AdminServer, 'address'> & { readonly path?: string },
+  headers: Readonly<Record<string, string>> = {}
+) {
   return async (name: string, fields: Sent = {}) => {
     const sent = Object.entries(fields).map(([field, value]) => [
       field,
@@ -16,7 +19,7 @@ export function callerOf({ address }: AdminServer, headers: Readonly<Record<stri
     const asking = request({
       ...address,
       method: 'POST',
-      path: `/console/${name}`,
+      path: `${path}console/${name}`,
       headers: { 'content-type': 'application/json', ...headers }
     })
     const [answer] = (await once(asking.end(JSON.stringify(Object.fromEntries(sent))), 'response')) as [IncomingMessage]

@@ -7,10 +7,13 @@ import { listenHttp, openConsole } from '../../../../../server/start/listen.ts'
 import type { ServedStore } from '../../../../../server/start/store.ts'
 import type { LocalServer } from '../../../cli/support/local-server.ts'
 
+/** `path` and `url` are those of the page at the start, with the token of a server without users. */
+export type ServedConsole = AdminServer & { readonly path: string; readonly url: string }
+
 export async function serveConsole(
   { server, store }: Pick<LocalServer, 'server' | 'store'>,
   changes: Partial<ServerConfig> = {}
-): Promise<AdminServer> {
+): Promise<ServedConsole> {
   const config = { ...defaultConfig, http: { ...defaultConfig.http, port: 0 }, ...changes }
   const log = logTo('error', process.stderr)
   const nothing = async (): Promise<void> => {}
@@ -22,5 +25,7 @@ export async function serveConsole(
     close: nothing
   }
   const console = await openConsole(server, served, config, log)
-  return (await listenHttp({ server, served, console }, () => '', config, log)) as AdminServer
+  const http = (await listenHttp({ server, served, console }, () => '', config, log)) as AdminServer
+  const path = console?.path ?? '/'
+  return Object.assign(http, { path, url: `http://127.0.0.1:${http.address.port}${path}` })
 }
