@@ -139,14 +139,17 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       health.mockRestore()
     })
 
-    test('counts a leader whose followers are dead as online, as does "cluster status"', { tags: 'long' }, async () => {
+    test('counts a leader whose followers are dead as online, as does "cluster status"', async () => {
       const { cluster, members } = await startCluster()
       const leader = (await cluster.leader()) as Member
       await visit(`http://127.0.0.1:${leader.httpPort}/`)
       await shows('#tile-leader', '3 of 3')
       for (const member of members) if (member !== leader) await cluster.kill(member)
-      await using wire = await Wire.connect({ host: '127.0.0.1', port: leader.port })
-      const sentinel = async () => String(await wire.call('SENTINEL', 'MASTER', 'varve'))
+      // A leader that steps down closes the connections of Sentinel's clients.
+      const sentinel = async (): Promise<string> => {
+        await using wire = await Wire.connect({ host: '127.0.0.1', port: leader.port })
+        return String(await wire.call('SENTINEL', 'MASTER', 'varve'))
+      }
       await expect.poll(sentinel, patiently).toContain('s_down')
       await page.reload()
       await shows('#tile-health', /Not ready\s+/)

@@ -17,6 +17,8 @@ import { type Member, prepareSlowSnapshots, returnEmpty, startCluster } from '..
 
 const patiently = { timeout: 90_000, interval: 50 }
 
+const consoleUrlIn = (banner: string): string => /^ {2}open +(\S+)/m.exec(banner)?.[1] ?? ''
+
 describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian package chromium'))(
   'the console',
   () => {
@@ -52,7 +54,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', work.path])
       await using wire = await Wire.connect({ host: '127.0.0.1', port: server.port })
       await wire.call('VARVE.IMPORT', 'CLAIM', 'stopped', '')
-      await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
+      await visit(consoleUrlIn(server.output))
       await shows('#tile-health', 'Import open')
       await shows('#open-import', '--detach')
       await wire.call('VARVE.IMPORT', 'END', 'stopped')
@@ -63,7 +65,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     test('draws the history of a server, and does not call it healthy while it hangs or is gone', async () => {
       using work = temporaryDirectory()
       await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', work.path])
-      await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
+      await visit(consoleUrlIn(server.output))
       await shows('#tile-health', 'Healthy')
       await shows('#charts', /Resident\s*[\d.]+ MiB/)
       expect(await page.locator('#charts canvas').count()).toBe(8)
@@ -83,7 +85,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       s3.fault = errorReply(403, 'AccessDenied')
       const env = { ...archiveVariables(s3), VARVE_ARCHIVE_RESTORE_IF_MISSING: 'false' }
       await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', work.path], env)
-      await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
+      await visit(consoleUrlIn(server.output))
       await shows('#tile-health', 'Not archived')
       await shows('#archive-state', /Uploads to the archive fail.*AccessDenied/)
       s3.fault = undefined

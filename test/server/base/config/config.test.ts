@@ -123,6 +123,7 @@ describe('valid configurations', () => {
       's3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
       'a URL such as https://s3.example.com': ['http://127.0.0.1:1', 'http://127.0.0.1:1'],
       'URLs such as https://etcd1:2379, with a scheme and without a path or a login': ['[http://a:1]', 'http://a:1'],
+      'a URL that begins with http:// or https://, without a login or a query': ['http://a/b', 'http://a/b'],
       'a region such as eu-central-1': ['auto', 'auto'],
       '32 bytes in hex or base64 (openssl rand -hex 32)': ['ab'.repeat(32), 'ab'.repeat(32)],
       'a duration such as 12h or 30d': ['90d', '90d'],
