@@ -12,7 +12,8 @@ import { UrlToken } from '../url-token.ts'
 interface Login {
   readonly name: string
   readonly hashes: string | undefined
-  readonly revocations: number | undefined
+  /** The latest count of its user. A leader of 0.8.0 drops the count, so only a rise is a revocation. */
+  revocations: number
   readonly expiry: NodeJS.Timeout
 }
 
@@ -56,7 +57,7 @@ export class Tokens {
     this.#logins.set(token, {
       name,
       hashes: this.#users.passwordsOf(name),
-      revocations: this.#users.get(name)?.revocations,
+      revocations: this.#revocationsOf(name),
       expiry: setTimeout(expire, lifetimeHours * 3_600_000).unref()
     })
     return token
@@ -90,7 +91,8 @@ export class Tokens {
   #followUsers(): void {
     for (const [token, login] of this.#logins) {
       const cause = this.#causeOfEnd(login)
-      if (cause !== undefined) this.#end(token, cause)
+      if (cause === undefined) login.revocations = this.#revocationsOf(login.name)
+      else this.#end(token, cause)
     }
     if (this.#users.isOpen) this.#urlToken ??= new UrlToken()
     else if (this.#urlToken !== undefined) {
@@ -104,7 +106,12 @@ export class Tokens {
     if (user === undefined) return 'its user was removed'
     if (!user.isOn) return 'its user was turned off'
     if (this.#users.passwordsOf(name) !== hashes) return 'the password of its user was changed'
-    return user.revocations === revocations ? undefined : 'its user was turned off or had another password for a while'
+    if (this.#revocationsOf(name) > revocations) return 'its user was turned off or had another password for a while'
+    return undefined
+  }
+
+  #revocationsOf(name: string): number {
+    return this.#users.get(name)?.revocations ?? 0
   }
 
   #end(token: string, cause: string): void {

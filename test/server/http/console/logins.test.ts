@@ -183,6 +183,21 @@ describe('the tokens of a member', () => {
     expect(tokens.identityOf(token) === undefined).toBe(ends)
   })
 
+  test('outlast a leader of 0.8.0, which stores a user without the count of revocations', async () => {
+    const { stored, leader, tokens, catchUp } = await lagging()
+    for (const rules of ['off', 'on']) await leader.change('ann', rulesOf(rules))
+    catchUp()
+    const token = await tokens.logIn('ann', 'a', '')
+    const counted = stored.get('user:ann') as object
+    stored.set('user:ann', { ...counted, revocations: undefined })
+    catchUp()
+    expect(tokens.endOf(token)).toBeUndefined()
+    // The count begins anew, so this is the next revocation.
+    stored.set('user:ann', counted)
+    catchUp()
+    expect(tokens.endOf(token)).toContain('for a while')
+  })
+
   test('that loses all users have a new token for the URL', async () => {
     const { stored, tokens, ended, firstPath, catchUp } = await lagging()
     const token = await tokens.logIn('ann', 'a', '')
