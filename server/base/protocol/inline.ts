@@ -14,8 +14,9 @@ const nameBytesMax = 128
 /** A line is decoded at once. Redis' limit of 64 KiB for a line allows as many words. */
 const inlineWordsMax = 2 ** 15
 
-export const isQuote = (byte: number | undefined): boolean => byte === doubleQuote || byte === singleQuote
-const isSpace = (byte: number | undefined): boolean => byte === 0x20 || (byte !== undefined && byte >= 9 && byte <= 13)
+const isQuote = (byte: number | undefined): boolean => byte === doubleQuote || byte === singleQuote
+export const isSpace = (byte: number | undefined): boolean =>
+  byte === 0x20 || (byte !== undefined && byte >= 9 && byte <= 13)
 const endsWord = (byte: number | undefined): boolean =>
   byte === undefined || (isSpace(byte) && byte !== 11 && byte !== 12)
 
@@ -41,18 +42,30 @@ export function splitWords(line: Buffer, countMax = Number.POSITIVE_INFINITY): B
   for (let at = 0; at < line.length && words.length < countMax; at++) {
     if (isSpace(line[at])) continue
     const start = output.end
-    while (!endsWord(line[at]) && !isQuote(line[at])) {
-      output.bytes[output.end++] = line[at++] as number
-    }
-    if (!endsWord(line[at])) at = copyQuoted(line, at, output)
-    if (at < 0 || (at < line.length && !isSpace(line[at]))) return undefined
+    at = copyWord(line, at, output)
+    if (at < 0) return undefined
     words.push(output.bytes.subarray(start, output.end))
   }
   return words
 }
 
+interface Output {
+  readonly bytes: Buffer
+  end: number
+}
+
+/** Returns the position after the word that begins at `start`, or -1 if its quotes are wrong. */
+export function copyWord(line: Buffer, start: number, output: Output): number {
+  let at = start
+  while (!endsWord(line[at]) && !isQuote(line[at])) {
+    output.bytes[output.end++] = line[at++] as number
+  }
+  if (!endsWord(line[at])) at = copyQuoted(line, at, output)
+  return at < line.length && !isSpace(line[at]) ? -1 : at
+}
+
 /** Returns the position after the closing quote, or -1 if there is none. */
-export function copyQuoted(line: Buffer, start: number, output: { readonly bytes: Buffer; end: number }): number {
+function copyQuoted(line: Buffer, start: number, output: Output): number {
   const quote = line[start]
   for (let at = start + 1; at < line.length; at++) {
     let byte = line[at] as number

@@ -64,7 +64,9 @@ describe('a shell', () => {
   test('ends at EXIT, and explains refused lines', async () => {
     const { code, stdout, stderr } = await shell('CLIENT REPLY OFF\nSET "open\nEXIT\nSET after 1\n')
     expect([code, stdout]).toEqual([1, ''])
-    expect(stderr).toBe(`CLIENT needs a client of its own: redis-cli -p ${server.port}.\nthe quote " is not closed.\n`)
+    expect(stderr).toBe(
+      `CLIENT needs a client of its own: redis-cli -p ${server.port}.\na quote is not closed, or no space follows it. Put JSON in single quotes, as in '{"a":"b c"}'.\n`
+    )
   })
 
   test('prints help for commands', async () => {
@@ -105,7 +107,7 @@ test('splits a line into words', () => {
     const parsed = wordsOf(line)
     return parsed.ok ? parsed.words.map((word) => word.toString('latin1')) : parsed.fault
   }
-  expect(words(` set  a 'b "c" \\n' "d \\"e\\" \\x41\\n" x"y"z '' `)).toEqual([
+  expect(words(` set  a 'b "c" \\n' "d \\"e\\" \\x41\\n" x"yz" '' `)).toEqual([
     'set',
     'a',
     'b "c" \\n',
@@ -115,9 +117,9 @@ test('splits a line into words', () => {
   ])
   expect(words("'it\\'s'")).toEqual(["it's"])
   expect(words('"\\xff\\x00"')).toEqual(['\xff\0'])
-  expect(words('\ufeffget\u00a0"é"é\'\' ""')).toEqual(['get', '\xc3\xa9\xc3\xa9', ''])
-  expect(words('"open')).toBe('the quote " is not closed')
-  expect(words("a 'open")).toBe("the quote ' is not closed")
+  expect(words('\ufeffget a\u00a0é ""')).toEqual(['get', 'a\xc2\xa0\xc3\xa9', ''])
+  for (const line of ['"open', "a 'open", 'x"y"z', "'a''b'", 'set k {"a":"b c"}', 'set k ["a"]'])
+    expect(words(line)).toMatch(/^a quote is not closed, or no space follows it\. Put JSON in single quotes/)
   expect(words('')).toEqual([])
 })
 
