@@ -2,13 +2,11 @@
 
 import type { ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../../base/protocol/resp-requests.ts'
-import { wordsOf } from '../../../base/protocol/shell-words.ts'
-import { CommandRefusal } from '../../../core/commands/base/keyspace.ts'
-import { parseClauses } from '../../../core/commands/indexes/arguments.ts'
 import { HttpError } from '../../answer.ts'
 import { excerpt } from '../keys.ts'
 import type { Fields } from '../request.ts'
 import { type Ask, throwError } from './conversation.ts'
+import { queryIn } from './query-text.ts'
 
 type Items = readonly ReplyValue[]
 
@@ -56,22 +54,11 @@ export function runQuery(ask: Ask, { schema, text = '', from }: Fields): Promise
   return schema === undefined ? queryPage(ask, text, from) : searchPage(ask, schema, text, Number(from ?? 0))
 }
 
-/** The clauses are checked before more are appended, which an incomplete one would take for its arguments. */
-function limitIn(words: readonly Buffer[]): number {
-  try {
-    return parseClauses(words).query.limit ?? pageEntries
-  } catch (error) {
-    throw error instanceof CommandRefusal && error.reply.kind === 'error'
-      ? new HttpError(400, error.reply.message)
-      : error
-  }
-}
-
 async function queryPage(ask: Ask, text: string, from: string | undefined): Promise<object> {
-  const clauses = wordsOf(text)
-  if (!clauses.ok) throw new HttpError(400, `In the query, ${clauses.fault}.`)
-  const limit = Math.min(limitIn(clauses.words), entriesMax)
-  const request = [...clauses.words, 'LIMIT', limit, ...(from === undefined ? [] : ['CURSOR', from])]
+  // The clauses are checked before more are appended, which an incomplete one would take for its arguments.
+  const { words, clauses } = queryIn(text)
+  const limit = Math.min(clauses.query.limit ?? pageEntries, entriesMax)
+  const request = [...words, 'LIMIT', limit, ...(from === undefined ? [] : ['CURSOR', from])]
   const plan = objectOf(await replyTo(ask, 'VARVE.EXPLAIN', ...request))
   const [next, keys] = (await replyTo(ask, 'VARVE.QUERY', ...request, 'KEYS')) as [Buffer | null, Items[]]
   const [, rows = []] = (await replyTo(ask, 'VARVE.QUERY', ...request)) as [unknown, Items[]?]

@@ -1,5 +1,5 @@
 // The calls `list` and `value` for a directory. They are those of a server, and add `decoded` to the keys and values that
-// are in a binary encoding of the library.
+// are in a binary encoding of the library. A text that could be in one has that form as its `alternative`.
 
 import type { Database } from '../../../../lib/index.ts'
 import { encodeOrderedPrefix } from '../../../../lib/internal/tools.ts'
@@ -10,7 +10,7 @@ import { dataCalls, readData } from '../data/calls.ts'
 import type { KeySpaces, Rights } from '../data/key-spaces.ts'
 import type { Read } from '../data/reading.ts'
 import { bytesIn, type Fields } from '../request.ts'
-import { decodedKey, decodedValue } from './encodings.ts'
+import { alternativeOf, decodedKey, decodedValue, isRatherMsgpack } from './encodings.ts'
 import type { ShownSpace } from './spaces.ts'
 
 const rights: Rights = { access: fullAccess, mayRun: () => true }
@@ -55,8 +55,19 @@ export class DirectoryData implements KeySpaces {
   }
 
   async value(fields: Fields): Promise<object> {
-    const value = withDecodedCells(await this.#call(dataCalls.value, fields)) as object
-    return { ...value, decodedKey: decodedKey(bytesIn(fields, 'key')), edits: [] }
+    const key = bytesIn(fields, 'key')
+    const value = await this.#call(dataCalls.value, fields)
+    const cells = cellsOf(value, true)
+    const values = cells.flatMap(({ bytes, isValue }) => (isValue ? [bytes] : []))
+    const isInDoubt = values.some((bytes) => alternativeOf(bytes) !== undefined)
+    const near = isInDoubt ? await valuesNear(this.spaceOf(fields['space']), key) : []
+    const others = [...values.slice(0, nearCount), ...near]
+    for (const { cell, bytes, isValue } of cells) {
+      const alternative = alternativeOf(bytes)
+      const isPreferred = alternative !== undefined && isValue && isRatherMsgpack(bytes, others)
+      Object.assign(cell, { alternative, decoded: isPreferred ? alternative : decodedValue(bytes) })
+    }
+    return { ...value, decodedKey: decodedKey(key), edits: [] }
   }
 }
 
@@ -79,12 +90,23 @@ function forOrderedKeys(fields: Fields): Fields {
   }
 }
 
-/** A string and each cell of a collection have `bytes` and `length`. Only a whole one can be decoded. */
-function withDecodedCells(part: unknown): unknown {
-  if (Array.isArray(part)) return part.map(withDecodedCells)
-  if (typeof part !== 'object' || part === null) return part
+/** The number of values on each side of a key whose encoding is taken for its own. */
+const nearCount = 5
+
+async function valuesNear({ entries }: ShownSpace, key: Buffer): Promise<Buffer[]> {
+  const sides = [{ gt: key }, { lt: key, reverse: true }]
+  return (await Promise.all(sides.map((side) => entries.values({ ...side, limit: nearCount }).all()))).flat()
+}
+
+/**
+ * A string and each cell of a collection have `bytes` and `length`. Only a whole one can be decoded. Names and members
+ * are no values: they are text by default, whatever the encoding of their space is.
+ */
+function cellsOf(part: unknown, isValue: boolean): { cell: object; bytes: Buffer; isValue: boolean }[] {
+  if (typeof part !== 'object' || part === null) return []
   if (!('bytes' in part && 'length' in part))
-    return Object.fromEntries(Object.entries(part).map(([name, each]) => [name, withDecodedCells(each)]))
+    // The fields of a stream's entry are a list of names and values in turn.
+    return Object.entries(part).flatMap(([name, each]) => cellsOf(each, name === 'value' || Number(name) % 2 === 1))
   const bytes = Buffer.from(String(part.bytes), 'base64')
-  return bytes.length === part.length ? { ...part, decoded: decodedValue(bytes) } : part
+  return bytes.length === part.length ? [{ cell: part, bytes, isValue }] : []
 }

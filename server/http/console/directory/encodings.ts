@@ -1,5 +1,5 @@
 // Recognises what the encodings of the library have stored. A directory does not record the encodings, so bytes are
-// decoded only if they are no readable text, and if the whole of them is valid in the encoding.
+// decoded only if the whole of them is valid in the encoding. Some readable texts are valid too: "*" is 42 in MessagePack.
 import { isUtf8 } from 'node:buffer'
 import { decodeOrdered, type OrderedKey, valueEncodingOf } from '../../../../lib/internal/tools.ts'
 
@@ -11,6 +11,10 @@ export interface Decoded {
 
 /** A longer value would hold up the event loop. */
 const decodedBytesMax = 256 * 2 ** 10
+
+const alternativeBytesMax = 4 * 2 ** 10
+
+const isDecimal = (bytes: Buffer): boolean => /^-?\d+$/.test(bytes.toString('latin1'))
 
 const isText = (bytes: Buffer): boolean => isUtf8(bytes) && !/(?![\t\n\r])\p{Cc}/u.test(bytes.toString())
 
@@ -39,10 +43,32 @@ export function decodedKey(bytes: Buffer): Decoded | undefined {
 }
 
 /** MessagePack needs the package msgpackr, which a program that uses this encoding has. */
-export function decodedValue(bytes: Buffer): Decoded | undefined {
-  if (bytes.length > decodedBytesMax || isText(bytes)) return undefined
+function asMsgpack(bytes: Buffer): Decoded | undefined {
+  if (bytes.length > decodedBytesMax) return undefined
   const text = attempt(() => jsonOf(valueEncodingOf('msgpack').decode(bytes)))
-  return text === undefined ? decodedKey(bytes) : { encoding: 'msgpack', text }
+  return text === undefined ? undefined : { encoding: 'msgpack', text }
+}
+
+/** The decoded form of a value that is no readable text. */
+export function decodedValue(bytes: Buffer): Decoded | undefined {
+  return bytes.length > decodedBytesMax || isText(bytes) ? undefined : (asMsgpack(bytes) ?? decodedKey(bytes))
+}
+
+/** The decoded form of a readable text that is MessagePack too. Decimal text is a counter in every encoding. */
+export function alternativeOf(bytes: Buffer): Decoded | undefined {
+  const isCandidate = bytes.length <= alternativeBytesMax && isText(bytes) && !isDecimal(bytes)
+  return isCandidate ? asMsgpack(bytes) : undefined
+}
+
+/** Whether a value with an alternative is rather MessagePack. The `others` near it decide, or else its first character. */
+export function isRatherMsgpack(bytes: Buffer, others: readonly Buffer[]): boolean {
+  const votes = others.reduce((sum, other) => sum + voteOf(other), 0)
+  return votes === 0 ? !/^\p{L}/u.test(bytes.toString()) : votes > 0
+}
+
+function voteOf(bytes: Buffer): number {
+  if (bytes.length > alternativeBytesMax || isDecimal(bytes)) return 0
+  return Number(asMsgpack(bytes) !== undefined) - Number(isText(bytes))
 }
 
 /** Bytes, and numbers that JSON does not have, become strings. */

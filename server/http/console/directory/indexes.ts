@@ -5,6 +5,7 @@ import type { Database, Snapshot } from '../../../../lib/index.ts'
 import { Definition } from '../../../../lib/internal/indexes.ts'
 import { encodeOrderedPrefix, type StoredIndex } from '../../../../lib/internal/tools.ts'
 import type { KeySpace } from '../../../core/store/databases.ts'
+import { queryIn } from '../commands/query-text.ts'
 import { excerpt } from '../keys.ts'
 import type { Fields } from '../request.ts'
 import { decodedKey, decodedValue, orderedTextOf } from './encodings.ts'
@@ -26,7 +27,7 @@ export function descriptionOf({ name, definition, isComplete, isOrphanFree, dupl
   }
 }
 
-/** The entries whose index keys begin with `search`, and that follow the entry `after`. */
+/** The entries whose index keys begin with `search`, and that follow the entry `after`. The search may also be a query. */
 export async function indexPageOf(
   database: Database<Buffer, Buffer>,
   space: KeySpace,
@@ -34,6 +35,8 @@ export async function indexPageOf(
   { search = '', after }: Fields
 ): Promise<object> {
   using snapshot = database.snapshot()
+  if (/^\s*WHERE\s/.test(search) || /^\s*where\s+\S+\s+([<>=]|in\s)/i.test(search))
+    return await queryPageOf(space, search, after, snapshot)
   const found: [Buffer, Buffer][] = []
   const rest = after === undefined ? {} : { gt: Buffer.from(after, 'base64') }
   const definition = index.definition && Definition.of(index.name, index.definition)
@@ -59,6 +62,26 @@ export async function indexPageOf(
   }
   return { entries, next: found.length > pageEntries ? page.at(-1)?.[0].toString('base64') : undefined }
 }
+
+async function queryPageOf(
+  space: KeySpace,
+  text: string,
+  cursor: string | undefined,
+  snapshot: Snapshot
+): Promise<object> {
+  const { query } = queryIn(text).clauses
+  const limit = Math.min(query.limit ?? pageEntries, pageEntries)
+  const page = await space.page({ ...query, limit, snapshot, ...(cursor !== undefined && { cursor }) } as Query)
+  const entries = page.entries.map(([key, value]) => ({
+    term: '–',
+    id: key.toString('base64'),
+    key: short(decodedKey(key)?.text ?? key),
+    value: Buffer.isBuffer(value) ? short(decodedValue(value)?.text ?? value) : '(collection)'
+  }))
+  return { entries, next: page.cursor }
+}
+
+type Query = Parameters<KeySpace['page']>[0]
 
 const short = (shown: string | Buffer): string =>
   excerpt(typeof shown === 'string' ? Buffer.from(shown) : shown, shownBytes)

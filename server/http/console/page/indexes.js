@@ -89,7 +89,7 @@ async function read() {
   if (own !== reads) return
   const { entries = [], next, error } = page
   byId('index-entries').replaceChildren(...entries.map((entry) => entryRow(space, entry)))
-  const none = term === '' ? 'The index has no entries here.' : 'No index key begins with that.'
+  const none = term === '' ? 'The index has no entries here.' : 'Nothing matches.'
   setText('index-note', error?.message ?? (entries.length === 0 ? none : ''))
   Object.assign(byId('index-first'), { hidden: from === undefined, href: linkTo({ from: undefined }) })
   Object.assign(byId('index-next'), { hidden: next === undefined, href: linkTo({ space, index: name, from: next }) })

@@ -24,10 +24,15 @@ function hexNodes(bytes, offset) {
 }
 
 /**
- * `value` has `bytes` in base64, which begin at `offset` in a value of `length` bytes. It may also have a `decoded` form.
- * `memory.format` keeps the choice of the user.
+ * `value` has `bytes` in base64, which begin at `offset` in a value of `length` bytes. It may also have a `decoded` form,
+ * and it has an `alternative` if the bytes are valid both as text and in that form. `memory.format` keeps the choice of the user.
  */
-export function valueView({ bytes: encoded, offset, length, decoded }, memory = {}, ...actions) {
+export function valueView(
+  { bytes: encoded, offset, length, decoded: preferred, alternative },
+  memory = {},
+  ...actions
+) {
+  const decoded = preferred ?? alternative
   const bytes = atob(encoded)
   const isCut = bytes.length < length
   // The pages of a string end between characters.
@@ -41,7 +46,11 @@ export function valueView({ bytes: encoded, offset, length, decoded }, memory = 
     hex: () => hexNodes(bytes, offset ?? 0)
   }
   const choices = { ...((decoded ?? tokens) && { json: decoded?.encoding ?? 'JSON' }), text: 'Text', hex: 'Hex' }
-  const best = 'json' in choices ? 'json' : text === undefined ? 'hex' : 'text'
+  const best = (alternative === undefined ? 'json' in choices : preferred)
+    ? 'json'
+    : text === undefined
+      ? 'hex'
+      : 'text'
   const content = element('pre', { dir: 'ltr' })
   const draw = (format) => {
     content.className = `content ${format}`
@@ -54,7 +63,8 @@ export function valueView({ bytes: encoded, offset, length, decoded }, memory = 
     draw(format)
   }
   const cut = `The value has ${count(length)} bytes. The console shows ${size(bytes.length)} of it here, and cannot edit it.`
-  const note = element('span', { className: 'note' }, isCut ? cut : '')
+  const doubt = alternative && `The bytes are valid both as ${alternative.encoding} and as text.`
+  const note = element('span', { className: 'note' }, isCut ? cut : (doubt ?? ''))
   const tools = element('div', { className: 'tools' }, switcher('Format', choices, chosen, choose), note, ...actions)
   return element('div', { className: 'value' }, tools, content)
 }

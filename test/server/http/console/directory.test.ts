@@ -100,6 +100,44 @@ test('it decodes ordered keys and MessagePack, and leaves text alone', async () 
   expect(JSON.stringify([await call('list'), await call('value', { key: btoa('000000001') })])).not.toContain('decoded')
 })
 
+test('a value that is both text and MessagePack is shown like those near it, and has the other form too', async () => {
+  const db = await newProgram()
+  const [counters, texts] = [
+    db.space('counters', { valueEncoding: 'msgpack' }),
+    db.space('texts', { valueEncoding: 'utf8' })
+  ]
+  const numbers = { a: 42, b: 97, c: 130, d: -100, e: 1_000 }
+  for (const [key, number] of Object.entries(numbers)) await counters.increment(key, number)
+  await counters.hash('h').set('x', 42)
+  for (const text of ['*', 'a word']) await texts.put(text, text)
+  const { call } = await consoleOf(db.path)
+  const valueAt = (space: string, key: string) => call('value', { space: `name:${space}`, key: btoa(key) })
+  for (const [key, number] of Object.entries(numbers))
+    expect((await valueAt('counters', key)).decoded).toEqual({ encoding: 'msgpack', text: String(number) })
+  const [{ name, value }] = (await valueAt('counters', 'h')).rows
+  expect([name.decoded, value.decoded.text]).toEqual([undefined, '42'])
+  const { decoded, alternative } = await valueAt('texts', '*')
+  expect([decoded, alternative.text]).toEqual([undefined, '42'])
+})
+
+test('the search in an index also takes a query', async () => {
+  const db = await newProgram()
+  for (const name of ['zip', 'city']) await db.index(name, name).ready
+  await db.put('a', { zip: '10115', city: 'Oslo' })
+  await db.put('b', { zip: 10115, city: 'London' })
+  const { call } = await consoleOf(db.path)
+  const { space } = (await call('state')).directory.indexes[0]
+  const find = async (search: string, after?: string) => {
+    const { entries, next, error } = await call('index', { space, name: 'zip', search, after })
+    return { keys: entries?.map(({ key }: { key: string }) => key), next, error }
+  }
+  for (const search of ['"10115"', 'WHERE zip = "10115"']) expect(await find(search)).toEqual({ keys: ['a'] })
+  expect(await find('where city in ["Oslo","London"]')).toEqual({ keys: ['a', 'b'] })
+  const paged = 'WHERE city IN ["Oslo", "London"] LIMIT 1'
+  expect((await find(paged, (await find(paged)).next)).keys).toEqual(['b'])
+  expect((await find('WHERE town = Oslo')).error).toContain('town')
+})
+
 test('MessagePack whose references stand for a huge value stays undecoded', () => {
   let value: unknown[] = []
   for (let i = 0; i < 40; i++) value = [value, value]

@@ -52,6 +52,26 @@ test('a page has the LIMIT of the query, which no other word is taken for', asyn
   expect((await call('query', { text: 'WHERE born =' })).error).toContain('must be followed by an index key')
 })
 
+test.each([
+  ['WHERE zip = "10115"', 'a'],
+  ["WHERE zip = '10115'", 'a'],
+  [`WHERE zip = '"10115"'`, 'a'],
+  ['where zip = 10115', 'b'],
+  ['WHERE city IN ["Oslo","London"]', 'a b'],
+  ['WHERE city IN [ "São \\" ]", "Oslo" ] AND "zip" IN ["10115", "1"] LIMIT 5', 'a {c}'],
+  [`WHERE city IN '["London"]'`, 'b'],
+  ['WHERE city PREFIX "S\\xc3\\xa3o"', '{c}'],
+  ['WHERE city PREFIX "S\\u00e3o" PREFIX {c}', '{c}'],
+  ['WHERE city > And PREFIX "b"', 'b'],
+  ['WHERE city < and REV PREFIX "b"', 'b']
+])('%s finds %s', async (text, found) => {
+  const { call, wire } = await start()
+  const documents = { a: ['10115', 'Oslo'], b: [10115, 'London'], '{c}': ['1', 'São " ]'] }
+  for (const name of ['zip', 'city']) await wire.call('VARVE.INDEX', 'CREATE', name)
+  for (const [key, [zip, city]] of Object.entries(documents)) await wire.call('SET', key, JSON.stringify({ zip, city }))
+  expect(keysIn([await call('query', { text })]).join(' ')).toBe(found)
+})
+
 test('names the fault of a query', async () => {
   const { call } = await start()
   expect((await call('query', { text: 'WHERE born ~ 1' })).error).toContain('argument 3')
