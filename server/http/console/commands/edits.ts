@@ -1,5 +1,6 @@
 // The edits that the view of keys offers, as the checks and writes of a transaction. The page names an edit in the field
-// `edit`, and sends what it showed: the `type` of the key, and the `oldName`, `oldValue` or `oldScore` of an element.
+// `edit`, and sends what it showed: the `type` of the key, the `oldName`, `oldValue` or `oldScore` of an element, and
+// the `oldExpiresAt` of a key or a field, which may be `never`.
 import { randomBytes } from 'node:crypto'
 import { scoreText } from '../../../base/protocol/printable.ts'
 import type { ReplyValue } from '../../../base/protocol/resp-replies.ts'
@@ -55,11 +56,22 @@ function scoreIn(fields: Fields, name: string): number {
   throw new HttpError(400, 'The score must be a number, inf or -inf.')
 }
 
+/** It is checked here, because a transaction would write the key or field although its expiry fails. */
+const ttlMsMax = 1_000 * 365 * 86_400_000
+
 function ttlIn(fields: Fields): number | undefined {
   if (fields['ttlMs'] === undefined) return undefined
-  const ms = countIn(fields, 'ttlMs')
-  if (ms > 0) return ms
-  throw new HttpError(400, 'The time to live must be above 0.')
+  const ms = Number(fields['ttlMs'])
+  if (Number.isInteger(ms) && ms > 0 && ms <= ttlMsMax) return ms
+  throw new HttpError(400, 'The time to live must be above 0, and at most 1 000 years.')
+}
+
+/** `shown` is a time or `never`. A user that may not read the time can still set it. */
+function expiresAsShown(read: Words, shown: string | undefined): Check[] {
+  if (shown === undefined) return []
+  const atMs = shown === 'never' ? -1 : Number(shown)
+  const fault = 'The expiry has changed since it was loaded.'
+  return [{ read, holds: (reply) => Number(reply) === atMs, fault, isOptional: true }]
 }
 
 /** The edits of the elements that have names: in hashes, sets and sorted sets. */
@@ -101,27 +113,22 @@ const plain = (command: string, argumentsOf: (fields: Fields) => Words): Edit =>
 const isAtIndex = (key: Buffer, fields: Fields): Check =>
   equals(['LINDEX', key, countIn(fields, 'index')], bytesIn(fields, 'oldValue'))
 
-/** It is checked before the transaction, in which HSET would remove the expiry although HPEXPIRE fails. */
-const fieldTtlMsMax = 1_000 * 365 * 86_400_000
-
 /** A change gives the field the time to live `ttlMs`, or keeps the time `expiresAt` that the page showed, which may be `never`. */
 function withFieldExpiry(edits: Record<string, Edit>): Record<string, Edit> {
   const change = edits['change'] as Edit
   const plan: Edit['plan'] = (key, fields) => {
-    const { checks = [], writes } = change.plan(key, fields)
+    const { checks: others = [], writes } = change.plan(key, fields)
+    const { expiresAt, oldExpiresAt = expiresAt } = fields
+    const read = ['HPEXPIRETIME', key, 'FIELDS', 1, bytesIn(fields, 'oldName')]
+    const checks = [...others, ...expiresAsShown(read, oldExpiresAt)]
     const expiring = (command: string, ms: number) => [
       ...writes,
       [command, key, ms, 'FIELDS', 1, bytesIn(fields, 'name')]
     ]
     const ttlMs = ttlIn(fields)
-    if ((ttlMs ?? 0) > fieldTtlMsMax) throw new HttpError(400, 'The time to live of a field is limited to 1 000 years.')
     if (ttlMs !== undefined) return { checks, writes: expiring('HPEXPIRE', ttlMs) }
-    if (fields['expiresAt'] === undefined) return { checks, writes }
-    const isNever = fields['expiresAt'] === 'never'
-    const atMs = isNever ? -1 : countIn(fields, 'expiresAt')
-    const read = ['HPEXPIRETIME', key, 'FIELDS', 1, bytesIn(fields, 'oldName')]
-    const isAsShown: Check = { read, holds: (reply) => Number(reply) === atMs, fault: changed, isOptional: isNever }
-    return { checks: [...checks, isAsShown], writes: isNever ? writes : expiring('HPEXPIREAT', atMs) }
+    if (expiresAt === undefined || expiresAt === 'never') return { checks, writes }
+    return { checks, writes: expiring('HPEXPIREAT', countIn(fields, 'expiresAt')) }
   }
   return { ...edits, change: { ...change, plan } }
 }
@@ -210,7 +217,8 @@ const keyEdits: Readonly<Record<string, Edit>> = {
     command: 'PEXPIRE',
     plan: (key, fields) => {
       const ms = ttlIn(fields)
-      return { writes: [ms === undefined ? ['PERSIST', key] : ['PEXPIRE', key, ms]] }
+      const checks = expiresAsShown(['PEXPIRETIME', key], fields['oldExpiresAt'])
+      return { checks, writes: [ms === undefined ? ['PERSIST', key] : ['PEXPIRE', key, ms]] }
     }
   },
   rename: {

@@ -26,7 +26,10 @@ async function commits({ watched, checks, writes }: Plan, ask: Ask): Promise<boo
   throwError(replies)
   const results = replies[writes.length]
   if (results === undefined)
-    throw new HttpError(503, 'The server gave no reply, so the change may or may not be saved. Reload the key.')
+    throw new HttpError(
+      503,
+      'The server gave no reply, but the change may have been saved. Check the key before you repeat it.'
+    )
   if (Array.isArray(results)) throwError(results)
   return results !== null
 }

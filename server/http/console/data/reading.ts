@@ -53,9 +53,10 @@ export function* summaryOf(
   return {
     type,
     size: rights.mayRun(sizeCommands[type]) ? size : undefined,
-    expiresAt: rights.mayRun('PTTL')
-      ? yield* fetched(store, () => trueTime(store, keyExpiryOf(entry), 'key'))
-      : undefined
+    expiresAt:
+      rights.mayRun('PTTL') || rights.mayRun('PEXPIRETIME')
+        ? yield* fetched(store, () => trueTime(store, keyExpiryOf(entry), 'key'))
+        : undefined
   }
 }
 

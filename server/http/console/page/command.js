@@ -56,6 +56,7 @@ const promptText = () => `db${connection.database}${connection.isInTransaction ?
 function showPrompt() {
   const isWaiting = isRunning && connection.isWaiting === true
   setText('prompt', promptText())
+  input.rows = Math.min(8, input.value.split('\n').length)
   byId('stop').hidden = !isWaiting
   byId('run').hidden = isWaiting
   const words = input.value.trimStart().toUpperCase().split(/\s+/, 2)
@@ -118,8 +119,10 @@ function remember(line) {
   sessionStorage.setItem('history', JSON.stringify({ user: JSON.parse(shownVisitor).user, lines }))
 }
 
+/** Returns whether the line was sent and answered, and the connection is still open. */
 async function run(line) {
   const own = ++runs
+  let isAnswered = false
   const sent = () => [element('span', { className: 'note' }, `${promptText()} `), ...textNodes(line)]
   isRunning = true
   document.dispatchEvent(new Event('command'))
@@ -132,12 +135,14 @@ async function run(line) {
       if (fields.line !== undefined && !answer.isSecret) remember(line)
       if (fields.line !== undefined && answer.isSecret) hideArguments(echo, line)
       if (answer.isLost) return lose(fields.line)
-      if (!answer.isRefused) connection = answer
+      isAnswered = !answer.isRefused
+      if (isAnswered) connection = answer
       printOutputs(answer.outputs)
       showPrompt()
     }
   } catch (error) {
     if (own !== runs) return
+    isAnswered = false
     print('bad', [error.message])
     // Only a refusal tells that the command has not run, and that the connection is as before.
     if (!(error.status < 500) || connection.isWaiting) {
@@ -147,6 +152,7 @@ async function run(line) {
   }
   isRunning = false
   showPrompt()
+  return isAnswered && connection.session !== undefined
 }
 
 function hideArguments(echo, line) {
@@ -166,24 +172,48 @@ function lose(line) {
   showPrompt()
 }
 
-byId('command').onsubmit = (event) => {
-  event.preventDefault()
-  const line = input.value
-  if (isRunning || line.trim() === '') return
-  const start = () => {
-    input.value = draft = ''
-    recalled = history.length
+const linesOf = (text) => text.split('\n').filter((line) => line.trim() !== '')
+
+/** Lines that were not sent return to the input, around what it has already. */
+function putBack(before, after) {
+  input.value = [...before, ...linesOf(input.value), ...after].join('\n')
+  showPrompt()
+}
+
+/** Runs the lines of the input in turn. A later one may rely on an earlier one, so it ends at the first that was not answered. */
+async function runInput(confirmed) {
+  const lines = linesOf(input.value)
+  const visitor = shownVisitor
+  input.value = draft = ''
+  recalled = history.length
+  for (const [i, line] of lines.entries()) {
+    if (destructive.test(line) && (i > 0 || line !== confirmed)) {
+      putBack(lines.slice(i), [])
+      return askToRun(line)
+    }
     if (/^\s*clear\s*$/i.test(line)) clear()
-    else run(line)
+    else if (!(await run(line))) {
+      if (i === lines.length - 1 || visitor !== shownVisitor) return
+      remark('The further lines were not sent. Enter sends them.')
+      return putBack([], lines.slice(i + 1))
+    }
   }
-  const [, name] = destructive.exec(line) ?? []
-  if (name === undefined) return start()
+  showPrompt()
+}
+
+function askToRun(line) {
+  const name = destructive.exec(line)[1].toUpperCase()
   const effect = {
     FLUSHALL: 'deletes the keys of all databases',
     FLUSHDB: `deletes all keys of database ${connection.database}`
   }
-  const content = [`It ${effect[name.toUpperCase()] ?? 'stops the server'}.`]
-  ask({ title: [`Run ${name.toUpperCase()}?`], content, verb: 'Run', isDangerous: true, work: () => start })
+  const content = [`It ${effect[name] ?? 'stops the server'}.`]
+  ask({ title: [`Run ${name}?`], content, verb: 'Run', isDangerous: true, work: () => () => runInput(line) })
+}
+
+byId('command').onsubmit = (event) => {
+  event.preventDefault()
+  if (!isRunning) runInput()
 }
 
 function recall(step) {
@@ -205,7 +235,8 @@ function complete() {
 input.oninput = showPrompt
 input.onkeydown = (event) => {
   const { key, ctrlKey, shiftKey } = event
-  if (key === 'ArrowUp' || key === 'ArrowDown') recall(key === 'ArrowUp' ? -1 : 1)
+  if (key === 'Enter' && !shiftKey && !event.isComposing) byId('command').requestSubmit()
+  else if (/^Arrow(Up|Down)$/.test(key) && !input.value.includes('\n')) recall(key === 'ArrowUp' ? -1 : 1)
   else if (key === 'l' && ctrlKey) clear()
   else if (key !== 'Tab' || shiftKey || !complete()) return
   event.preventDefault()

@@ -30,8 +30,13 @@ const leftText = (atMs) =>
 
 export const dateText = (atMs) => (Math.abs(atMs) > 8.64e15 ? '–' : new Date(atMs).toLocaleString('sv'))
 
+export const exactTimeText = (atMs) =>
+  Math.abs(atMs) > 8.64e15
+    ? `${atMs} ms since 1970`
+    : new Date(atMs).toLocaleString('sv', { dateStyle: 'short', timeStyle: 'long' })
+
 export function countdown(atMs) {
-  const time = element('time', { className: 'countdown', title: dateText(atMs) }, leftText(atMs))
+  const time = element('time', { className: 'countdown', title: exactTimeText(atMs) }, leftText(atMs))
   time.dataset.at = atMs
   return time
 }

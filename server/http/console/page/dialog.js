@@ -4,6 +4,9 @@ import { element } from './shared.js'
 
 let dialog
 
+// The first click of a double click may have finished its work, or have opened a dialog under the pointer.
+addEventListener('click', (event) => event.detail > 1 && event.target.type === 'submit' && event.preventDefault())
+
 export function closeDialog() {
   dialog?.close()
 }
@@ -32,8 +35,8 @@ export function ask({ title, content, verb = 'Save', isDangerous = false, work }
   const submit = element('button', { type: 'submit', className: isDangerous ? 'primary danger' : 'primary' }, verb)
   const own = open(title, content, [problem, cancel, submit], async (event) => {
     event.preventDefault()
-    if (submit.ariaDisabled === 'true') return
-    submit.ariaDisabled = true
+    if (submit.ariaBusy === 'true') return
+    submit.ariaBusy = true
     problem.textContent = ''
     try {
       const after = await work()
@@ -41,8 +44,9 @@ export function ask({ title, content, verb = 'Save', isDangerous = false, work }
       after?.()
     } catch (error) {
       problem.textContent = error.message
+      if (error.isInDoubt) submit.textContent = `${verb} again`
     }
-    submit.ariaDisabled = false
+    submit.ariaBusy = null
   })
   own.addEventListener(
     'keydown',

@@ -1,11 +1,11 @@
 // The dialogs that change data. Each sends the call `edit` with what the page showed, so that the server can refuse it
 // if that has changed meanwhile. `detail` is that of key-detail.js.
 import { shown } from './bytes.js'
-import { serverNowMs, sizeText, types } from './controls.js'
+import { sizeText, types } from './controls.js'
 import { ask } from './dialog.js'
 import { bytesInput, choiceInput, pairsInput, textInput, ttlInput } from './inputs.js'
 import { reloadKeys } from './key-tree.js'
-import { call, count, element } from './shared.js'
+import { call, count, element, newCallId } from './shared.js'
 
 /** Whether a cell has all bytes of its value, or is missing. */
 export const isWhole = (cell) =>
@@ -15,18 +15,34 @@ const readAll = (inputs) => Object.fromEntries(Object.entries(inputs).map(([name
 const elementsOf = (inputs) => Object.values(inputs).map((input) => input.element)
 const paragraph = (...content) => element('p', {}, ...content)
 
-function askEdit(detail, { edit, fields = {}, inputs = {}, text, after, ...dialog }) {
-  const { space, key, value } = detail
-  const work = async () => {
-    const typed = readAll(inputs)
+/**
+ * Returns the function with which a dialog sends its edit. After a lost answer, the same edit keeps its id, so the server
+ * does not run it twice. `reload` lets the page behind the dialog show what has changed.
+ */
+function editSender(reload) {
+  let unanswered
+  return async (fields) => {
+    const text = JSON.stringify(fields)
+    const callId = unanswered?.text === text ? unanswered.callId : newCallId()
     try {
-      await call('edit', { space, key: btoa(key), type: value.type, edit, ...fields, ...typed })
+      await call('edit', { ...fields, callId })
     } catch (error) {
-      // The page behind the dialog then shows what has changed.
-      if (error.status === 409) detail.load(true)
+      if (error.status === undefined) unanswered = { text, callId }
+      else if (error.status >= 500 || error.status === 409) unanswered = undefined
+      error.isInDoubt = /may have been saved/.test(error.message)
+      if (error.status === 409 || error.isInDoubt) reload()
       if (/has changed/.test(error.message)) error.message += ' Close this dialog to see the present value.'
       throw error
     }
+  }
+}
+
+function askEdit(detail, { edit, fields = {}, inputs = {}, text, after, isNeeded = () => true, ...dialog }) {
+  const { space, key, value } = detail
+  const send = editSender(() => detail.load(true))
+  const work = async () => {
+    const typed = readAll(inputs)
+    if (isNeeded()) await send({ space, key: btoa(key), type: value.type, edit, ...fields, ...typed })
     return () => (after === undefined ? detail.load(true) : after(typed))
   }
   ask({ ...dialog, content: [...(text === undefined ? [] : [paragraph(...text)]), ...elementsOf(inputs)], work })
@@ -61,9 +77,10 @@ export function askNewKey(space, offered, onMade) {
   const common = { key: bytesInput('Key'), type: choiceInput('Type', names, showInputs), ttlMs: ttlInput() }
   common.key.element.querySelector('input').required = true
   showInputs()
+  const send = editSender(reloadKeys)
   const work = async () => {
     const typed = readAll({ ...common, ...inputs })
-    await call('edit', { space, edit: 'create', ...typed })
+    await send({ space, edit: 'create', ...typed })
     return () => onMade(atob(typed.key))
   }
   const content = [common.key.element, common.type.element, own, common.ttlMs.element]
@@ -86,12 +103,12 @@ export function askChange(detail, row) {
 
 /** The input shows a rounded time, so the field keeps its exact one unless the user changes it. */
 function fieldExpiryInputs({ expiresAt }) {
-  const input = ttlInput(expiresAt && expiresAt - serverNowMs())
-  const shownMs = input.read()
-  const isKept = () => input.read() === shownMs
+  const { element, read, isKept } = ttlInput(expiresAt)
+  const old = String(expiresAt ?? 'never')
   return {
-    ttlMs: { element: input.element, read: () => (isKept() ? undefined : input.read()) },
-    expiresAt: { element: '', read: () => (isKept() ? String(expiresAt ?? 'never') : undefined) }
+    ttlMs: { element, read: () => (isKept() ? undefined : read()) },
+    expiresAt: { element: '', read: () => (isKept() ? old : undefined) },
+    oldExpiresAt: { element: '', read: () => old }
   }
 }
 
@@ -127,9 +144,11 @@ export function askRename(detail, moveTo) {
 
 export function askExpiry(detail) {
   const { expiresAt } = detail.value
-  const inputs = { ttlMs: ttlInput(expiresAt && expiresAt - serverNowMs()) }
+  const inputs = { ttlMs: ttlInput(expiresAt) }
+  const fields = { oldExpiresAt: String(expiresAt ?? 'never') }
   const text = ['The time counts from now. With an empty field, the key does not expire.']
-  askEdit(detail, { edit: 'expire', title: ['Set the expiry'], text, inputs })
+  const isNeeded = () => !inputs.ttlMs.isKept()
+  askEdit(detail, { edit: 'expire', title: ['Set the expiry'], text, fields, inputs, isNeeded })
 }
 
 export function askAddGroup(detail) {

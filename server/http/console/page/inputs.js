@@ -1,5 +1,6 @@
 // The inputs of dialogs. Each has an `element`, and `read`, which returns a field of the call or throws why it cannot.
 import { bytesOf, bytesOfHex, escapedOf, hexOf, plainTextOf, readableTextOf, unescapedOf } from './bytes.js'
+import { exactTimeText, serverNowMs } from './controls.js'
 import { indented, tokensOf } from './json.js'
 import { element } from './shared.js'
 
@@ -26,23 +27,43 @@ export function choiceInput(label, choices, onchange) {
   return { element: labelled(label, input), read: () => input.value }
 }
 
-function compactJsonOf(text) {
+function checkedTokensOf(text) {
   const tokens = tokensOf(text)
   if (tokens === undefined) throw new Error('This is no object or array of JSON. Correct it, or choose Text.')
-  return bytesOf(tokens.join(''))
+  return tokens
+}
+
+/** For JSON that is stored without spaces. */
+const compactJson = {
+  name: 'JSON',
+  write(bytes) {
+    const tokens = tokensOf(plainTextOf(bytes, true))
+    return tokens && indented(tokens).join('')
+  },
+  read: (text) => bytesOf(checkedTokensOf(text).join(''))
+}
+
+/** Other JSON keeps its spaces and its kind of line break. */
+const spacedJson = (lineBreak) => ({
+  name: 'JSON',
+  write(bytes) {
+    const lines = bytes.split(lineBreak)
+    const text = lines.some((line) => line.includes('\n')) ? undefined : plainTextOf(lines.join('\n'), true)
+    return tokensOf(text) && text
+  },
+  read: (text) => checkedTokensOf(text) && bytesOf(text.replaceAll('\n', lineBreak))
+})
+
+/** The notation that gives back these bytes, if they are JSON. */
+function jsonNotationOf(bytes) {
+  return [compactJson, spacedJson('\n'), spacedJson('\r\n')].find(({ write, read }) => {
+    const text = write(bytes)
+    return text !== undefined && read(text) === bytes
+  })
 }
 
 /** `write` returns undefined for bytes that the notation would not give back as they are. */
-const notations = {
-  json: {
-    name: 'JSON',
-    write(bytes) {
-      const text = plainTextOf(bytes, true)
-      const tokens = tokensOf(text)
-      return tokens !== undefined && tokens.join('') === text ? indented(tokens).join('') : undefined
-    },
-    read: compactJsonOf
-  },
+const plainNotations = {
   text: { name: 'Text', write: plainTextOf, read: bytesOf },
   escaped: { name: 'Escaped', write: escapedOf, read: unescapedOf },
   hex: { name: 'Hex', write: hexOf, read: bytesOfHex }
@@ -51,7 +72,9 @@ const notations = {
 /** Edits any bytes without loss, and reads them in base64. */
 export function bytesInput(label, bytes = '', hasLines = false) {
   const input = hasLines ? element('textarea', { ...plain, dir: 'ltr' }) : element('input', { ...plain, dir: 'ltr' })
-  const offered = Object.keys(notations).filter((each) => each !== 'json' || (hasLines && notations.json.write(bytes)))
+  const json = hasLines && jsonNotationOf(bytes)
+  const notations = { ...(json && { json }), ...plainNotations }
+  const offered = Object.keys(notations)
   const isBinary = hasLines && readableTextOf(bytes) === undefined
   let notation = isBinary ? 'hex' : offered.find((each) => notations[each].write(bytes, hasLines) !== undefined)
   input.value = notations[notation].write(bytes, hasLines)
@@ -81,15 +104,22 @@ export function bytesInput(label, bytes = '', hasLines = false) {
 
 const units = { 1000: 'seconds', 60000: 'minutes', 3600000: 'hours', 86400000: 'days' }
 
-/** Reads milliseconds, or undefined if the field is empty. */
-export function ttlInput(leftMs) {
-  const unitMs = Object.keys(units).findLast((ms) => leftMs >= 10 * ms) ?? '1000'
-  const value = leftMs === undefined ? '' : Math.max(1, Math.round(leftMs / unitMs))
-  const input = element('input', { type: 'number', min: 0, step: 'any', placeholder: 'never', value })
-  const unit = select({ ariaLabel: 'Unit of the time' }, units, unitMs)
-  const made = labelled('Expires in', input, unit)
+/** Reads milliseconds, or undefined if the field is empty. `isKept` tells whether it still shows the time `expiresAt`. */
+export function ttlInput(expiresAt) {
+  const value = expiresAt === undefined ? '' : String(Math.max(1, Math.round((expiresAt - serverNowMs()) / 1000)))
+  // An input of the type number drops letters, and so would look empty.
+  const input = element('input', { ...plain, inputMode: 'decimal', placeholder: 'never', value })
+  const unit = select({ ariaLabel: 'Unit of the time' }, units, '1000')
+  const present = expiresAt === undefined ? '' : `Without a change, it expires at ${exactTimeText(expiresAt)}.`
+  const made = labelled('Expires in', input, unit, element('p', { className: 'note' }, present))
   made.classList.add('ttl')
-  return { element: made, read: () => (input.value === '' ? undefined : String(Math.round(input.value * unit.value))) }
+  const read = () => {
+    const text = input.value.trim()
+    if (text === '') return undefined
+    if (!/^\d*\.?\d+$/.test(text)) throw new Error('The time must be a number, such as 90 or 1.5, or empty for never.')
+    return String(Math.round(text * unit.value))
+  }
+  return { element: made, read, isKept: () => input.value.trim() === value && (value === '' || unit.value === '1000') }
 }
 
 /** The fields and values of an entry of a stream. */

@@ -1,6 +1,6 @@
 // The chosen key: its name, its facts and its actions, and below them a page of its value.
 import { bytesOf, escapedOf, shown } from './bytes.js'
-import { badge, button, countdown, iconButton, redraw, sizeText } from './controls.js'
+import { badge, button, countdown, exactTimeText, iconButton, redraw, sizeText } from './controls.js'
 import { askDeleteKey, askExpiry, askRename } from './edits.js'
 import { chooseKey, reloadKeys, updateKey } from './key-tree.js'
 import { go, linkTo } from './route.js'
@@ -19,6 +19,9 @@ export function showDetail(target, visitor) {
     visitor?.writeObstacle === undefined ? '' : element('p', { className: 'note' }, visitor.writeObstacle)
   byId('detail').replaceChildren(element('div', { className: 'empty' }, 'Choose a key to see its value.', obstacle))
 }
+
+/** Reads the value again. Its page, its options and what the user has typed into its tools stay. */
+export const reloadDetail = () => current?.load(true)
 
 class Detail {
   /** The last answer of the call `value`, with the rows of all its steps. */
@@ -65,6 +68,12 @@ class Detail {
     try {
       await readInSteps('value', fields, (answer) => {
         if (!isWanted()) return false
+        // The cursor and the options belong to the type that the key had.
+        if (this.value !== undefined && this.value.type !== answer.type) {
+          this.#forget()
+          this.load()
+          return false
+        }
         const isNews = examined === 0 || answer.rows?.length > 0
         rows = [...rows, ...(answer.rows ?? [])]
         examined += answer.examined ?? 0
@@ -84,9 +93,16 @@ class Detail {
     byId('detail').ariaBusy = false
   }
 
+  #forget() {
+    this.value = this.#toolsFor = undefined
+    this.options = {}
+    this.#pages = [{ from: undefined, before: 0 }]
+  }
+
   #fail(error) {
-    if (error.status === 404 && this.options.group === undefined) {
-      this.value = this.#toolsFor = undefined
+    if (error.status === 404 && /^The key /.test(error.message)) {
+      this.#forget()
+      updateKey(this.key, undefined)
       this.#drawHead()
       redraw(this.#tools)
     }
@@ -120,7 +136,10 @@ class Detail {
     const reload = iconButton('reload', 'Reload the value', () => this.load(true))
     if (value === undefined) return redraw(this.#head, back, title, element('div', { className: 'actions' }, reload))
     const { type, expiresAt } = value
-    const expiry = expiresAt === undefined ? ['Does not expire'] : ['Expires ', countdown(expiresAt)]
+    const expiry =
+      expiresAt === undefined
+        ? ['Does not expire']
+        : ['Expires ', countdown(expiresAt), `, at ${exactTimeText(expiresAt)}`]
     const facts = [badge(type), element('span', {}, sizeText(value)), element('span', {}, ...expiry)]
     const moveTo = (next) => {
       go({ key: next === undefined ? undefined : escapedOf(next) })

@@ -124,7 +124,8 @@ class Level {
       item.decoded === undefined
         ? shown(key.slice(this.#prefix.length))
         : element('bdi', { className: 'stored' }, ...textNodes(item.decoded.text))
-    const row = treeRow(this.#depth, 'key', key, () => go({ key: escapedOf(key) }), cell(name), ...factsOf(item))
+    const activate = () => (key === chosenKey ? tree.dispatchEvent(new Event('reopen')) : go({ key: escapedOf(key) }))
+    const row = treeRow(this.#depth, 'key', key, activate, cell(name), ...factsOf(item))
     return Object.assign(row, { ariaSelected: key === chosenKey, title: escapedOf(key.slice(0, 500)) })
   }
 
@@ -212,10 +213,11 @@ export function chooseKey(key) {
   for (const row of tree.querySelectorAll('.key')) row.ariaSelected = rows.get(row).key === key
 }
 
-/** Shows what the viewer has learnt about a key. */
+/** Shows what the viewer has learnt about a key. Without a summary, the key does not exist. */
 export function updateKey(key, summary) {
   const row = rowOf(key)
-  row?.replaceChildren(row.firstChild, ...factsOf(summary))
+  const facts = summary === undefined ? [element('span', { className: 'note' }, 'gone')] : factsOf(summary)
+  row?.replaceChildren(row.firstChild, ...facts)
 }
 
 tree.onclick = ({ target }) => {

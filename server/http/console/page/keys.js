@@ -4,7 +4,7 @@ import { escapedOf, patternOf, unescapedOf } from './bytes.js'
 import { iconButton, switcher, tickCountdowns } from './controls.js'
 import { closeDialog } from './dialog.js'
 import { askNewKey } from './edits.js'
-import { showDetail } from './key-detail.js'
+import { reloadDetail, showDetail } from './key-detail.js'
 import { chooseKey, focusTree, reloadKeys, showKeys } from './key-tree.js'
 import { currentRoute, go, linkTo } from './route.js'
 import { byId, element, fieldsOf, setChildren, setText } from './shared.js'
@@ -57,6 +57,7 @@ export function show(route, { visitor, spaces }) {
   } else if (isStale) reloadKeys()
   const hadFocus = byId('detail').contains(document.activeElement)
   if (isNew('key', [space, key]) || isStale) showDetail(key === undefined ? undefined : { space, key }, visitor)
+  else reloadDetail()
   isStale = false
   // A phone shows only one of the two panes.
   if (byId('browser').offsetParent === null) byId('detail').focus()
@@ -88,16 +89,22 @@ function isNew(part, value) {
   return shown[part] !== before
 }
 
+function reload() {
+  reloadKeys()
+  reloadDetail()
+}
+
+byId('keys').addEventListener('reopen', reloadDetail)
 byId('search').onsubmit = (event) => {
   event.preventDefault()
   const before = location.hash
   go({ search: search.value || undefined })
-  if (location.hash === before) reloadKeys()
+  if (location.hash === before) reload()
 }
 search.oninput = () => search.value === '' && go({ search: undefined })
 filters.space.onchange = () => go({ space: fieldsOf('filters').space, key: undefined })
 filters.type.onchange = () => go({ type: fieldsOf('filters').type || undefined })
-byId('filters').append(layouts, iconButton('reload', 'Reload the keys', reloadKeys))
+byId('filters').append(layouts, iconButton('reload', 'Reload the keys', reload))
 
 document.addEventListener('command', () => {
   isStale = true

@@ -31,26 +31,36 @@ export function setChildren(parent, children) {
     const old = parent.children[i]
     if (old === undefined) parent.append(child)
     else if (child.tagName === 'TR') setChildren(old, [...child.children])
-    else if (!old.isEqualNode(child)) old.replaceWith(child)
+    else if (!old.isEqualNode(child) && old.querySelector('button[aria-busy]') === null) old.replaceWith(child)
   }
   while (parent.children.length > children.length) parent.lastElementChild.remove()
 }
 
-/** Makes a call of ../api.ts. Rejects with a message for the user. */
+/** The server runs the calls with the same `callId` only once. */
+export const newCallId = () => crypto.getRandomValues(new Uint32Array(4)).join('-')
+
+const doubts = {
+  edit: 'The change may have been saved. Check the key before you repeat it.',
+  action: 'The action may have run. Check that before you repeat it.'
+}
+
+/** Makes a call of ../api.ts. Rejects with a message for the user, and with a `status` if the console has answered. */
 export async function call(name, fields = {}, timeoutMs = 60_000) {
+  const callId = name in doubts || 'line' in fields ? newCallId() : undefined
+  const lost = (text) => {
+    throw new Error(name in doubts ? `${text} ${doubts[name]}` : text)
+  }
   const response = await fetch(`console/${name}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'x-varve-token': sessionStorage.getItem('token') ?? '' },
-    body: JSON.stringify(fields),
+    body: JSON.stringify({ callId, ...fields }),
     // It is also sent while the page closes.
     keepalive: name === 'disconnect',
     signal: AbortSignal.timeout(timeoutMs)
-  }).catch(() => {
-    throw new Error('The server does not answer.')
-  })
+  }).catch(() => lost('The server does not answer.'))
   const answer = await response
     .json()
-    .catch(() => ({ error: `The server answered with status ${response.status}. See its log.` }))
+    .catch(() => lost(`The server answered with status ${response.status}. See its log.`))
   if (answer.error !== undefined) throw Object.assign(new Error(answer.error), { status: response.status })
   return answer
 }
@@ -58,10 +68,14 @@ export async function call(name, fields = {}, timeoutMs = 60_000) {
 /** An event handler that runs `work`, shows the text that it returns or its error, and updates the page. */
 export const handler = (work) => async (event) => {
   event?.preventDefault()
+  const button = event?.submitter ?? event?.currentTarget ?? {}
+  if (button.ariaBusy === 'true' || button.ariaDisabled === 'true' || event?.detail > 1) return
+  button.ariaBusy = true
   const [text, isBad] = await work().then(
     (done) => [done ?? '', false],
     (error) => [error.message, true]
   )
+  button.ariaBusy = null
   byId('message').classList.toggle('bad', isBad)
   setText('message', text)
   document.dispatchEvent(new Event('changed'))

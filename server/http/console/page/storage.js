@@ -1,6 +1,10 @@
 // The LSM tree with its flushes and compactions, and the backups.
 import { byId, call, count, element, handler, period, row, setChildren, setText, size, timedItem } from './shared.js'
 
+/** Most backups end sooner, and the button would only flicker. */
+const backingUpMs = 1_000
+let askedMs = -backingUpMs
+
 /** A directory has neither the memory nor the counters of its program. */
 export function showTree({ tree: { levels, memory, background, logBytes, events = [], isCompacting } }, mayAct) {
   const layers = [
@@ -20,7 +24,7 @@ export function showTree({ tree: { levels, memory, background, logBytes, events 
   const item = ({ atMs, what, level, bytes }) =>
     timedItem(atMs, level === undefined ? what : `${what} wrote ${size(bytes)} to L${level}`)
   setChildren(byId('events'), events.map(item))
-  byId('compact').hidden = !mayAct
+  Object.assign(byId('compact'), { hidden: !mayAct, ariaDisabled: isCompacting === true })
 }
 
 export function showBackups({ nowMs, archive, backups: { newestMs, running, last, dir, everyMs } = {} }, mayAct) {
@@ -37,6 +41,12 @@ export function showBackups({ nowMs, archive, backups: { newestMs, running, last
   const schedule = everyMs === undefined ? 'on request' : `every ${period(everyMs)}`
   setText('backup-note', dir === undefined ? '' : `Backups are written to ${dir} ${schedule}.`)
   byId('backup').hidden = !mayAct
+  showBackingUp(running !== undefined || performance.now() < askedMs + backingUpMs)
+}
+
+function showBackingUp(isRunning) {
+  setText('backup', isRunning ? 'Backing up' : 'Back up')
+  byId('backup').ariaDisabled = isRunning
 }
 
 byId('compact').onclick = handler(async () => {
@@ -45,5 +55,7 @@ byId('compact').onclick = handler(async () => {
 })
 
 byId('backup').onclick = handler(async () => {
-  await call('action', { action: 'backup' })
+  askedMs = Number.POSITIVE_INFINITY
+  showBackingUp(true)
+  await call('action', { action: 'backup' }).finally(() => (askedMs = performance.now()))
 })
