@@ -1,5 +1,5 @@
 // Tests in Chromium that the console changes only what its user means, and only once.
-import { type Browser, chromium, type Page } from 'playwright-core'
+import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { withResolvers } from '../../../lib/base/resolvers.ts'
 import { open } from '../../../lib/index.ts'
@@ -136,9 +136,13 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), needsChromium))('t
     expect([await page.textContent('#prompt'), await page.inputValue('#line')]).toEqual(['db0(TX)>', 'exec'])
   })
 
-  test('says that an edit without a reply may have been saved, and does not repeat it', async () => {
+  test.each<[string, (route: Route) => Promise<void>]>([
+    ['no reply', (route) => route.abort()],
+    ['the message of a proxy', (route) => route.fulfill({ status: 503, json: { message: 'Unavailable' } })],
+    ['the error of a proxy', (route) => route.fulfill({ status: 504, json: { error: 'Gateway Timeout' } })]
+  ])('says that an edit with %s may have been saved, and does not repeat it', async (_, lose) => {
     await show('keys?key=l', ['RPUSH', 'l', 'a'])
-    await page.route('**/console/edit', (route) => route.fetch().then(() => route.abort()), { times: 1 })
+    await page.route('**/console/edit', (route) => route.fetch().then(() => lose(route)), { times: 1 })
     await click('Add value')
     await page.fill('dialog textarea', 'b')
     await click('Add')

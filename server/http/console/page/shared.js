@@ -58,9 +58,10 @@ export async function call(name, fields = {}, timeoutMs = 60_000) {
     keepalive: name === 'disconnect',
     signal: AbortSignal.timeout(timeoutMs)
   }).catch(() => lost('The server does not answer.'))
-  const answer = await response
-    .json()
-    .catch(() => lost(`The server answered with status ${response.status}. See its log.`))
+  const answer = await response.json().catch(() => undefined)
+  // A proxy may report its own failure in JSON too. The console never answers with 502 or 504.
+  const isOwn = response.ok || (answer?.error !== undefined && ![502, 504].includes(response.status))
+  if (answer === undefined || !isOwn) lost(`The server answered with status ${response.status}. See its log.`)
   if (answer.error !== undefined) throw Object.assign(new Error(answer.error), { status: response.status })
   return answer
 }
