@@ -57,6 +57,7 @@ services:
       VARVE_PEERS: varve4:9100,varve5:9100,varve6:9100
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9003
       VARVE_SERVER_CLUSTER_PORT: 19003
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9083
       VARVE_REPLICATION_ADVERTISE: varve4:9100
   varve5:
     <<: *node
@@ -68,6 +69,7 @@ services:
       VARVE_PEERS: varve4:9100,varve5:9100,varve6:9100
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9004
       VARVE_SERVER_CLUSTER_PORT: 19004
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9084
       VARVE_REPLICATION_ADVERTISE: varve5:9100
   varve6:
     <<: *node
@@ -79,6 +81,7 @@ services:
       VARVE_PEERS: varve4:9100,varve5:9100,varve6:9100
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9005
       VARVE_SERVER_CLUSTER_PORT: 19005
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9085
       VARVE_REPLICATION_ADVERTISE: varve6:9100
   varve7:
     <<: *node
@@ -90,6 +93,7 @@ services:
       VARVE_PEERS: varve7:9100,varve8:9100,varve9:9100
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9006
       VARVE_SERVER_CLUSTER_PORT: 19006
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9086
       VARVE_REPLICATION_ADVERTISE: varve7:9100
   varve8:
     <<: *node
@@ -101,6 +105,7 @@ services:
       VARVE_PEERS: varve7:9100,varve8:9100,varve9:9100
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9007
       VARVE_SERVER_CLUSTER_PORT: 19007
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9087
       VARVE_REPLICATION_ADVERTISE: varve8:9100
   varve9:
     <<: *node
@@ -112,6 +117,7 @@ services:
       VARVE_PEERS: varve7:9100,varve8:9100,varve9:9100
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9008
       VARVE_SERVER_CLUSTER_PORT: 19008
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9088
       VARVE_REPLICATION_ADVERTISE: varve9:9100
 
   # One member is enough on one machine: the shards serve without etcd, and fill an empty one again.

@@ -1,7 +1,8 @@
 # Three nodes on this machine: npm run docker:build && npm run docker:up
 #
 # Clients on this machine connect to 127.0.0.1:9000, 9001 and 9002, containers of this network to varve:9000, which is any node.
-# Clients of Redis Cluster are sent on to the ports 19000 to 19002. The consoles are on the ports 9080 to 9082.
+# Clients of Redis Cluster are sent on to the ports 19000 to 19002. The consoles are on the ports 9080 to 9082, and
+# "docker compose exec varve1 varve console-url" prints the URL with the token that the data of a node needs.
 # No password is required unless VARVE_AUTH_PASSWORD is set, as only this machine reaches the ports; compose.secure.yml adds TLS
 # and users. The profile "monitoring" adds Prometheus and Grafana.
 
@@ -56,6 +57,7 @@ services:
       VARVE_NODE_ID: 1
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9000
       VARVE_SERVER_CLUSTER_PORT: 19000
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9080
       VARVE_REPLICATION_ADVERTISE: varve1:9100
   varve2:
     <<: *node
@@ -66,6 +68,7 @@ services:
       VARVE_NODE_ID: 2
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9001
       VARVE_SERVER_CLUSTER_PORT: 19001
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9081
       VARVE_REPLICATION_ADVERTISE: varve2:9100
   varve3:
     <<: *node
@@ -76,6 +79,7 @@ services:
       VARVE_NODE_ID: 3
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9002
       VARVE_SERVER_CLUSTER_PORT: 19002
+      VARVE_HTTP_PUBLIC_URL: http://127.0.0.1:9082
       VARVE_REPLICATION_ADVERTISE: varve3:9100
 
   prometheus:

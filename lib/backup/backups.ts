@@ -2,6 +2,7 @@
 
 import { storedKey } from '../bytes/codec.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
+import type { ArchiveOptions } from '../options/archive.ts'
 import {
   type CopiesEncryption,
   encryptionOfAny,
@@ -12,6 +13,7 @@ import {
   spansOfAny,
   verifyAny
 } from './archive/calls.ts'
+import { checkUnused } from './archive/restore/unused.ts'
 import type { ArchiveSpan } from './archive/types.ts'
 import type {
   BackupInfo,
@@ -61,6 +63,11 @@ export function planRestore(dest: string, options: RestoreOptions): Promise<Pick
 /** Resolves to undefined if the place has no readable copy. @internal */
 export function encryptionOfCopies(dest: string, options: ListBackupsOptions): Promise<CopiesEncryption | undefined> {
   return encryptionOfAny(dest, options)
+}
+
+/** Rejects if `open` would refuse to create a database beside this archive. @internal */
+export function checkArchiveUnused(archive: ArchiveOptions, directory: string): Promise<void> {
+  return checkUnused(archive, directory)
 }
 
 /** `refusePlainCopy` for the directory of a database without a key. @internal */

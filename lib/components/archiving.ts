@@ -6,6 +6,7 @@ import { LocalLog } from '../backup/archive/writer/local-log.ts'
 import { openBucket } from '../backup/buckets/bucket.ts'
 import { Keyring } from '../backup/copies/keyring.ts'
 import { type Emit, warnIfUnheard } from '../base/events.ts'
+import { accessOf } from '../disk/access.ts'
 import type { ArchiveSettings } from '../options/archive.ts'
 import type { Environment } from '../options/options.ts'
 import type { Components } from './components.ts'
@@ -21,7 +22,8 @@ export function startArchiver(
     // A listener that throws must not end the uploads.
     queueMicrotask(() => components.emit(event, detail))
   }
-  const bucketAt = (url: string) => openBucket(url, { ...settings, isBackground: true }, environmentOf)
+  const bucketAt = (url: string) =>
+    openBucket(url, { ...settings, isBackground: true, source: accessOf(components.directory) }, environmentOf)
   const local = new LocalLog(components)
   const source = { ...copySourceOf(components), clock: local.dates.now }
   components.time.onRecord = local.dates.noteRecord

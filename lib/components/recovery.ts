@@ -41,6 +41,7 @@ import { openTables } from '../engine/tree/open-tables.ts'
 import { emptyVersion, type Version } from '../engine/tree/version.ts'
 import type { Environment, Settings } from '../options/options.ts'
 import { optionsAtOpen, settingsWith } from '../options/stored-options.ts'
+import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { createEngine } from './memory-budget.ts'
 
 export interface Recovered {
@@ -146,7 +147,11 @@ export async function enter(outside: Disk, directory: string, settings: Settings
 /** Refuses another store, a wrong key, and a new database that a build would delete. It has to come before the lock, which writes to LOCK. */
 export async function checkDirectory(outside: Disk, directory: string, settings: Settings): Promise<void> {
   const names = await refuseOtherStore(outside, directory)
-  if (mayCreate(settings) && isNew(names)) refuseBuildOutput(directory)
+  if (mayCreate(settings) && isNew(names)) {
+    refuseBuildOutput(directory)
+    if (isUnset(settings.given, 'encryptionKey'))
+      throw unsetKey('encryptionKey', `the new database ${directory} would not be encrypted`)
+  }
   if (mayHaveKey(names, settings)) await findKey(outside, directory, names, settings.encryptionKey)
 }
 

@@ -6,7 +6,7 @@ import { type Checkpoint, type CheckpointOptions, checkpoint } from '../backup/c
 import { unlessInterrupted } from '../base/abort.ts'
 import { checkArguments } from '../base/arguments.ts'
 import type { DataFormat } from '../base/data-format.ts'
-import { invalid } from '../base/errors.ts'
+import { invalid, type VarveError } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
 import { checkOptions } from '../base/known-options.ts'
 import type { Batch } from '../bytes/batch.ts'
@@ -31,8 +31,8 @@ import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { type CloseOptions, closeRefusalOf, closeTimeoutOf } from '../options/close.ts'
-import { warnOfUnsetKey } from '../options/key-warnings.ts'
 import { compressionOf } from '../options/options.ts'
+import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { ofDatabase } from './parameters.ts'
@@ -295,7 +295,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * - 'slowed': writes resolve later, because flushes and compactions do not keep up. Or `memoryBytes` is too small for
    *   the memtables and open tables.
    * - 'stopped': puts are refused, because the disk is full or nearly full; or all writes, for lack of file descriptors
-   *   or because the disk keeps failing.
+   *   or because the disk keeps failing, or because the archive has another writer.
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {
@@ -311,6 +311,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** The error of puts while the disk is full, or descriptors are lacking. @internal */
   get putRefusal(): Error | undefined {
     return this.components.health.refusal
+  }
+
+  /** @see Health.conflict @internal */
+  get archiveConflict(): VarveError | undefined {
+    return this.components.health.conflict
   }
 
   /**
@@ -399,8 +404,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
-    const { logger } = this.components.settings
-    warnOfUnsetKey(options, 'encryptionKey', `this backup of ${this.path} has no key of its own`, logger)
+    if (isUnset(options, 'encryptionKey') && this.components.settings.encryptionKey === undefined)
+      throw unsetKey('encryptionKey', `this backup of ${this.path} would not be encrypted`)
     return this.components.admin.copy((source) => backup(source, dest, options))
   }
 
@@ -425,6 +430,18 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   async backupToArchive(options: Pick<BackupOptions, 'incremental'> = {}): Promise<Backup> {
     checkOptions('backupToArchive', options, ['incremental'])
     return this.components.admin.backupToArchive(flag('incremental', options.incremental, true))
+  }
+
+  /**
+   * Ends a conflict: begins a new timeline in the archive with the data of this database, and accepts writes again. The
+   * other writer then gets the conflict, and its timeline stays restorable. Resolves when the base backup of the new
+   * timeline is complete. Without a conflict, it is `backupToArchive`.
+   *
+   * @throws VarveError: VARVE_BUCKET, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT, VARVE_ENCRYPTION_KEY, and
+   * VARVE_ARCHIVE_CONFLICT if the other writer takes the archive over again
+   */
+  takeOverArchive(): Promise<Backup> {
+    return this.components.admin.takeOverArchive()
   }
 
   /** Statistics of all components of the database, as plain data. */

@@ -19,7 +19,7 @@ import { OpenLogs } from '../engine/log/open-logs.ts'
 import { aheadAdvice, aheadMsMax } from '../engine/log/time.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
-import { warnOfKeysAtOpen } from '../options/key-warnings.ts'
+import { warnOfSlowCipher } from '../options/key-warnings.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
 import { flag } from '../options/values.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
@@ -101,7 +101,7 @@ export async function open(
   if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
   checkPath('open', path)
   if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
-  warnOfKeysAtOpen(path, options)
+  warnOfSlowCipher(options)
   if (options?.shared === true) return withTimeChecked(await openShared(path, options, false))
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)

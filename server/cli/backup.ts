@@ -2,7 +2,7 @@
 // <dest>` lists backups, and the moments of an archive.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Command, InvalidArgumentError } from 'commander'
+import { Command, InvalidArgumentError, Option } from 'commander'
 import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import { slotsText } from '../base/topology/shards/slot-set.ts'
@@ -34,6 +34,7 @@ import { placesIn, unlessMissing } from './copies/places.ts'
 
 interface BackupFlags extends ClientFlags, BucketFlags {
   readonly archive?: boolean
+  readonly takeOverArchive?: boolean
   readonly full?: boolean
   readonly keep?: number
 }
@@ -54,6 +55,12 @@ export const backupCommand = (): Command =>
     .argument('[dest|bucket]', 'backup directory, which is created if it does not exist, or s3://bucket/prefix')
     .option('--online', 'has no effect, because a running server is detected')
     .option('--archive', 'make a base backup in the archive of the server, or of the processes that share dir')
+    .addOption(
+      new Option(
+        '--take-over-archive',
+        'like --archive, but first end a conflict: begin a new timeline with this data'
+      ).conflicts('full')
+    )
     .option('--full', 'copy every table, also those that the backup directory already has')
     .option(
       '--keep <n>',
@@ -71,7 +78,7 @@ export const backupCommand = (): Command =>
     )
     .action((dir: string | undefined, dest: string | undefined, flags: BackupFlags) => {
       if (dest === undefined) refuseBucketFlags(flags)
-      if (flags.archive) return backUpToArchive(dir, dest, flags)
+      if (flags.archive || flags.takeOverArchive) return backUpToArchive(dir, dest, flags)
       if (dir === undefined && flags.keep === undefined)
         return withServerOrShards(
           flags,
@@ -94,10 +101,10 @@ async function backUpToArchive(dir: string | undefined, dest: string | undefined
   if (dest !== undefined || flags.keep !== undefined || (dir !== undefined && namesServer(flags))) {
     throw exit(
       exitCodes.usage,
-      '--archive takes either a data directory or a server. The writer of the archive has its URL, and prunes it.'
+      `${flags.archive ? '--archive' : '--take-over-archive'} takes either a data directory or a server. The writer of the archive has its URL, and prunes it.`
     )
   }
-  const made = await makeBases(dir, flags, flags.full === true)
+  const made = await makeBases(dir, flags, flags.takeOverArchive ? 'take-over' : flags.full ? 'full' : 'incremental')
   if (flags.json) printJson(made)
   else for (const one of 'shards' in made ? made.shards : [made]) print(`base ${summaryOf(one, one.url)}`)
 }

@@ -95,7 +95,7 @@ export async function runServer(host: Host): Promise<void> {
     const { store, database, shardFolder } = served
     components.stopLogging = logEngineEvents(database, log)
     components.stalls = watchStalls(database, store.cluster, log)
-    const opening = openUsers(store.records, config.auth, signal)
+    const opening = openUsers(store, config.auth, log, signal)
     const users = await untilAborted(Promise.race([opening, served.failed]), signal)
     if (host.trustsDirectory !== true) reportDataDirectory(dataDir, restrictsClients(config, users.isOpen), log)
     const source: BackupSource = { database, catchUp: async () => store.reads.barrier(), shardFolder }
@@ -204,7 +204,7 @@ const restrictsClients = ({ auth, tls, server }: ServerConfig, isOpen: boolean):
 async function openBackups(
   source: BackupSource,
   { placeIn, checkPlace }: ServedStore,
-  { backup: { dir, keep, everyMs }, archive, shards }: ServerConfig,
+  { backup: { dir, keep, everyMs }, archive }: ServerConfig,
   log: Log,
   plainPaths: PlainPaths
 ): Promise<Backups> {
@@ -221,7 +221,6 @@ async function openBackups(
     bucket,
     placeIn,
     checkPlace,
-    isShared: shards.etcd.endpoints.length > 0,
     keep,
     everyMs,
     onEnd,

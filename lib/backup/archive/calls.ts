@@ -2,14 +2,12 @@
 
 import { invalid, VarveError } from '../../base/errors.ts'
 import { isCount } from '../../base/fields.ts'
-import { withoutSecrets } from '../../base/secrets.ts'
 import { isUrl } from '../../base/urls.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
-import { warnOfUnsetKey } from '../../options/key-warnings.ts'
 import { realEnvironment } from '../../options/options.ts'
 import { OutageWait } from '../buckets/outage.ts'
 import {
@@ -82,7 +80,6 @@ export function restoreAny(
   const ownNames = ['backup', 'time', 'sequence', 'takeOverArchive']
   checkOptions('restore', options, [...ownNames, ...storageKeyOptionNames, ...bucketOptionNames])
   checkTakeover(options)
-  warnOfUnsetKey(options, 'storageKey', `restore does not encrypt ${directory}`)
   const moment = momentOf(options)
   const keyring = new Keyring(options)
   const { time, sequence, ...ofPlain } = options
@@ -103,11 +100,8 @@ export function restoreAny(
         if (options.backup !== undefined)
           return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey, outage)
         const route = await routeTo(archive, moment)
-        const target = await Target.forRestore(disk, path, {
-          keyring,
-          catalogue: baseOf(route, archive, keyring),
-          random
-        })
+        const keys = { keyring, catalogue: baseOf(route, archive, keyring), random }
+        const target = await Target.forRestore(disk, path, keys, archive.repository.accessOf('log'))
         try {
           const { onProgress } = options
           const restoration = new Restoration(
@@ -222,7 +216,6 @@ export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<A
 export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<VerifiedBackup> {
   checkPath('verifyBackup', dest)
   checkOptions('verifyBackup', options, ['backup', ...storageKeyOptionNames, ...bucketOptionNames])
-  warnOfUnsetKey(options, 'storageKey', `verifyBackup checks no key at ${withoutSecrets(dest)}`)
   const check = new KeyCheck(options)
   const { keyring } = check
   const outage = new OutageWait(options)

@@ -5,6 +5,7 @@
 // flushed together with earlier ones.
 
 import { timers } from '../../base/timers.ts'
+import { accessOf } from '../../disk/access.ts'
 import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { checkPath } from '../../disk/directory.ts'
 import { join, tableName } from '../../disk/files.ts'
@@ -84,6 +85,7 @@ class CheckpointSink implements TableSink {
     if (this.target === undefined) {
       this.begunMs = timers.monotonicMs()
       this.target = await Target.make(this.#source.outside, this.#path, 'checkpoint', this.#source.disk.key)
+      await this.target.limitAccess(accessOf(this.#source.directory))
       return tables
     }
     const { disk } = this.target

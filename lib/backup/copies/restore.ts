@@ -80,7 +80,7 @@ export async function restoreIn(
         progress.add(one.table.fileBytes)
         cancellation.check()
       }
-      target ??= await Target.forRestore(disk, path, { keyring, catalogue, random })
+      target ??= await Target.forRestore(disk, path, { keyring, catalogue, random }, repository.accessOf('backups'))
       tables ??= new RestoredTables(repository, target, cancellation)
       await tables.load(catalogue, progress)
       await target.finish(versionOf(catalogue), random(16), options)

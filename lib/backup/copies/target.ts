@@ -9,6 +9,7 @@
 
 import native from '#native'
 import { invalid, VarveError } from '../../base/errors.ts'
+import { limitAccess } from '../../disk/access.ts'
 import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { type DataKey, type Random, wrappedAtStart } from '../../disk/data-key.ts'
 import { lockDirectory, makeDirectories, removeLock } from '../../disk/directory.ts'
@@ -164,11 +165,12 @@ export class Target {
   }
 
   /** Like `make`, but it also takes over the directory of an interrupted restore, with its tables. */
-  static async forRestore(outside: Disk, directory: string, keys: RestoreKeys): Promise<Target> {
+  static async forRestore(outside: Disk, directory: string, keys: RestoreKeys, source: string): Promise<Target> {
     refuseBuildOutput(directory)
     const target = await Target.make(outside, directory, 'restore')
     target.#isRestore = true
     try {
+      await target.limitAccess(source)
       await beginRestore(target.disk, directory)
       const key = await keyOfRestore(target.disk, directory, keys)
       if (key === undefined) return target
@@ -189,6 +191,12 @@ export class Target {
     if (first === undefined) return
     const rest = names.length > 1 ? ` and ${names.length - 1} more` : ''
     throw invalid(`${what} needs a directory that is empty or missing; ${this.directory} holds ${first}${rest}.`)
+  }
+
+  /** Makes the directory no more readable than `source`. REQUIRES: no table was written yet. */
+  limitAccess(source: string): Promise<void> {
+    const { outside, directory, paths } = this.#made
+    return limitAccess(outside, { path: directory, root: directory, isNew: paths.length > 0 }, source)
   }
 
   /** The path for a table. `discard` removes it. */

@@ -85,9 +85,15 @@ export function skipped(flushed: FlushedState, random: Random): FlushedState {
   return { ...flushed, index: flushed.index + 1, term: Math.max(1, flushed.term), sequence: flushed.sequence + gap }
 }
 
+// `fork` names only the parent of a copy, and the backups of earlier generations have to be recognised too.
+function withParentAsOrigin(lineage: Lineage): Lineage {
+  const origins = [...new Set(ancestryOf({ ...lineage, line: unnamed }))].slice(0, originsMax)
+  return origins.length === 0 ? lineage : { ...lineage, origins }
+}
+
 /** REQUIRES: the lineage of the version has ended, so all of its entries are in tables. */
 export function withNewLineage(version: Version, random: Random): Version {
-  const before = lineageOf(version)
+  const before = withParentAsOrigin(lineageOf(version))
   const flushed = skipped(version.flushed, random)
   const origin = pointAt(before, version.flushed.sequence)
   const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }

@@ -103,7 +103,7 @@ export interface Lineage {
   readonly seal?: number
   /** After `restoreIfMissing`: the earlier lineages whose records the log may have, the oldest first. */
   readonly ancestors?: readonly Ancestor[] | undefined
-  /** If the data has been in a cluster: the lineages that it has come from, the newest first. */
+  /** The lineages that the data has come from, the newest first. That of `fork` may be missing. */
   readonly origins?: readonly string[]
   /** The lineages whose archive this database may take over, the newest first. */
   readonly predecessors?: readonly string[] | undefined

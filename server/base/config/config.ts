@@ -89,7 +89,8 @@ export interface ServerConfig {
     readonly bucket: BucketOptions
     readonly intervalMs: number
     readonly baseIntervalMs: number
-    readonly keepMs: number
+    /** Undefined: the archive keeps its recorded retention. */
+    readonly keepMs: number | undefined
     readonly restoreIfMissing: boolean
   }
   readonly logging: { readonly level: LogLevel; readonly format: 'auto' | 'json' | 'text' }
@@ -277,7 +278,7 @@ function archiveOf(values: Values): ServerConfig['archive'] {
     },
     intervalMs: durationMs(values['archive.every']),
     baseIntervalMs: durationMs(values['archive.base_every']),
-    keepMs: durationMs(values['archive.keep']),
+    keepMs: values['archive.keep'] === undefined ? undefined : durationMs(values['archive.keep']),
     restoreIfMissing: values['archive.restore_if_missing']
   }
 }

@@ -201,7 +201,10 @@ const keys = {
   'archive.encryption_key_file': optional(path, 'file that contains the encryption key'),
   'archive.every': key(duration, '1s', 'time between uploads of the log'),
   'archive.base_every': key(duration, '1d', 'longest time between base backups, if there are writes'),
-  'archive.keep': key(longDuration, '7d', 'how far back every moment can be restored'),
+  'archive.keep': optional(
+    longDuration,
+    'how far back every moment can be restored; default: as the archive has recorded, or 7d'
+  ),
   'archive.restore_if_missing': key(
     trueOrFalse,
     false,

@@ -30,6 +30,18 @@ export interface User extends Commands {
   readonly hashes: readonly string[]
   /** Set for the administrator that `auth.user` has made. */
   readonly isConfigured?: true
+  /**
+   * How often the user was turned off or has lost a password. A member that applies such a change together with its
+   * reversal sees it only here.
+   */
+  readonly revocations?: number
+}
+
+/** `user` with the count of revocations that follows from its state `before`. */
+export function withRevocations({ revocations: _, ...user }: User, before: User | undefined): User {
+  const isRevoked = before?.isOn === true && (!user.isOn || before.hashes.some((hash) => !user.hashes.includes(hash)))
+  const revocations = (before?.revocations ?? 0) + Number(isRevoked)
+  return revocations === 0 ? user : { ...user, revocations }
 }
 
 export const keyOfUser = (name: string): string => `user:${name}`
@@ -56,6 +68,7 @@ export function encodeUser(user: User): object {
     ...(rules.some(isPartialRole) && { allRules: rules }),
     keys: keys.map(isVersion2 ? keyRuleOf : grantText),
     channels: channels.map(grantText),
+    ...(user.revocations !== undefined && { revocations: user.revocations }),
     hashing,
     hashes,
     ...(isConfigured && { isConfigured })
@@ -88,12 +101,14 @@ export function decodeUser(key: string, value: unknown): User {
   const ruled: unknown = formatVersion === 1 ? [] : (allRules ?? rules)
   if (!Array.isArray(ruled) || !ruled.every(isStoredRule)) throw broken()
   const granted = { keys: grants(keys, formatVersion === 1 ? parseGrant : parseKeyRule), channels: grants(channels) }
+  const { revocations } = value as { readonly revocations?: unknown }
   return {
     name,
     isOn,
     role: knownRole,
     rules: ruled,
     ...granted,
+    ...(typeof revocations === 'number' && { revocations }),
     hashing,
     hashes,
     ...(isConfigured === true && { isConfigured })

@@ -32,7 +32,17 @@ import {
 } from './password.ts'
 import { applyRules, newUser } from './rules.ts'
 import { Throttle } from './throttle.ts'
-import { accessOfUser, decodeUser, encodeUser, isName, keyOfUser, needsVersion2, type User, userKeys } from './user.ts'
+import {
+  accessOfUser,
+  decodeUser,
+  encodeUser,
+  isName,
+  keyOfUser,
+  needsVersion2,
+  type User,
+  userKeys,
+  withRevocations
+} from './user.ts'
 
 /** A user as its connections see it. `access` changes when the grants of the user change. */
 export interface Identity {
@@ -318,7 +328,7 @@ export class Users {
       await this.#records?.list(keyOfUser(name))
       const user = this.get(name)
       if (user?.hashes.includes(imported) !== true) return
-      await this.#store({ ...user, hashes: [...new Set(user.hashes.map((each) => (each === imported ? hash : each)))] })
+      await this.#write({ ...user, hashes: [...new Set(user.hashes.map((each) => (each === imported ? hash : each)))] })
     })
   }
 
@@ -435,7 +445,11 @@ export class Users {
       : `${name} is the last admin: make another one first`
   }
 
-  async #store(user: User): Promise<void> {
+  #store(user: User): Promise<void> {
+    return this.#write(withRevocations(user, this.get(user.name)))
+  }
+
+  async #write(user: User): Promise<void> {
     await this.#records?.put(keyOfUser(user.name), encodeUser(user))
     this.#put(user)
     this.#changed()

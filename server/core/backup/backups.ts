@@ -12,7 +12,7 @@ import {
   type ListBackupsOptions,
   pruneBackups
 } from '../../../lib/index.ts'
-import { messageOf } from '../../../lib/internal/base.ts'
+import { messageOf, VarveError } from '../../../lib/internal/base.ts'
 import { backupsOfDatabase, checkedBackup } from '../../../lib/internal/store.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
@@ -88,6 +88,9 @@ export interface BackupRun {
 /** A scheduled backup that failed is repeated after this time at the latest. */
 const retryMs = 5 * 60_000
 
+/** The least time between the listings of `recheck`. Those of a bucket cost money. */
+const recheckMs = { directory: 2_000, bucket: 60_000 }
+
 /** A bucket that does not answer delays the start of the server at most this long. */
 const listingMs = 5_000
 
@@ -115,13 +118,17 @@ export class Backups {
   #abort = new AbortController()
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
+  #recheckAtMs = 0
 
   private constructor(options: BackupsOptions, newestMs: number | undefined) {
     const { dir, everyMs } = options
     this.#options = options
-    this.bases = new BaseRequests(async (asked) => {
+    this.bases = new BaseRequests(async (kind) => {
       await options.source.catchUp()
-      return options.source.database.backupToArchive(asked)
+      const { database } = options.source
+      return kind === 'take-over'
+        ? database.takeOverArchive()
+        : database.backupToArchive({ incremental: kind !== 'full' })
     })
     this.#status = { dir, everyMs, newestMs, running: undefined, last: undefined, successes: 0, failures: 0 }
   }
@@ -147,6 +154,30 @@ export class Backups {
 
   get status(): BackupStatus {
     return this.#status
+  }
+
+  /** Updates `status` if backups were removed or brought back from outside. It never rejects, and may be called often. */
+  async recheck(): Promise<void> {
+    const before = this.#status
+    const startMs = performance.now()
+    if (startMs < this.#recheckAtMs || before.running !== undefined || this.#isClosed) return
+    this.#recheckAtMs = Number.POSITIVE_INFINITY
+    const found = await this.#newestIn(before.dir).catch((error: unknown) =>
+      error instanceof VarveError && error.code === 'VARVE_NOT_FOUND' ? undefined : ('unknown' as const)
+    )
+    const nowMs = performance.now()
+    const pauseMs = /^s3:/i.test(before.dir) ? recheckMs.bucket : recheckMs.directory
+    this.#recheckAtMs = nowMs + Math.max(pauseMs, 20 * (nowMs - startMs))
+    if (found === 'unknown' || this.#status !== before || found?.sequence === before.newestSequence) return
+    const newestAtMs = found && nowMs - Math.max(0, Date.now() - found.createdMs)
+    this.#update({ newestMs: found?.createdMs, newestSequence: found?.sequence, newestAtMs })
+  }
+
+  async #newestIn(dir: string): Promise<{ createdMs: number; sequence: number } | undefined> {
+    const { bucket, source } = this.#options
+    const access = { ...bucket, signal: AbortSignal.timeout(listingMs) }
+    const { newest } = await backupsOfDatabase(source.database, dir, access)
+    return newest
   }
 
   /** Requests a backup. A full one also copies the tables that earlier backups have stored. */

@@ -29,6 +29,7 @@ import type { Checks } from '../metrics/all.ts'
 import { type Connect, PageConnection } from './commands/connection.ts'
 import { converse } from './commands/conversation.ts'
 import { allowedEdits, creatableTypes, planOf } from './commands/edits.ts'
+import { Outcomes } from './commands/outcomes.ts'
 import { listIndexes, runQuery } from './commands/queries.ts'
 import { Sessions } from './commands/sessions.ts'
 import { runEdit } from './commands/transaction.ts'
@@ -68,6 +69,7 @@ export class ConsoleApi {
   readonly #tree: TreeActivity
   readonly #figures: Figures
   readonly #spaces: KeySpaces
+  readonly #outcomes = new Outcomes()
   readonly #shards: ConsoleShards
   readonly #sessions = new Sessions()
 
@@ -96,6 +98,13 @@ export class ConsoleApi {
   }
 
   async call(name: string, fields: Fields, request: IncomingMessage): Promise<object> {
+    const answer = (): Promise<object> => this.#answer(name, fields, request)
+    // Other visitors could displace the outcomes of those who write.
+    const isKept = 'callId' in fields && visitorOf(request, this.#tokens, this.#sources).writeObstacle === undefined
+    return isKept ? this.#outcomes.once(fields, answer) : answer()
+  }
+
+  async #answer(name: string, fields: Fields, request: IncomingMessage): Promise<object> {
     const { server } = this.#sources
     const visitor = visitorOf(request, this.#tokens, this.#sources)
     const { isSafe, token, access } = visitor

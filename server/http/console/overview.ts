@@ -23,6 +23,7 @@ export function overviewOf(server: ServerView, access: Access): object {
     errors: failed + rejected,
     durations: [...durations]
   }))
+  void backups?.recheck()
   const { phase } = server.activity.importGuard
   return {
     nodeId,

@@ -69,7 +69,9 @@ test('a checkpoint has the same key', async () => {
 
 describe('backups', () => {
   const backUp = (path: string, encryptionKey: Key, dest: string, key: string, options = {}) =>
-    using(path, { encryptionKey }, (db) => db.put(key, key).then(() => db.backup(dest, options)))
+    using(path, { ...(encryptionKey && { encryptionKey }) }, (db) =>
+      db.put(key, key).then(() => db.backup(dest, options))
+    )
 
   test('stay incremental after changeKey, are full after a rewrite, and are listed, verified and pruned without a key', async () => {
     const [path, dest] = [scratch(), scratch()]
@@ -146,7 +148,7 @@ describe('an archive', () => {
     const errors: Error[] = []
     const events = { 'archive-error': ({ error }: { error: Error }) => void errors.push(error) }
     const write = (encryptionKey: Key, key: string, value = key) =>
-      using(path, { encryptionKey, archive, events }, async (db) => {
+      using(path, { ...(encryptionKey && { encryptionKey }), archive, events }, async (db) => {
         await db.put(key, value)
         await db.flushArchive()
         return db.stats().log.lastSequence
@@ -216,7 +218,7 @@ describe('an archive', () => {
     const missing = { archive: { ...archive, restoreIfMissing: true } }
     const before = imageOf(place)
     for (const encryptionKey of [keyB, undefined])
-      await expect(open(path, { ...missing, encryptionKey })).rejects.toMatchObject({
+      await expect(open(path, { ...missing, ...(encryptionKey && { encryptionKey }) })).rejects.toMatchObject({
         ...storageKeyError,
         message: expect.stringContaining('varve restore')
       })

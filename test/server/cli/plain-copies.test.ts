@@ -187,7 +187,7 @@ test('the newest copy decides on a new folder, and not those that earlier shards
   let nowMs = Date.now()
   const backUp = async (dest: string, key?: string): Promise<void> => {
     nowMs += 60_000
-    await using db = await open(scratch(), { encryptionKey: key, clock: () => nowMs })
+    await using db = await open(scratch(), { ...(key && { encryptionKey: key }), clock: () => nowMs })
     await db.backup(dest)
   }
   const check = (dest: string) => refusePlainFolder(path, place, dest, {})

@@ -156,7 +156,7 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
   })
 
   test('logs in', async () => {
-    const users = await usersWith('ada', '+@write ~a*')
+    const users = await usersWith('ada', '+@read +@write ~a*')
     const { client } = await connect({ users }, { username: 'ada', password: 'ada' })
     expect(await client.set('a', '1')).toBe('OK')
     expect(await client.aclWhoAmI()).toBe('ada')

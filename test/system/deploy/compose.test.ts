@@ -22,13 +22,17 @@ test('one service builds the image, and none asks a registry for it', () => {
   expect(new Set(services.map((service) => service.pull_policy))).toEqual(new Set(['never']))
 })
 
-test('each node gets the keys only if they are set, so that it warns only of an empty one', () => {
+test('each node gets the secrets only if they are set, because it refuses an empty one', () => {
   const nodes = ['docker-compose.yml', 'compose.shards.yml']
     .flatMap((file) => Object.values<Service>(parse(readFileSync(join(root, file), 'utf8'), { merge: true }).services))
     .filter(({ image, volumes }) => image === 'varve' && volumes !== undefined)
   expect(nodes).toHaveLength(9)
   for (const { environment } of nodes)
-    expect(environment).toMatchObject({ VARVE_STORAGE_ENCRYPTION_KEY: null, VARVE_ARCHIVE_ENCRYPTION_KEY: null })
+    expect(environment).toMatchObject({
+      VARVE_AUTH_PASSWORD: null,
+      VARVE_STORAGE_ENCRYPTION_KEY: null,
+      VARVE_ARCHIVE_ENCRYPTION_KEY: null
+    })
 })
 
 test('each node publishes its console to this machine, at the address of its banner', () => {

@@ -22,8 +22,8 @@ const causes = {
 export function conflict({ bucket }: Chain, cause: keyof typeof causes): VarveError {
   return new VarveError(
     'VARVE_ARCHIVE_CONFLICT',
-    `${causes[cause]} ${bucket.url}, so this database uploads nothing. ` +
-      'Restore the database from the archive, or give it another URL.'
+    `${causes[cause]} ${bucket.url}, so this database refuses writes. To keep the data of the archive, restore it. ` +
+      'To keep this data, call takeOverArchive() or run "varve backup --take-over-archive", or give it another URL.'
   )
 }
 
@@ -43,7 +43,7 @@ export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, 
     isSuccessor ||= link.database === database || predecessors.includes(link.lineage.line)
     isCopy ||= origins.includes(link.lineage.line)
     // The lineage did not exist before the timeline from which it was copied.
-    if (link.lineage.line === lineage.fork?.origin.line) break
+    if (link.lineage.line === lineage.fork?.origin.line && link.takenOver !== link.series) break
   }
   if (!isSuccessor) throw conflict(chain, isCopy ? 'copied' : 'foreign')
 }

@@ -129,7 +129,11 @@ describe('a copy that rejoins', () => {
 /** The tag `b` is in slot 3300, and the tag `a` in slot 15495, which moves. */
 async function backUp(place: string, record: ShardRecord, timeMs: number, encryptionKey?: string): Promise<void> {
   // The record goes to a value file, as that of many shards does.
-  await using db = await open(scratch(), { clock: () => timeMs, largeValueBytes: 64, encryptionKey })
+  await using db = await open(scratch(), {
+    clock: () => timeMs,
+    largeValueBytes: 64,
+    ...(encryptionKey && { encryptionKey })
+  })
   await db.system.put('shard', record)
   await db.flush()
   if (record.shardId === a) await db.put('{b}', 'stays')

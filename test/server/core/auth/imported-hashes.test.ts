@@ -93,7 +93,7 @@ test('a failed login costs as many hashes for each name', async () => {
 test('the rights of a line outlast the login, a new password, and a copy by ACL LIST', async () => {
   for (const line of ['+@write', '+@all -@dangerous +info', '']) {
     const { users, change, isRight, kinds } = await start(`on #${sha256('a')} %W~a* &b ${line}`.trim())
-    const listed = (name: string) => rulesOf(users.get(name) as User).join(' ')
+    const listed = (name: string) => rulesOf(users.get(name) as User, commands).join(' ')
     const allowed = (name: string) => withSubcommands(commands).map((each) => canRun(users.get(name) as User, each))
     const before = listed('ann')
     expect([await isRight('a'), await kinds(), listed('ann')]).toEqual([true, [false], before])

@@ -314,7 +314,7 @@ describe('who may write', () => {
     await using own = await startServer({ password: 'pw' })
     await using port = await serveConsole(own)
     const { users, commands } = own.server.view
-    await users.change('ann', 'on >pw ~k* %R~other +@write -del'.split(' ').map(bytes), { commands })
+    await users.change('ann', 'on >pw ~k* %R~other +@read +@write -del'.split(' ').map(bytes), { commands })
     const logIn = async (user: string) =>
       callerOf(port, { 'x-varve-token': (await callerOf(port)('login', { user, password: 'pw' })).token })
     const [ann, root] = await Promise.all([logIn('ann'), logIn('root')])

@@ -45,7 +45,7 @@ test('a token has the present rights of its user, also after a restart, and is n
   for (const path of ['/incr/a', '/get/b', '/subscribe/b', '/monitor'])
     expect(await call(ann, path)).toMatch(/^400 .*NOPERM/)
   const events = text(await opened(ann, '/subscribe/a'))
-  await change('+@write', '-multi', '>secret2')
+  await change('+@read', '+@write', '-multi', '>secret2')
   expect(await call(ann, '/multi-exec', commands('INCR a'))).toMatch(/^400 .*NOPERM/)
   expect(await call(ann, '/incr/a')).toBe('200 {"result":1}')
   expect(await admin.publish('a', 'still')).toBe(1)
