@@ -1,6 +1,6 @@
 // The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
 
-import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
+import { type ArchiveOptions, archiveSpans, type Database, open } from '../../lib/index.ts'
 import { invalid, messageOf } from '../../lib/internal/base.ts'
 import { checkArchiveUnused, type KeyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
@@ -63,13 +63,17 @@ export async function restoreMissing(
 }
 
 /** A group that may become a shard has none, because it shares the archive's URL with the shards that it joins. */
-export function objectionToEmpty(
+export async function objectionToEmpty(
   directory: string,
-  archive: ArchiveOptions | undefined,
+  { url, bucket, restoreIfMissing }: Effective['config']['archive'],
   mayBeShard: boolean
 ): Promise<string | undefined> {
-  if (archive === undefined || archive.restoreIfMissing || mayBeShard) return Promise.resolve(undefined)
-  return checkArchiveUnused(archive, directory).then(() => undefined, messageOf)
+  if (url === undefined || restoreIfMissing || mayBeShard) return undefined
+  const objection = await checkArchiveUnused({ url, ...bucket }, directory).then(() => undefined, messageOf)
+  if (objection === undefined) return undefined
+  // A server that was never written to has an archive, and its directory counts as empty when it becomes a member.
+  const spans = await archiveSpans(url, bucket).catch(() => [])
+  return spans.length === 1 && spans[0]?.last.sequence === 0 ? undefined : objection
 }
 
 /** For a leader that stops. Its successor may be stopping, too, and would then upload nothing. */

@@ -157,7 +157,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
       release: version(),
       engine,
       seed,
-      objectionToEmpty: () => objectionToEmpty(directory, archive, mayBeShard),
+      objectionToEmpty: () => objectionToEmpty(directory, config.archive, mayBeShard),
       checkData,
       onOpen,
       ...(signal && { signal })

@@ -28,7 +28,8 @@ async function place() {
 test('an empty member joins, but a wholly new cluster is refused on each node', async () => {
   const { start } = await place()
   await using cluster = await start()
-  await stateOf(cluster).toBe('ok')
+  await expect.poll(async () => callOnce(await cluster.leader(), 'SET', 'a', '1'), patiently).toBe('OK')
+  await expect.poll(async () => callOnce(await cluster.leader(), 'INFO'), patiently).toMatch(/archive_sequence:[1-9]/)
   const first = await cluster.leader()
   await cluster.kill(first)
   rmSync(first.directory, { recursive: true })
@@ -42,6 +43,15 @@ test('an empty member joins, but a wholly new cluster is refused on each node', 
   const codes = await Promise.all(cluster.nodes.map(async ({ child }) => (await once(child, 'close'))[0]))
   expect(codes).not.toContain(0)
   for (const { said } of cluster.nodes) expect(said).toContain('archive.restore_if_missing')
+})
+
+test('a server that was never written to becomes a cluster with its archive', async () => {
+  const { s3, directoryOf, start } = await place()
+  await using db = await open(directoryOf(2), { archive: { url: archiveKeys(s3).url, ...s3.options, encryptionKey } })
+  await db.flushArchive()
+  await db.close()
+  await using cluster = await start()
+  await stateOf(cluster).toBe('ok')
 })
 
 test.each([
