@@ -96,9 +96,11 @@ test('neither a replaced nor an unrelated database starts after a cold log objec
   await former.close()
   await (await world.open(scratch(), { restoreIfMissing: true })).close()
   const names = world.names('log')
+  const unrelated = scratch()
+  await (await open(unrelated)).close()
   for (const [path, cold] of [
     [former.path, names.slice(-1)],
-    [scratch(), names]
+    [unrelated, names]
   ] as const) {
     for (const name of cold) faults.cold(world, name)
     const db = await world.open(path)

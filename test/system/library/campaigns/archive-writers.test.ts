@@ -51,7 +51,7 @@ test('another database, a copied directory and an old disk image upload nothing,
   const second = await world.open(twin)
   await second.flushArchive()
   await world.write(await world.open(path), 'b')
-  for (const db of [second, await world.open(image), await world.open()]) {
+  for (const db of [second, await world.open(image), await world.open(await closedDatabase())]) {
     await expect(world.write(db, 'x')).rejects.toMatchObject(conflict)
     await expect(db.put('y', 'y')).rejects.toMatchObject(conflict)
     expect(db.stats().archive).toMatchObject({ state: 'conflict', chunks: 0 })
@@ -63,7 +63,7 @@ test('a restore of an earlier moment and a repaired database begin new timelines
   const world = await archiveWorld()
   await filled(world, 'a', 'b')
   const beforeMs = world.time.nowMs++
-  const db = await world.open(await world.restored({ sequence: 1 }))
+  const db = await world.open(await world.restored({ sequence: 1, takeOverArchive: true }))
   await world.write(db, 'c')
   await db.close()
   for (const name of readdirSync(db.path)) if (name.startsWith('MANIFEST')) rmSync(join(db.path, name))
@@ -116,7 +116,7 @@ describe('restoreIfMissing', () => {
   test('takes no older timeline for the newest state, and lets the writer complete its base', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a', 'mistake')
-    const path = await world.restored({ sequence: 1 })
+    const path = await world.restored({ sequence: 1, takeOverArchive: true })
     world.s3.fault = ({ method, key }) => (method === 'PUT' && key.includes('/backups/') ? denied : undefined)
     const db = await world.open(path)
     await expect(db.flushArchive()).rejects.toMatchObject({ code: 'VARVE_BUCKET' })
@@ -270,7 +270,7 @@ describe('in a cluster', () => {
     follower.log.append([a])
     await follower.apply([a])
     const path = how === 'copied' ? scratch() : follower.database.path
-    if (how === 'copied') await follower.database.checkpoint(path)
+    if (how === 'copied') await follower.database.checkpoint(path, { takeOverArchive: true })
     await follower.close()
     if (how === 'copied') await becomeMember(path, { ...newMember, clusterId: 'seas' })
     else {
@@ -309,7 +309,7 @@ describe('in a cluster', () => {
 test('a restored copy keeps the times of the writes that it has made before its first upload', async () => {
   const world = await archiveWorld()
   await filled(world, 'a')
-  const path = await world.restored()
+  const path = await world.restored({ takeOverArchive: true })
   world.s3.fault = () => denied
   const db = await world.open(path)
   world.time.nowMs += 1000
