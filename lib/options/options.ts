@@ -188,7 +188,7 @@ export interface OpenOptions<
   /**
    * Encrypts all files of a new database, and is needed to open it: 32 random bytes, also as hex or base64. Nothing can be
    * read without this key. `rewrite` encrypts an existing database. A new database refuses `undefined`, so leave the
-   * option out for a plain one.
+   * option out for a plain one. Default: none.
    */
   readonly encryptionKey?: EncryptionKey | undefined
   /**

@@ -16,7 +16,10 @@ export const checkpointCommand = (): Command =>
     .argument('<target>', 'directory of the copy; it must be empty or not exist')
     .option('--take-over-archive', 'the copy replaces its original, and takes over its archive when it is served')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve checkpoint ./data ./data-before-upgrade'))
+    .addHelpText(
+      'after',
+      examples('varve checkpoint ./data ./test-data', 'varve checkpoint ./data ./before-upgrade --take-over-archive')
+    )
     .action(async (dir: string, target: string, { json, takeOverArchive }: JsonFlag & TakeoverOption) => {
       const made = await copyingFromServed('checkpoint', dir, (db, options) =>
         db.checkpoint(target, { ...options, takeOverArchive })

@@ -51,7 +51,10 @@ async function recordOfCopy(dir: string, adviceIfUnsharded: string): Promise<Sha
   const record = await recordAt(dir, key).catch(fail)
   if (record === undefined) throw exit(exitCodes.usage, `${dir} is not a copy of a shard. ${adviceIfUnsharded}`)
   if ((await ownerOf(dir, undefined, key).catch(fail))?.member === undefined) return record
-  throw exit(exitCodes.usage, `${dir} belongs to a member. Use a copy of it: "varve checkpoint ${dir} <target>".`)
+  throw exit(
+    exitCodes.usage,
+    `${dir} belongs to a member. Use a copy of it: "varve checkpoint ${dir} <target>", with --take-over-archive if it replaces its shard.`
+  )
 }
 
 const unshardedAdvice = (dir: string): string =>
